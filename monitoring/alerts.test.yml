@@ -313,3 +313,18 @@ tests:
             exp_annotations:
               summary: "shop: check points comes to no end, so nobody would see a loss"
               runbook: docs/operations/alerts.md#reconcilelate
+
+  - name: a provider did an effect twice; a doubt is no news until its event is late or dead
+    interval: 1m
+    input_series:
+      - { series: 'consign_effects_open{job="shop",destination="refunds",kind="doubled"}', values: "0 0 1 1" }
+      - { series: 'consign_effects_open{job="shop",destination="sms",kind="doubtful"}', values: "5x3" }
+    alert_rule_test:
+      - { alertname: EffectDoubled, eval_time: 1m, exp_alerts: [] }
+      - alertname: EffectDoubled
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, destination: refunds }
+            exp_annotations:
+              summary: "shop: refunds did effects twice (1)"
+              runbook: docs/operations/alerts.md#effectdoubled

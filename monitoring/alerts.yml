@@ -135,3 +135,10 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: check {{ $labels.check }} comes to no end, so nobody would see a loss"
           runbook: docs/operations/alerts.md#reconcilelate
+
+      - alert: EffectDoubled
+        expr: max by (job, destination) (consign_effects_open{kind="doubled"}) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.destination }} did effects twice ({{ $value }})"
+          runbook: docs/operations/alerts.md#effectdoubled

@@ -1,6 +1,7 @@
 //! `cargo xtask test`: brings up the servers, runs every check that CI runs, and sums up.
 
 mod alerts;
+mod languages;
 mod programs;
 mod servers;
 
@@ -23,7 +24,8 @@ use servers::Servers;
 pub const FEATURES: &str = "consign-cli/failpoints,consign-cli/otel";
 
 /// What applications choose of the library, each choice compiled by itself. Together, features hide what one of them lacks.
-const CHOICES: [&str; 6] = ["mysql", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
+const CHOICES: [&str; 7] =
+    ["mysql,http,api", "mysql", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
 
 /// The names of the steps on the command line.
 const STEPS: &str = "fmt tidy deny clippy test browser sim torture";
@@ -199,6 +201,8 @@ fn tests(
     thread::scope(|scope| {
         scope.spawn(|| {
             beside.time("services", || servers.raise(site));
+            let ready = languages::ready(&mut servers.warnings);
+            servers.variables.insert(languages::VARIABLE.into(), ready);
             if options.includes(Step::Browser) {
                 beside.time("chromium", chromium);
             }

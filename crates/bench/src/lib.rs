@@ -1,6 +1,7 @@
 //! `consign bench`: throughput on the configured parts, as ratios measured side by side in one run.
 
 mod consume;
+mod effects;
 mod latency;
 mod operations;
 mod order;
@@ -40,9 +41,18 @@ enum What {
     Scale(scale::Arguments),
     /// What pages, metrics and reconcile cost in a large table, and how fast a relay drains beside reconcile.
     Operations(operations::Arguments),
+    /// How fast effects reach a provider, what an idempotent request costs, and whether killed relays charge twice.
+    Effects(effects::Arguments),
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+    let file = &arguments.config.config;
+    if let What::Effects(effects) = &arguments.what
+        && file.as_os_str() == "consign.toml"
+        && !file.exists()
+    {
+        return Box::pin(effects::run(None, effects)).await;
+    }
     let config = arguments.config.load()?;
     if config.setup.on_start {
         setup::set_up(&config).await?;
@@ -54,6 +64,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         What::Order(arguments) => order::run(&config, &arguments).await?,
         What::Transaction(arguments) => Box::pin(transaction::run(&config, &arguments)).await?,
         What::Operations(arguments) => Box::pin(operations::run(&config, &arguments)).await?,
+        What::Effects(arguments) => return Box::pin(effects::run(Some(&config), &arguments)).await,
         What::Scale(arguments) => Box::pin(scale::run(&config, &arguments)).await?,
     }
     Ok(Exit::Fine)

@@ -32,7 +32,18 @@ pub struct RelayProcess {
 impl RelayProcess {
     /// Starts the process.
     pub fn start(config: &Config, site: &Site, task: Task<'_>) -> anyhow::Result<Self> {
-        let (mut command, folder) = program("relay", config, site, task, "")?;
+        let (command, folder) = program("relay", config, site, task, "")?;
+        Self::spawn(command, folder)
+    }
+
+    /// Starts one on the configured store, with these sections beside `[store]`.
+    pub fn with_sections(config: &Config, sections: &str) -> anyhow::Result<Self> {
+        let (mut command, folder) = on_store("relay", config, sections)?;
+        command.env("CONSIGN_LOG", "off");
+        Self::spawn(command, folder)
+    }
+
+    fn spawn(mut command: Command, folder: tempfile::TempDir) -> anyhow::Result<Self> {
         let child = command.stdout(Stdio::null()).spawn().context("cannot start a relay process")?;
         Ok(Self { child, _folder: folder })
     }
@@ -66,30 +77,38 @@ pub fn program(
     task: Task<'_>,
     sections: &str,
 ) -> anyhow::Result<(Command, tempfile::TempDir)> {
+    let (mut command, folder) = on_store(name, config, &(relay_config(config, site, task) + sections))?;
+    command.env("CONSIGN_BENCH_BROKER_URL", site.broker.url.expose());
+    Ok((command, folder))
+}
+
+/// Urls come by the environment: they may hold secrets.
+fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Command, tempfile::TempDir)> {
+    let (url, secret, time_zone) = match &config.store.database {
+        Database::MySql { url, time_zone } => {
+            ("${CONSIGN_BENCH_STORE_URL}".into(), url.expose(), time_zone.clone())
+        }
+        Database::Sqlite { path } => (format!("sqlite:{}", path.display()), String::new(), None),
+    };
+    let mut text = String::from("[store]\n");
+    text_keys(&mut text, [("url", Some(url)), ("time_zone", time_zone)]);
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("consign.toml");
-    std::fs::write(&file, relay_config(config, site, task) + sections)?;
-    let Database::MySql { url, .. } = &config.store.database else { bail!("the store is MySQL") };
+    std::fs::write(&file, text + sections)?;
     let mut command = Command::new(std::env::current_exe()?);
     command
         .args([name, "--config"])
         .arg(&file)
-        .env("CONSIGN_BENCH_STORE_URL", url.expose())
-        .env("CONSIGN_BENCH_BROKER_URL", site.broker.url.expose())
+        .env("CONSIGN_BENCH_STORE_URL", secret)
         .env("CONSIGN_LOG", "error")
         .stdin(Stdio::null())
         .kill_on_drop(true);
     Ok((command, folder))
 }
 
-/// Urls come by the environment: they may hold secrets.
 fn relay_config(config: &Config, site: &Site, task: Task<'_>) -> String {
     let Task { table, name, key, relay: lines } = task;
-    let mut text = String::from("[store]\nurl = \"${CONSIGN_BENCH_STORE_URL}\"\n");
-    if let Database::MySql { time_zone, .. } = &config.store.database {
-        text_keys(&mut text, [("time_zone", time_zone.clone())]);
-    }
-    let _ = write!(text, "[[outbox]]\nname = \"{name}\"\ntable = \"{table}\"\n[relay]\n{lines}\n");
+    let mut text = format!("[[outbox]]\nname = \"{name}\"\ntable = \"{table}\"\n[relay]\n{lines}\n");
     let relay = &config.relay.settings;
     for (key, value) in [
         ("batch_rows", u128::from(relay.batch_rows)),

@@ -35,7 +35,7 @@ pub fn rabbitmq(config: &Config, bench: &str) -> anyhow::Result<RabbitMqConfig> 
         match destination {
             DestinationConfig::RabbitMq(broker) => return Ok(broker.as_ref().clone()),
             DestinationConfig::RocketMq(_) => other = other.or(Some(name)),
-            DestinationConfig::Embedded(_) => {}
+            DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {}
         }
     }
     match other {

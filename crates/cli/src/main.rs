@@ -62,6 +62,8 @@ enum Command {
     Conflicts(command::conflicts::Arguments),
     /// List, show, requeue and discard what was given up: events of the outbox and deliveries.
     Dead(command::dead::Arguments),
+    /// List effects at providers that may have been done, or were done twice.
+    Effects(command::effects::Arguments),
     /// Follow one event to the broker and to every consumer: what is proved, what is missing, and what nobody can tell.
     Trace(command::trace::Arguments),
     /// Compare business rows, events and effects, key by key; repair what is safe to repair.
@@ -76,6 +78,8 @@ enum Command {
     Bench(consign_bench::Arguments),
     /// Open every window between a commit, a message and an effect, the naive way and with consign.
     Lab(consign_lab::Arguments),
+    /// Play a provider of payments and text messages that misbehaves on request, to try effects against.
+    Stub(command::stub::Arguments),
     /// A process of the lab, which it starts by itself.
     #[command(hide = true)]
     LabLife(consign_lab::LifeArguments),
@@ -124,6 +128,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Topology(arguments) => command::topology::run(arguments).await,
         Command::Conflicts(arguments) => command::conflicts::run(arguments).await,
         Command::Dead(arguments) => command::dead::run(arguments).await,
+        Command::Effects(arguments) => command::effects::run(arguments).await,
         Command::Trace(arguments) => command::trace::run(arguments).await,
         Command::Reconcile(arguments) => Box::pin(command::reconcile::run(arguments)).await,
         Command::Dashboard(arguments) => command::dashboard::run(arguments).await,
@@ -131,6 +136,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Purge(arguments) => command::purge::run(arguments).await,
         Command::Bench(arguments) => consign_bench::run(arguments).await,
         Command::Lab(arguments) => consign_lab::run(arguments).await,
+        Command::Stub(arguments) => command::stub::run(arguments).await,
         Command::LabLife(arguments) => consign_lab::live(arguments).await.map(|()| Exit::Fine),
         Command::Sim(arguments) => command::sim::run(&arguments),
     }

@@ -6,33 +6,50 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use crate::supervisor;
+use consign_config::parts::Providers;
 use consign_config::{Config, ConfigArguments, Difference, Written};
 
-/// Watches for SIGHUP in a task of its own and gives the relays what changed since `running`. What it returns changes with
-/// each reload: an operator may have migrated the tables.
+/// Changes with each SIGHUP, since an operator may have migrated the tables; holds the last config that was taken.
+pub type Reloads = watch::Receiver<Option<Config>>;
+
+/// Gives providers the credentials of each config that is taken.
+pub async fn rotate(providers: Providers, mut reloads: Reloads) {
+    while reloads.changed().await.is_ok() {
+        if let Some(config) = &*reloads.borrow_and_update() {
+            providers.rotate(config);
+        }
+    }
+}
+
+/// Watches for SIGHUP in a task of its own and gives the relays what changed since `running`.
 pub fn watch(
     arguments: ConfigArguments,
     running: &Config,
     trigger: ReloadTrigger,
-) -> anyhow::Result<watch::Receiver<()>> {
-    let (migrated, tables) = watch::channel(());
+) -> anyhow::Result<Reloads> {
+    let (migrated, tables) = watch::channel(None);
     let mut hangup = signal(SignalKind::hangup()).context("cannot watch for SIGHUP")?;
     let mut running = running.written.clone();
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
             supervisor::reloading();
-            migrated.send_replace(());
+
             match reload(&arguments, &running) {
-                Ok((config, changes)) if changes.is_empty() => {
-                    tracing::info!("reloaded: nothing changed");
-                    running = config.written;
-                }
                 Ok((config, changes)) => {
-                    tracing::info!("reloaded: {}", changes.join(", "));
-                    running = config.written;
-                    trigger.give(Changes { settings: config.relay.settings, routes: config.routes });
+                    if changes.is_empty() {
+                        tracing::info!("reloaded: nothing changed");
+                    } else {
+                        tracing::info!("reloaded: {}", changes.join(", "));
+                        trigger.give(Changes {
+                            settings: config.relay.settings.clone(),
+                            routes: config.routes.clone(),
+                        });
+                    }
+                    running = config.written.clone();
+                    migrated.send_replace(Some(config));
                 }
                 Err(error) => {
+                    migrated.send_modify(|_| ());
                     tracing::error!(error = %format_args!("{error:#}"), "reload refused, the old config goes on");
                 }
             }

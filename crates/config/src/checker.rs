@@ -14,7 +14,7 @@ use super::problem::{Place, Problem};
 use super::secret::Secret;
 use super::source::Source;
 use super::text;
-use super::url::{ConnectionUrl, writes_password};
+use super::url::{ConnectionUrl, InvalidUrl, writes_password};
 
 /// The environment a config is read in.
 #[derive(Clone, Debug, Default)]
@@ -250,8 +250,8 @@ impl<'a> Checker<'a> {
         if !schemes.contains(&url.scheme.as_str()) {
             self.refuse(key, format!("scheme {:?} is not known: use {}", url.scheme, schemes.join(" or ")));
         }
-        if writes_password(text) && matches!(self.source.place(key), Place::File { .. }) {
-            self.reveals = Some(key.to_owned());
+        if writes_password(text) {
+            self.reveals(key);
         }
         let (password_key, file) = password;
         if let Some(secret) = file.and_then(|file| self.secret(password_key, &file)) {
@@ -261,6 +261,37 @@ impl<'a> Checker<'a> {
             url.password = Some(secret);
         }
         Some(url)
+    }
+
+    /// Notes that a secret is written out at this key.
+    pub fn reveals(&mut self, key: &str) {
+        if matches!(self.source.place(key), Place::File { .. }) {
+            self.reveals = Some(key.to_owned());
+        }
+    }
+
+    /// Whether this process runs by the config.
+    pub fn is_own(&self) -> bool {
+        self.owner == Owner::This
+    }
+
+    /// A text with the variable's value in place of each `${NAME}`.
+    pub fn expanded(&mut self, key: &str, text: &str) -> Option<Secret> {
+        let mut pieces = text.split("${");
+        let mut whole = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            let Some((name, rest)) = piece.split_once('}') else {
+                self.refuse(key, InvalidUrl::Placeholder);
+                return None;
+            };
+            let value = self.environment.variables.get(name).map(String::as_str);
+            let Some(value) = value.or((!self.is_own()).then_some("unset")) else {
+                self.refuse(key, InvalidUrl::Unset(name.into()));
+                return None;
+            };
+            whole.extend([value, rest]);
+        }
+        Some(Secret::new(whole))
     }
 
     /// The secret in a file.

@@ -157,7 +157,10 @@ fn consumer(
     let (source, queue) = source?;
     let group = match around.destinations.get(&source) {
         Some(DestinationConfig::RocketMq(cluster)) => cluster.group(&queue),
-        Some(DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_)) | None => None,
+        Some(
+            DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_),
+        )
+        | None => None,
     };
     if let Some(group) = group {
         let load = source::Load { prefetch, workers, batch, linger: batch_linger, attempts_max };

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use consign::effects::Options;
+use consign_core::relay::RelaySettings;
 use consign_core::route::DestinationName;
 
 use super::checker::Checker;
@@ -11,6 +13,7 @@ use super::source::TYPES;
 use super::url::ConnectionUrl;
 
 mod embedded;
+pub mod http;
 mod rabbitmq;
 mod rocketmq;
 
@@ -29,6 +32,8 @@ pub enum DestinationConfig {
     RocketMq(Box<RocketMqConfig>),
     /// A queue file on this machine.
     Embedded(EmbeddedConfig),
+    /// A provider of effects.
+    Http(Box<Options>),
 }
 
 /// Files for TLS, in PEM form.
@@ -43,6 +48,11 @@ pub struct TlsFiles {
 }
 
 impl DestinationConfig {
+    /// The provider, when it is one.
+    pub fn provider(&self) -> Option<&Options> {
+        if let Self::Http(options) = self { Some(options) } else { None }
+    }
+
     /// The names of its queues, or of its consumer groups: what a consumer reads by name.
     pub fn queue_names(&self) -> Vec<&str> {
         match self {
@@ -50,6 +60,7 @@ impl DestinationConfig {
                 broker.topology.queues.iter().map(|queue| queue.name.as_str()).collect()
             }
             Self::RocketMq(cluster) => cluster.groups.iter().map(|group| group.name.as_str()).collect(),
+            Self::Http(_) => Vec::new(),
             Self::Embedded(file) => file.queues.iter().map(|queue| queue.name.as_str()).collect(),
         }
     }
@@ -59,6 +70,7 @@ impl DestinationConfig {
 pub fn destinations(
     checker: &mut Checker<'_>,
     raw: BTreeMap<String, RawDestination>,
+    relay: &RelaySettings,
 ) -> BTreeMap<DestinationName, DestinationConfig> {
     let mut destinations = BTreeMap::new();
     for (name, raw) in raw {
@@ -68,6 +80,9 @@ pub fn destinations(
             Some(RawBroker::RabbitMq(raw)) => rabbitmq::rabbitmq(checker, &key, *raw),
             Some(RawBroker::RocketMq(raw)) => rocketmq::rocketmq(checker, &key, *raw),
             Some(RawBroker::Embedded(raw)) => embedded::embedded(checker, &key, raw),
+            Some(RawBroker::Http(raw)) => {
+                http::http(checker, &key, *raw, relay).map(|it| DestinationConfig::Http(it.into()))
+            }
             None => {
                 refuse_type(checker, &format!("{key}.type"), raw.kind);
                 None
@@ -81,7 +96,9 @@ pub fn destinations(
 }
 
 fn refuse_type(checker: &mut Checker<'_>, key: &str, kind: Option<String>) {
-    if let Some(kind) = checker.required(key, kind, "type = \"rabbitmq\", \"rocketmq\" or \"embedded\"") {
+    if let Some(kind) =
+        checker.required(key, kind, "type = \"rabbitmq\", \"rocketmq\", \"embedded\" or \"http\"")
+    {
         checker.choice(key, &kind, &TYPES);
     }
 }

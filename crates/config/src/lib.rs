@@ -15,9 +15,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use consign::effects::Options;
+use consign::once::OnceSettings;
 use consign_core::finding::Finding;
 use consign_core::route::{DestinationName, RouteTable};
 
+mod api;
 mod attempts;
 mod checker;
 mod consumer;
@@ -111,6 +114,8 @@ pub struct Config {
     pub transaction: Option<TransactionConfig>,
     /// The memory of repeats outside the database.
     pub filter: Option<FilterConfig>,
+    /// How long the requests of an idempotent API are kept.
+    pub api: Option<OnceSettings>,
     /// How late copies of an event may come: markers that are kept shorter would let them be applied again.
     pub horizon: Horizon,
     /// Where the process tells how it fares.
@@ -131,6 +136,16 @@ impl Config {
     /// Whether there is an outbox: a database that only consumers use gets none.
     pub fn produces(&self) -> bool {
         !self.routes.is_empty() || self.consumers.is_empty()
+    }
+
+    /// The destinations that are providers of effects.
+    pub fn providers(&self) -> impl Iterator<Item = (&DestinationName, &Options)> {
+        self.destinations.iter().filter_map(|(name, destination)| Some((name, destination.provider()?)))
+    }
+
+    /// Whether there are any.
+    pub fn has_effects(&self) -> bool {
+        self.providers().next().is_some()
     }
 
     /// Whether there are markers: a database that only relays use gets none.
@@ -226,6 +241,7 @@ impl Config {
             consumer,
             transaction,
             filter,
+            api,
             dashboard,
             database,
             reconcile,
@@ -241,21 +257,31 @@ impl Config {
         let of_destinations = retry::of_destinations(checker, &mut destination, retry);
         let owned_names: Vec<String> = destination.keys().cloned().collect();
         let names: Vec<&str> = owned_names.iter().map(String::as_str).collect();
-        let destinations = destination::destinations(checker, destination);
+        let destinations = destination::destinations(checker, destination, &relay.settings);
         let transaction = transaction::transaction(checker, transaction, &destinations, &names);
         let targets = targets(&route, &consumer);
         destination::check_relay(checker, &destinations, relay.settings.order, &targets);
         let policies = route::Policies { relay: retry, destinations: of_destinations };
-        let (routes, of_routes) = route::routes(checker, route, &names, &policies);
+        let routes = route::routes(checker, route, &names, &policies);
+        let routes = destination::http::check_routes(checker, &destinations, &targets, &routes);
         let around = consumer::Surroundings { destinations: &destinations, names: &names, inbox: &inbox };
         let consumers = consumer::consumers(checker, consumer, &around);
-        let others = policies.destinations.values().chain(&of_routes);
+        let of_rules =
+            routes.rules().iter().filter_map(|rule| Some((&rule.destination, rule.retry.as_ref()?)));
+        // What goes to a provider meets no marker.
+        let is_broker = |name| destinations.get(name).and_then(DestinationConfig::provider).is_none();
+        let others = policies
+            .destinations
+            .iter()
+            .chain(of_rules)
+            .filter_map(|(name, policy)| is_broker(name).then_some(policy));
         let horizon = Horizon::of(&relay.settings, others, transaction.as_ref(), &inbox, &consumers);
         horizon::check_retention(checker, &inbox, horizon);
         let filter = filter::filter(checker, filter, horizon);
         let dashboard = dashboard::dashboard(checker, dashboard);
         let neighbours = neighbour::neighbours(checker, database, store.as_ref());
         let reconcile = reconcile::reconcile(checker, reconcile, (&outboxes, &consumers, &neighbours));
+        let api = api.map(|raw| api::api(checker, &raw));
         let setup = SetupConfig {
             on_start: setup.on_start,
             sql_file: checker.file("setup.sql_file", setup.sql_file),
@@ -271,6 +297,7 @@ impl Config {
             consumers,
             transaction,
             filter,
+            api,
             horizon,
             dashboard,
             neighbours,

@@ -11,6 +11,7 @@ use consign_broker::embedded;
 use consign_broker::rabbitmq::{self, ConnectOptions, RabbitMqDestination, RabbitMqSource, TlsOptions};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
+use consign_store::Outbox;
 
 use crate::{
     Config, ConnectionUrl, ConsumerConfig, DestinationConfig, EmbeddedConfig, RabbitMqConfig, TlsFiles,
@@ -18,12 +19,14 @@ use crate::{
 };
 
 mod filter;
+pub(crate) mod providers;
 mod queues;
 pub mod rocketmq;
 pub mod running;
 mod store;
 
 pub use filter::AnyFilter;
+pub use providers::Providers;
 pub use queues::{AnyQueueCounter, QueueNumbers};
 pub use store::{
     Reach, Store, inbox_to_look, missing_schema, of_half, open_store, open_store_to, open_to_look,
@@ -34,6 +37,8 @@ pub use store::{
 pub struct Broker {
     destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
     files: BTreeMap<DestinationName, embedded::Queue>,
+    providers: Providers,
+    clock: ProcessClock,
 }
 
 impl Broker {
@@ -54,6 +59,7 @@ impl Broker {
                     let destination = destination.with_context(|| format!("destination {name}"))?;
                     AnyDestination::RocketMq(Box::new(destination))
                 }
+                DestinationConfig::Http(_) => continue,
                 DestinationConfig::Embedded(file) => {
                     let queue = open_file(file).await?;
                     let destination = queue.destination(clock.origin(), source_name(name));
@@ -63,10 +69,19 @@ impl Broker {
             };
             destinations.insert(name.clone(), Arc::new(destination));
         }
-        Ok(Self { destinations, files })
+        Ok(Self { destinations, files, providers: Providers::open(config).await?, clock })
     }
 
-    /// The destinations by name.
+    /// Brokers and providers, for the relay of an outbox.
+    pub fn destinations_of(&self, outbox: &Outbox) -> BTreeMap<DestinationName, Arc<AnyDestination>> {
+        self.destinations.clone().into_iter().chain(self.providers.destinations(outbox, self.clock)).collect()
+    }
+
+    pub const fn providers(&self) -> &Providers {
+        &self.providers
+    }
+
+    /// The brokers by name.
     pub const fn destinations(&self) -> &BTreeMap<DestinationName, Arc<AnyDestination>> {
         &self.destinations
     }
@@ -95,7 +110,9 @@ impl Broker {
                 };
                 Ok(AnySource::Embedded(Box::new(queue.source(options).holding(consumer.held_bytes))))
             }
-            None => anyhow::bail!("{place} reads from unknown destination {:?}", consumer.source),
+            Some(DestinationConfig::Http(_)) | None => {
+                anyhow::bail!("{place} reads from unknown destination {:?}", consumer.source)
+            }
         }
     }
 }

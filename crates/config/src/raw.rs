@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 mod consumer;
 mod dashboard;
 mod destination;
+mod http;
 mod rabbitmq;
 mod reconcile;
 mod rocketmq;
@@ -25,6 +26,7 @@ mod word;
 pub use consumer::{RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawStatement};
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
 pub use destination::{RawBroker, RawDestination, RawEmbedded, RawEmbeddedQueue};
+pub use http::{RawAbsent, RawAnswer, RawApi, RawFound, RawHttp, RawLookup, RawWhen};
 pub use rabbitmq::{RawBindingTable, RawExchange, RawQueue, RawQueueBinding, RawRabbitMq};
 pub use reconcile::{RawCheck, RawDatabase, RawReconcile, RawSide};
 pub use rocketmq::{RawGroup, RawRocketMq, RawTopic, RawTransaction};
@@ -45,6 +47,7 @@ pub struct Raw {
     pub consumer: Vec<RawConsumer>,
     pub transaction: Option<RawTransaction>,
     pub filter: Option<RawFilter>,
+    pub api: Option<RawApi>,
     pub dashboard: Option<RawDashboard>,
     pub database: BTreeMap<String, RawDatabase>,
     pub reconcile: RawReconcile,

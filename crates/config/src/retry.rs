@@ -1,12 +1,13 @@
 //! `[retry]`, and what destinations and routes say differently.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::route::DestinationName;
 
 use super::checker::Checker;
-use super::raw::{RawDestination, RawRetry, RawRetryPart};
+use super::raw::{RawBroker, RawDestination, RawRetry, RawRetryPart};
 
 const DAY: u64 = 86_400;
 /// A year: what is older than this and still wanted has no end.
@@ -25,11 +26,32 @@ pub fn of_destinations(
 ) -> BTreeMap<DestinationName, RetryPolicy> {
     let mut policies = BTreeMap::new();
     for (name, destination) in destinations {
-        let Some(part) = destination.retry.take() else { continue };
-        let policy = overridden(checker, &format!("destination.{name}.retry"), &part, relay);
+        let under =
+            matches!(destination.broker, Some(RawBroker::Http(_))).then(|| for_providers(checker, relay));
+        let Some(part) = destination.retry.take().or(under.map(|_| RawRetryPart::default())) else {
+            continue;
+        };
+        let policy = overridden(checker, &format!("destination.{name}.retry"), &part, under.unwrap_or(relay));
         policies.insert(DestinationName::new(name.as_str()), policy);
     }
     policies
+}
+
+/// A provider is somebody else's, and may be broken over a weekend. What `[retry]` says in so many words still holds.
+fn for_providers(checker: &Checker<'_>, relay: RetryPolicy) -> RetryPolicy {
+    let either =
+        |key: &str, written, usual| if checker.has(&format!("retry.{key}")) { written } else { usual };
+    let cap = either("cap_seconds", relay.cap, Duration::from_hours(1));
+    RetryPolicy {
+        base: either("base_seconds", relay.base, Duration::from_secs(5)).min(cap),
+        cap,
+        min_age_before_dead: either(
+            "min_age_before_dead_seconds",
+            relay.min_age_before_dead,
+            Duration::from_hours(72),
+        ),
+        ..relay
+    }
 }
 
 /// The policy `under` with the keys that are written at `key` in their places.

@@ -16,13 +16,13 @@ pub struct Policies {
     pub destinations: BTreeMap<DestinationName, RetryPolicy>,
 }
 
-/// Checks every `[[route]]` against the destinations' names; the table, and the policies of its rules.
+/// Checks every `[[route]]` against the destinations' names.
 pub fn routes(
     checker: &mut Checker<'_>,
     raw: Vec<RawRoute>,
     names: &[&str],
     policies: &Policies,
-) -> (RouteTable, Vec<RetryPolicy>) {
+) -> RouteTable {
     let mut rules: Vec<Rule> = Vec::new();
     for (index, raw) in raw.into_iter().enumerate() {
         let key = format!("route[{index}]");
@@ -51,9 +51,8 @@ pub fn routes(
             rules.push(Rule { event_type, destination, key, retry });
         }
     }
-    let of_rules = rules.iter().filter_map(|rule| rule.retry).collect();
     let table = RouteTable::new(rules, names.iter().map(|name| DestinationName::new(*name)).collect());
-    (table.with_retry(policies.destinations.clone()), of_rules)
+    table.with_retry(policies.destinations.clone())
 }
 
 fn check_event_type(checker: &mut Checker<'_>, key: &str, event_type: &str, earlier: &[Rule]) {

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::raw::{
-    Raw, RawBinding, RawBindingTable, RawCheck, RawConsumer, RawDashboard, RawDatabase, RawDeadLetter,
-    RawDestination, RawEmbedded, RawEmbeddedQueue, RawExchange, RawFilter, RawGroup, RawGuard, RawHistory,
-    RawInbox, RawOutbox, RawProxy, RawQueue, RawRabbitMq, RawReconcile, RawRelay, RawRetry, RawRetryPart,
-    RawRocketMq, RawRoute, RawSetup, RawSide, RawStatement, RawStore, RawToken, RawTopic, RawTransaction,
+    Raw, RawAbsent, RawAnswer, RawApi, RawBinding, RawBindingTable, RawCheck, RawConsumer, RawDashboard,
+    RawDatabase, RawDeadLetter, RawDestination, RawEmbedded, RawEmbeddedQueue, RawExchange, RawFilter,
+    RawFound, RawGroup, RawGuard, RawHistory, RawHttp, RawInbox, RawLookup, RawOutbox, RawProxy, RawQueue,
+    RawRabbitMq, RawReconcile, RawRelay, RawRetry, RawRetryPart, RawRocketMq, RawRoute, RawSetup, RawSide,
+    RawStatement, RawStore, RawToken, RawTopic, RawTransaction, RawWhen,
 };
 
 /// What may stand under a key.
@@ -39,7 +40,14 @@ impl Shape {
             ("topic", list(table::<RawTopic>([]))),
         ]);
         let embedded = table::<RawEmbedded>([("queue", list(table::<RawEmbeddedQueue>([])))]);
-        let types = [("rabbitmq", rabbitmq), ("rocketmq", rocketmq), ("embedded", embedded)];
+        let http = table::<RawHttp>([
+            ("answer", list(table::<RawAnswer>([("when", table::<RawWhen>([]))]))),
+            (
+                "lookup",
+                table::<RawLookup>([("found", table::<RawFound>([])), ("absent", table::<RawAbsent>([]))]),
+            ),
+        ]);
+        let types = [("rabbitmq", rabbitmq), ("rocketmq", rocketmq), ("embedded", embedded), ("http", http)];
         let destination =
             types.map(|(kind, own)| (kind, own.with(table::<RawDestination>([("retry", retry())]))));
         let consumer = table::<RawConsumer>([
@@ -61,6 +69,7 @@ impl Shape {
             ("consumer", list(consumer)),
             ("transaction", table::<RawTransaction>([])),
             ("filter", table::<RawFilter>([])),
+            ("api", table::<RawApi>([])),
             (
                 "dashboard",
                 table::<RawDashboard>([

@@ -17,10 +17,11 @@ use super::unknown::{self, Unknown};
 type Read = fn(&Source<'_>, Spanned<DeValue<'_>>, &mut Vec<Problem>) -> RawBroker;
 
 /// The types of destinations; what each of them knows is in its [`Shape`].
-pub const TYPES: [(&str, Read); 3] = [
+pub const TYPES: [(&str, Read); 4] = [
     ("rabbitmq", |source, table, problems| RawBroker::RabbitMq(source.deserialize(table, problems))),
     ("rocketmq", |source, table, problems| RawBroker::RocketMq(source.deserialize(table, problems))),
     ("embedded", |source, table, problems| RawBroker::Embedded(source.deserialize(table, problems))),
+    ("http", |source, table, problems| RawBroker::Http(source.deserialize(table, problems))),
 ];
 
 /// Where each value was written. Offsets at and beyond the text's length stand for environment variables.

@@ -8,6 +8,7 @@ use consign_core::route::DestinationName;
 use super::*;
 
 mod comparing;
+mod effects;
 mod environment;
 mod forgetting;
 mod guarding;

@@ -61,6 +61,9 @@ pub async fn check_destination(config: &Config, name: &DestinationName) -> anyho
             });
             findings.extend(place::finding(&file.path));
         }
+        Some(DestinationConfig::Http(options)) => {
+            findings.push(parts::providers::finding(name, options).await);
+        }
         None => {}
     }
     Ok(findings)
@@ -94,6 +97,7 @@ pub async fn apply(config: &Config) -> anyhow::Result<()> {
                     applied.groups
                 );
             }
+            DestinationConfig::Http(_) => {}
             DestinationConfig::Embedded(file) => {
                 parts::open_file(file).await?;
                 eprintln!("topology: {name}: {} queues are as configured", file.queues.len());

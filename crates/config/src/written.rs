@@ -51,7 +51,9 @@ impl Written {
             if before == after {
                 continue;
             }
-            if changeable(key) {
+            if is_credential(key) {
+                changed.push(key.clone());
+            } else if changeable(key) {
                 changed.push(format!("{key} {before} -> {after}"));
             } else {
                 fixed.push(key.clone());
@@ -65,6 +67,15 @@ impl fmt::Debug for Written {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "Written({} keys)", self.0.len())
     }
+}
+
+/// What a provider is told with every request: it may change at once, and is not shown.
+fn is_credential(key: &str) -> bool {
+    let Some(named) = key.strip_prefix("destination.") else { return false };
+    let own = if named.starts_with('"') { named.split_once("\".") } else { named.split_once('.') };
+    own.is_some_and(|(_, own)| {
+        ["auth", "signing_files", "headers"].iter().any(|start| own.starts_with(start))
+    })
 }
 
 fn changeable(key: &str) -> bool {

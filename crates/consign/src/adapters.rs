@@ -21,7 +21,7 @@ pub const EMBEDDED_LEASE: Duration = Duration::from_secs(10);
 
 /// The same call on the adapter at hand, whichever it is; further arms follow it.
 macro_rules! on_each {
-    ($any:expr, $adapter:ident => $call:expr $(, $arm:pat => $other:expr)*) => {
+    ($any:expr, $adapter:ident => $call:expr $(, $(#[$only:meta])? [$arm:pat] => $other:expr)*) => {
         match $any {
             #[cfg(feature = "rabbitmq")]
             Self::RabbitMq($adapter) => $call,
@@ -29,7 +29,7 @@ macro_rules! on_each {
             Self::RocketMq($adapter) => $call,
             #[cfg(feature = "embedded")]
             Self::Embedded($adapter) => $call,
-            $($arm => $other,)*
+            $($(#[$only])? $arm => $other,)*
         }
     };
 }
@@ -47,15 +47,22 @@ pub enum AnyDestination {
     /// Queues in a SQLite file.
     #[cfg(feature = "embedded")]
     Embedded(EmbeddedDestination),
+    /// A provider of effects, for the events of one outbox.
+    #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+    Http(crate::effects::Effects),
 }
 
 impl Destination for AnyDestination {
     async fn publish(&self, lane: Lane, publish: Publish) -> Outcome {
-        on_each!(self, destination => destination.publish(lane, publish).await)
+        on_each!(self, destination => destination.publish(lane, publish).await,
+            #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+            [Self::Http(effects)] => effects.publish(lane, publish).await)
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
-        on_each!(self, destination => destination.readiness_after(known).await)
+        on_each!(self, destination => destination.readiness_after(known).await,
+            #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+            [Self::Http(effects)] => effects.readiness_after(known).await)
     }
 }
 
@@ -100,19 +107,19 @@ impl Source for AnySource {
     type Receipt = AnyReceipt;
 
     async fn next(&mut self) -> Option<Delivery<AnyReceipt>> {
-        on_each!(self, source => source.next().await.map(any), Self::Shared(source) => source.next().await)
+        on_each!(self, source => source.next().await.map(any), [Self::Shared(source)] => source.next().await)
     }
 
     fn holds_up_others(&self) -> bool {
-        on_each!(self, source => source.holds_up_others(), Self::Shared(source) => source.holds_up_others())
+        on_each!(self, source => source.holds_up_others(), [Self::Shared(source)] => source.holds_up_others())
     }
 
     async fn stop(&mut self) {
-        on_each!(self, source => source.stop().await, Self::Shared(source) => source.stop().await);
+        on_each!(self, source => source.stop().await, [Self::Shared(source)] => source.stop().await);
     }
 
     async fn close(self) {
-        on_each!(self, source => source.close().await, Self::Shared(source) => source.close().await);
+        on_each!(self, source => source.close().await, [Self::Shared(source)] => source.close().await);
     }
 }
 

@@ -55,6 +55,7 @@
 //! |---|---|
 //! | `mysql`, `sqlite` | a database: MySQL 8.0.17 and MariaDB 10.6 or later, SQLite |
 //! | `rabbitmq`, `rocketmq`, `embedded` | a broker; `embedded` is a queue in a SQLite file |
+//! | `http`, `api` | effects at providers; the tower layer of idempotent APIs |
 //!
 //! All are on by default; `default-features = false` with the two that a service needs spares it the others' dependencies.
 //!
@@ -65,6 +66,7 @@
 //! - Beside a relay: [`partitions`] shares an ordered outbox with other relays, [`retention`] forgets old rows, [`faults`] tells
 //!   what is wrong with the table, [`opening`] waits for a store that is away, [`wakeup`] tells that something was committed,
 //!   [`reload`] brings new settings.
+//! - [`effects`]: calls to providers, never repeated on hope. [`once`]: requests to your own API, each run once.
 //! - [`metrics`]: what relays and consumers count and measure, for Prometheus or for a page of your own.
 //! - [`transaction`]: RocketMQ's messages that go out exactly when a local transaction commits, without an outbox.
 //! - [`clock`], [`draw`], [`shutdown`]: what the engines get from the process.
@@ -80,9 +82,13 @@ pub mod consumer;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod dialect;
 pub mod draw;
+#[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+pub mod effects;
 pub mod faults;
 pub mod inbox;
 pub mod metrics;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+pub mod once;
 pub mod opening;
 pub mod outbox;
 pub mod partitions;

@@ -10,7 +10,7 @@ use crate::shutdown::Shutdown;
 pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
 /// How often a walk begins.
-const WALK_EVERY: Duration = Duration::from_mins(1);
+pub(crate) const WALK_EVERY: Duration = Duration::from_mins(1);
 /// The most rows of a step.
 pub const STEP_ROWS_MAX: u32 = 1_000;
 /// The shortest pause between two steps.
@@ -111,7 +111,7 @@ pub fn pause_after(took: Duration) -> Duration {
 }
 
 /// Whether a drain is asked for before the pause is over.
-async fn asked_within(shutdown: &mut Shutdown, pause: Duration) -> bool {
+pub(crate) async fn asked_within(shutdown: &mut Shutdown, pause: Duration) -> bool {
     tokio::time::timeout(pause, shutdown.requested()).await.is_ok()
 }
 

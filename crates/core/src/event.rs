@@ -97,6 +97,11 @@ impl Event {
         }
     }
 
+    /// Its headers of W3C Trace Context.
+    pub fn trace_context(&self) -> impl Iterator<Item = &(String, String)> {
+        self.headers.iter().filter(|(name, _)| matches!(name.as_str(), "traceparent" | "tracestate"))
+    }
+
     /// The size that counts against byte limits: the payload plus a flat allowance for the rest.
     pub fn weight(&self) -> usize {
         const ROW_ALLOWANCE_BYTES: usize = 256;

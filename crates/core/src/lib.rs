@@ -14,6 +14,7 @@
 //! - [`delivery`], [`operation`], [`guard`], [`inbox`]: a delivery's life. [`declared`]: consumers declared in a config.
 //! - [`consumer`]: what becomes of deliveries around the inbox. [`filter`]: hints about repeats from outside the database.
 //! - [`transaction`]: messages that go out exactly when a local transaction commits.
+//! - [`effect`]: calls to providers, never repeated on hope. [`once`]: requests to an API, each run once.
 //! - [`safeguard`]: the guards by name, for tests that take one away.
 //! - [`json`], [`value`]: exact reading of payload fields.
 //! - [`trouble`]: what processes tell each other when work fails whoever's it is.
@@ -24,6 +25,7 @@
 pub mod consumer;
 pub mod declared;
 pub mod delivery;
+pub mod effect;
 pub mod event;
 pub mod filter;
 pub mod finding;
@@ -31,6 +33,7 @@ pub mod guard;
 pub mod inbox;
 pub mod json;
 pub mod lease;
+pub mod once;
 pub mod operation;
 pub mod outcome;
 pub mod ports;

@@ -2,7 +2,10 @@
 
 use std::fmt;
 use std::num::NonZeroU64;
+use std::sync::Arc;
 use std::time::Duration;
+
+use crate::effect::Ending;
 
 /// The result of one publish. Not a `Result`: no `?` can carry a failure past its classification, and there is
 /// no default and no conversion from a timeout.
@@ -32,6 +35,22 @@ pub enum Outcome {
     },
     /// Nobody knows: the message may or may not have been taken.
     Unknown(Doubt),
+    /// A provider does not take the request, and its answer is recorded when the row is given up.
+    Declined {
+        /// Why, for the row's `last_error`.
+        reason: String,
+        /// The answer.
+        ending: Arc<Ending>,
+        /// Asking again changes nothing, whatever becomes of other events.
+        for_good: bool,
+    },
+    /// An earlier copy may have had its effect, so no other one can now. That speaks against neither event nor destination.
+    Doubtful {
+        /// What is known, in words.
+        reason: String,
+        /// From when on it is worth another look; `None` leaves it to people.
+        again: Option<Duration>,
+    },
 }
 
 /// A positive answer. Each arm needs fields that only such an answer carries.
@@ -63,6 +82,8 @@ pub enum Proof {
         /// The broker's name for it.
         status: &'static str,
     },
+    /// A provider has answered, or a look-up has found the effect.
+    Answered(Arc<Ending>),
 }
 
 /// Why an outcome is unknown.
@@ -78,6 +99,13 @@ pub enum Doubt {
     Inconclusive(String),
     /// The relay stopped waiting, for instance at the end of its drain.
     Abandoned,
+    /// A provider, or a gateway before it, says that it is in trouble; it may have done the effect all the same.
+    Answered {
+        /// The HTTP status.
+        status: u16,
+        /// How long it asked to be left alone.
+        retry_after: Option<Duration>,
+    },
 }
 
 impl fmt::Display for Doubt {
@@ -87,6 +115,7 @@ impl fmt::Display for Doubt {
             Self::ConnectionLost(reason) => write!(formatter, "connection lost: {reason}"),
             Self::ChannelClosed(reason) => write!(formatter, "channel closed: {reason}"),
             Self::Inconclusive(answer) => write!(formatter, "the answer proves nothing: {answer}"),
+            Self::Answered { status, .. } => write!(formatter, "the provider answered {status}"),
             Self::Abandoned => formatter.write_str("abandoned while waiting for the outcome"),
         }
     }

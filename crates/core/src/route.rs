@@ -64,7 +64,8 @@ impl Rule {
         self.event_type.strip_suffix('*')
     }
 
-    fn takes(&self, event_type: &str) -> bool {
+    /// Whether it is a rule for events of this type.
+    pub fn takes(&self, event_type: &str) -> bool {
         self.prefix().map_or(self.event_type == event_type, |prefix| event_type.starts_with(prefix))
     }
 }
@@ -75,6 +76,16 @@ pub struct RouteTable {
     rules: Vec<Rule>,
     names: Vec<DestinationName>,
     retry: BTreeMap<DestinationName, RetryPolicy>,
+    limits: BTreeMap<DestinationName, Limits>,
+}
+
+/// A destination's own window and publish deadline, in place of the relay's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// Publishes in flight at most.
+    pub window: usize,
+    /// The longest wait for an outcome. No publish begins that its lease would cut short.
+    pub deadline: Duration,
 }
 
 /// Why an event has nowhere to go. The row waits and is loud about it; it never goes DEAD for a missing rule.
@@ -97,7 +108,18 @@ pub enum NoRoute {
 impl RouteTable {
     /// A table of `rules` over the configured destinations `names`.
     pub fn new(rules: Vec<Rule>, names: Vec<DestinationName>) -> Self {
-        Self { rules, names, retry: BTreeMap::new() }
+        Self { rules, names, ..Self::default() }
+    }
+
+    /// The same table with limits of a destination's own.
+    #[must_use]
+    pub fn with_limits(mut self, destination: DestinationName, limits: Limits) -> Self {
+        self.limits.insert(destination, limits);
+        self
+    }
+
+    pub(crate) fn limits(&self, destination: &DestinationName) -> Option<Limits> {
+        self.limits.get(destination).copied()
     }
 
     /// The same table with retry policies of its destinations' own.

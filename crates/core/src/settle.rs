@@ -1,7 +1,9 @@
 //! Settlements: what becomes of a claimed row, under its own token only.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use crate::effect::Ending;
 use crate::event::EventId;
 use crate::lease::{Lease, LeaseToken};
 use crate::outcome::Proof;
@@ -46,6 +48,7 @@ pub struct Settlement {
     trial: Trial,
     tries: Tries,
     to: Transition,
+    ending: Option<Arc<Ending>>,
 }
 
 /// What a claim knows of its row's past: how many attempts were counted, its own among them, and how old the row is.
@@ -66,7 +69,19 @@ pub enum Trial {
 
 impl Settlement {
     pub(crate) fn new(id: EventId, lease: Lease, trial: Trial, tries: Tries, to: Transition) -> Self {
-        Self { id, lease, trial, tries, to }
+        let ending =
+            if let Transition::Sent(Proof::Answered(ending)) = &to { Some(Arc::clone(ending)) } else { None };
+        Self { id, lease, trial, tries, to, ending }
+    }
+
+    /// The same with the answer that a provider declined with.
+    pub(crate) fn declined(self, ending: Arc<Ending>) -> Self {
+        Self { ending: Some(ending), ..self }
+    }
+
+    /// What a provider answered. A store records it with the settle that ends the row accordingly.
+    pub fn ending(&self) -> Option<&Arc<Ending>> {
+        self.ending.as_ref()
     }
 
     /// Another way out for the row, because the store refuses this one.

@@ -30,6 +30,7 @@ mod audit;
 mod conflicts;
 mod dead;
 mod doctor;
+mod effects;
 mod event;
 mod events;
 mod flow;
@@ -139,6 +140,7 @@ impl Site {
             ("conflict", true) => conflicts::show(visit).boxed(),
             ("reconcile", false) => reconcile::show(visit).boxed(),
             ("flow", false) => flow::show(visit).boxed(),
+            ("effects", false) => effects::show(visit).boxed(),
             ("audit", false) => audit::show(visit).boxed(),
             _ => return frame::failure(visit, &visit.not_found()),
         };

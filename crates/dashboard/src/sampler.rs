@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign::metrics::catalog::{
-    BLOCKED_AGGREGATES, EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, QUEUE_CONSUMERS, QUEUE_MESSAGES,
+    BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, QUEUE_CONSUMERS,
+    QUEUE_MESSAGES,
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
@@ -41,6 +42,8 @@ enum Ask {
     /// Of the outbox with this name.
     OldestPending(Outbox, String),
     Unsent(Outbox),
+    /// At the provider with this name.
+    Effects(Outbox, String),
     Order(OrderedOutbox),
     /// Of these consumers.
     Open(Inbox, Vec<String>),
@@ -85,6 +88,12 @@ pub fn ask_stores(
         let oldest = Ask::OldestPending(opened.table().clone(), name.clone());
         of_store.push(Question::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
         of_store.push(Question::new(Ask::Unsent(opened.table().clone()), events.into()));
+        for (provider, _) in config.providers() {
+            let open = ["doubtful", "doubled"]
+                .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
+            of_store
+                .push(Question::new(Ask::Effects(opened.table().clone(), provider.to_string()), open.into()));
+        }
         if let RelayOutbox::Ordered(ordered, _) = opened {
             let order = [FREE_PARTITIONS, BLOCKED_AGGREGATES].map(|metric| gauge(metric, &[own]));
             of_store.push(Question::new(Ask::Order(ordered.clone()), order.into()));
@@ -206,6 +215,10 @@ impl Ask {
                 let UnsentRows { new, sending, dead } = outbox.unsent().await?;
                 [new, sending, dead].map(number).into()
             }
+            Self::Effects(outbox, provider) => {
+                let open = outbox.open_effects(provider, Duration::ZERO, 0).await?;
+                [open.doubtful, open.doubled].map(number).into()
+            }
             Self::Order(ordered) => {
                 let status = ordered.order_status().await?;
                 vec![number(status.free), number(status.blocked.len() as u64)]
@@ -253,7 +266,7 @@ impl Ask {
                 }
                 is_ready
             }
-            Self::Unsent(_) | Self::Order(_) | Self::Open(..) => true,
+            Self::Unsent(_) | Self::Effects(..) | Self::Order(_) | Self::Open(..) => true,
         }
     }
 }

@@ -7,6 +7,12 @@
 pub const RECONCILE_POINTS: [&str; 4] =
     ["reconcile.mid_walk", "reconcile.after_walk", "reconcile.after_compare", "reconcile.after_second_look"];
 
+/// The points around a request to a provider, between `publish.before_first_byte` and `publish.after_outcome`.
+pub const EFFECT_POINTS: [&str; 3] = ["effect.before_doubt", "effect.after_doubt", "effect.after_head"];
+
+/// The points of a request to an idempotent API.
+pub const ONCE_POINTS: [&str; 3] = ["once.after_marker", "once.before_commit", "once.after_commit"];
+
 /// The points of relays and consumers, in the order of a row's life and of a delivery's life.
 pub const POINTS: [&str; 15] = [
     "claim.before_begin",

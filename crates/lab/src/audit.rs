@@ -15,6 +15,10 @@ pub enum Audit {
     Messages,
     /// Copies of orders.
     Copies,
+    /// Charges for orders, as they stand in the provider's ledger.
+    Charges,
+    /// Orders for the intents of an API's client, and what it was told.
+    Requests,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -97,6 +101,12 @@ SELECT COUNT(*) FROM order_copy
 JOIN purchase_order ON purchase_order.id = order_copy.order_id
 WHERE order_copy.version <> purchase_order.version OR order_copy.amount <> purchase_order.amount";
 
+/// The client has one intent, and notes in `order_copy` what it is told.
+const REQUESTS_LOST: &str =
+    "SELECT NOT EXISTS (SELECT 1 FROM order_copy JOIN purchase_order ON id = order_id)";
+
+const REQUESTS_DOUBLED: &str = "SELECT COUNT(*) - COUNT(DISTINCT version) FROM purchase_order";
+
 impl Audit {
     pub async fn take(self, place: &Place) -> anyhow::Result<Found> {
         let database = Database::open(&place.store).await?;
@@ -113,8 +123,19 @@ impl Audit {
                 doubled: count(EFFECTS_DOUBLED).await?,
                 wrong: count(EFFECTS_WRONG).await?,
             },
-            Self::Messages => {
-                collect(place, database).await?;
+            Self::Requests => Found {
+                lost: count(REQUESTS_LOST).await?,
+                doubled: count(REQUESTS_DOUBLED).await?,
+                wrong: count(COPIES_WRONG).await?,
+            },
+            Self::Messages | Self::Charges => {
+                if self == Self::Charges {
+                    for order in place.provider().await?.ledger("SELECT order_id FROM charge").await? {
+                        arrived(database, "charge", order).await?;
+                    }
+                } else {
+                    collect(place, database).await?;
+                }
                 Found {
                     lost: count(MESSAGES_LOST).await?,
                     doubled: count(MESSAGES_DOUBLED).await?,

@@ -11,8 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
+use consign::adapters::AnyDestination;
 use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerRuntime, ConsumerSettings, DeadLetters};
+use consign::effects::{Effects, Provider};
 use consign::inbox::{BuildConsumer, HandledConsumer, column};
 use consign::relay::RelayRuntime;
 use consign::reload::Reload;
@@ -42,6 +44,9 @@ pub use watched::{Deaths, Watched};
 
 /// How long nothing may move before nothing is taken to be on its way between a broker and its consumers.
 const QUIET: Duration = Duration::from_millis(600);
+
+/// The type of events that are requests to a provider.
+pub const CHARGE: &str = "ChargeRequested";
 
 /// How it is found out that a chain has come to rest.
 struct Patience {
@@ -85,6 +90,8 @@ pub struct Relaying {
     pub lease: Duration,
     /// How long a publish may take.
     pub deadline: Duration,
+    /// Where events of the type [`CHARGE`] go.
+    pub provider: Option<Arc<Provider>>,
 }
 
 impl Default for Relaying {
@@ -96,6 +103,7 @@ impl Default for Relaying {
             through: None,
             lease: Duration::from_secs(20),
             deadline: Duration::from_secs(10),
+            provider: None,
         }
     }
 }
@@ -257,20 +265,43 @@ impl Running {
             deaths: deaths.clone(),
             hands: Hands::default(),
         };
-        let destination = Watched {
-            inner: destination,
-            life: life.clone(),
-            actor,
-            deaths: deaths.clone(),
-            hands: Hands::default(),
-        };
+        let mut routes = vec![("*", name, destination)];
+        if let Some(provider) = relay.provider.clone() {
+            let table = sqlite::Outbox::new(life.database.file()?, OutboxMapping::default(), "lab");
+            routes.insert(
+                0,
+                (
+                    CHARGE,
+                    DestinationName::new("provider"),
+                    AnyDestination::Http(Effects::new(provider, &table, clock)),
+                ),
+            );
+        }
         let key = Template::parse(life.place.route()).expect("a template without fields");
-        let rule = Rule { event_type: "*".into(), destination: name.clone(), key, retry: None };
+        let (mut rules, mut destinations) = (Vec::new(), BTreeMap::new());
+        for (event_type, name, inner) in routes {
+            rules.push(Rule {
+                event_type: event_type.into(),
+                destination: name.clone(),
+                key: key.clone(),
+                retry: None,
+            });
+            destinations.insert(
+                name,
+                Arc::new(Watched {
+                    inner,
+                    life: life.clone(),
+                    actor,
+                    deaths: deaths.clone(),
+                    hands: Hands::default(),
+                }),
+            );
+        }
         let runtime = RelayRuntime {
             name: "outbox".into(),
             store: Arc::new(store),
-            destinations: BTreeMap::from([(name.clone(), Arc::new(destination))]),
-            routes: RouteTable::new(vec![rule], vec![name]),
+            routes: RouteTable::new(rules, destinations.keys().cloned().collect()),
+            destinations,
             settings: settings(relay),
             clock,
             wakeup: Wakeup::default(),
@@ -295,7 +326,7 @@ impl Running {
         let runtime = ConsumerRuntime {
             inbox: Arc::new(inbox),
             consumer: Arc::new(consumer),
-            dead_letters: Arc::new(DeadLetters::<consign::adapters::AnyDestination>::Table),
+            dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
             filter: life.place.filter()?,
             observer: Arc::new(watched::Observer { life: life.clone(), actor }),
             settings: ConsumerSettings {

@@ -82,6 +82,12 @@ impl Database {
         }
     }
 
+    /// consign's connections, where the store is a file.
+    pub fn file(&self) -> anyhow::Result<sqlite::Database> {
+        let Self::Sqlite(file, _) = self else { anyhow::bail!("the windows of effects run on files") };
+        Ok(file.clone())
+    }
+
     /// Runs a statement by itself; the rows it changed.
     pub async fn execute(&self, sql: &'static str, values: &[Bound<'_>]) -> anyhow::Result<u64> {
         Ok(match self {

@@ -57,7 +57,8 @@ use text::Language;
                   defect, or a side with consign has one."
 )]
 pub struct Arguments {
-    /// Only this scenario, or this backend: embedded, rabbitmq or rocketmq (with MySQL), or redis (with MySQL and RabbitMQ).
+    /// Only this scenario, or this backend: embedded, effects (providers and APIs),
+    /// rabbitmq or rocketmq (with MySQL), or redis (with MySQL and RabbitMQ).
     /// May be repeated. A backend without named servers takes those of `cargo xtask services urls`.
     #[arg(long, value_name = "ID|BACKEND")]
     only: Vec<String>,
@@ -120,8 +121,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 
 async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Compared>> {
     let on_servers = |word: &String| match Window::from_str(word, false) {
-        Ok(id) => !id.backends().contains(&Backend::Embedded),
-        Err(_) => Backend::ALL.iter().any(|it| *it != Backend::Embedded && it.name() == word),
+        Ok(id) => id.backends().iter().all(|it| it.needs_servers()),
+        Err(_) => Backend::ALL.iter().any(|it| it.needs_servers() && it.name() == word),
     };
     let servers = Servers::of(&arguments.servers, arguments.only.iter().any(on_servers))?;
     let chosen = choose(&arguments.only, &servers)?;
@@ -179,7 +180,7 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
             (Err(_), None) => {
                 let known: Vec<&str> = Window::ALL.iter().map(|id| id.name()).collect();
                 let text = format!(
-                    "{word:?} is neither embedded, rabbitmq, redis, rocketmq nor one of {}",
+                    "{word:?} is neither embedded, effects, rabbitmq, redis, rocketmq nor one of {}",
                     known.join(", ")
                 );
                 return Err(refused("--only", text));
@@ -191,7 +192,7 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
         let needs = match missing {
             Backend::Redis => "--mysql, --rabbitmq and --redis",
             Backend::RocketMq => "--mysql, --rocketmq and --rocketmq-name-servers",
-            Backend::RabbitMq | Backend::Embedded => "--mysql and --rabbitmq",
+            Backend::RabbitMq | Backend::Embedded | Backend::Effects => "--mysql and --rabbitmq",
         };
         return Err(refused(
             "--only",

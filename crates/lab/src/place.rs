@@ -15,6 +15,7 @@ use consign_broker::{embedded, rabbitmq, rocketmq};
 use consign_config::parts::{self, AnyFilter};
 use consign_config::{ConnectionUrl, TlsFiles};
 use consign_filter::{FilterOptions, RedisFilter};
+use consign_stub::Stub;
 use serde::{Deserialize, Serialize};
 
 pub use cluster::Cluster;
@@ -27,6 +28,8 @@ use super::mailbox::ROUTE;
 pub enum Backend {
     /// SQLite and the embedded queue.
     Embedded,
+    /// SQLite, and a stub provider or an API.
+    Effects,
     /// MySQL and RabbitMQ.
     RabbitMq,
     /// MySQL, RabbitMQ and Redis.
@@ -36,12 +39,17 @@ pub enum Backend {
 }
 
 impl Backend {
-    pub const ALL: [Self; 4] = [Self::Embedded, Self::RabbitMq, Self::Redis, Self::RocketMq];
+    pub const ALL: [Self; 5] = [Self::Embedded, Self::Effects, Self::RabbitMq, Self::Redis, Self::RocketMq];
+
+    pub const fn needs_servers(self) -> bool {
+        !matches!(self, Self::Embedded | Self::Effects)
+    }
 
     /// Its name on the command line and in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Embedded => "embedded",
+            Self::Effects => "effects",
             Self::RabbitMq => "rabbitmq",
             Self::Redis => "redis",
             Self::RocketMq => "rocketmq",
@@ -111,6 +119,12 @@ pub const DELIVERY_LEASE: Duration = Duration::from_millis(1200);
 pub const INVISIBLE: Duration = Duration::from_secs(10);
 
 impl Place {
+    /// A provider with the ledger that this place has had so far.
+    pub async fn provider(&self) -> anyhow::Result<Stub> {
+        let Store::File(path) = &self.store else { anyhow::bail!("the windows of effects run on files") };
+        Stub::start(0, &path.with_extension("ledger")).await
+    }
+
     /// How to reach RabbitMQ.
     pub fn rabbitmq(&self) -> anyhow::Result<rabbitmq::ConnectOptions> {
         let Broker::RabbitMq(address) = &self.broker else {

@@ -151,6 +151,20 @@ pub enum What {
     NoQuestion,
     /// The committed messages were found in their topic.
     Found,
+    /// The provider has charged.
+    Charged,
+    /// The provider has declined the card.
+    Declined,
+    /// A look-up at the provider found nothing.
+    NothingFound,
+    /// No copy leaves while an earlier one may be at work.
+    Withheld,
+    /// A doubtful effect is for people.
+    LeftToPeople,
+    /// The provider has forgotten the key.
+    KeyForgotten,
+    /// A request neither runs nor gets an old answer.
+    RequestRefused,
 }
 
 /// One step of a side.

@@ -5,7 +5,9 @@ use super::life::{Life, Side};
 use super::place::{Backend, Messages};
 use super::site::Bindings;
 
+mod api;
 mod backlog;
+mod payment;
 mod todo;
 
 macro_rules! scenarios {
@@ -87,12 +89,34 @@ scenarios! {
     HandleExpired, handle_expired, "handle-expired", Effects, Doubled;
     StaleOverwrite, stale_overwrite, "stale-overwrite", Copies, Wrong;
     PurgeBeforeHorizon, purge_before_horizon, "purge-before-horizon", Effects, Doubled;
+    ChargeInsideTransaction, charge_inside_transaction, "charge-inside-transaction", Charges, Wrong;
+    ChargeAfterCommit, charge_after_commit, "charge-after-commit", Charges, Lost;
+    RetryWithNewKey, retry_with_new_key, "retry-with-new-key", Charges, Doubled;
+    ResendOnHangUp, resend_on_hang_up, "resend-on-hang-up", Charges, Doubled;
+    KeyForgotten, key_forgotten, "key-forgotten", Charges, Doubled;
+    LookupTooEarly, lookup_too_early, "lookup-too-early", Charges, Doubled;
+    DeclinedIsRetried, declined_is_retried, "declined-is-retried", Charges, Lost;
+    AnswerBesideTransaction, answer_beside_transaction, "answer-beside-transaction", Requests, Doubled;
+    LockShorterThanWork, lock_shorter_than_work, "lock-shorter-than-work", Requests, Doubled;
+    TokenOnly, token_only, "token-only", Requests, Wrong;
+    LateToken, late_token, "late-token", Requests, Doubled;
 }
 
 impl Window {
     /// Where its window exists.
     pub const fn backends(self) -> &'static [Backend] {
         match self {
+            Self::ChargeInsideTransaction
+            | Self::ChargeAfterCommit
+            | Self::RetryWithNewKey
+            | Self::ResendOnHangUp
+            | Self::KeyForgotten
+            | Self::LookupTooEarly
+            | Self::DeclinedIsRetried
+            | Self::AnswerBesideTransaction
+            | Self::LockShorterThanWork
+            | Self::TokenOnly
+            | Self::LateToken => &[Backend::Effects],
             Self::RedisSetnxAlone => &[Backend::Embedded, Backend::Redis],
             // RocketMQ has send statuses and topics instead, and a message that fails holds up its message group alone.
             Self::DurableWithoutConfirms | Self::ConfirmWithoutMandatory | Self::PoisonAtTheHead => {
@@ -141,6 +165,9 @@ impl Window {
                 | Self::DiedBeforeFinalCommit
                 | Self::CheckBackGivenUp
                 | Self::CheckBackWithoutDatabase
+                | Self::ChargeInsideTransaction
+                | Self::ChargeAfterCommit
+                | Self::AnswerBesideTransaction
                 | Self::BatchAckOverUnfinished,
                 _,
             )
@@ -164,6 +191,14 @@ impl Window {
                 | Self::PoisonInAMessageGroup
                 | Self::HandleExpired
                 | Self::StaleOverwrite
+                | Self::RetryWithNewKey
+                | Self::ResendOnHangUp
+                | Self::KeyForgotten
+                | Self::LookupTooEarly
+                | Self::DeclinedIsRetried
+                | Self::LockShorterThanWork
+                | Self::TokenOnly
+                | Self::LateToken
                 | Self::PurgeBeforeHorizon,
                 _,
             ) => 0,

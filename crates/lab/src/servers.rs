@@ -117,7 +117,9 @@ impl Servers {
         let mysql = Address::plain(url.expose());
         let broker = |(_, destination): (&DestinationName, &DestinationConfig)| match destination {
             DestinationConfig::RabbitMq(broker) => Some(broker.clone()),
-            DestinationConfig::RocketMq(_) | DestinationConfig::Embedded(_) => None,
+            DestinationConfig::RocketMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {
+                None
+            }
         };
         let rabbitmq = config.destinations.iter().find_map(broker).map(|broker| Address {
             url: broker.url.expose(),
@@ -133,7 +135,8 @@ impl Servers {
             DestinationConfig::RocketMq(cluster) if !cluster.name_servers.is_empty() => Some(cluster.clone()),
             DestinationConfig::RocketMq(_)
             | DestinationConfig::RabbitMq(_)
-            | DestinationConfig::Embedded(_) => None,
+            | DestinationConfig::Embedded(_)
+            | DestinationConfig::Http(_) => None,
         };
         let rocketmq = config.destinations.iter().find_map(cluster).map(|cluster| {
             let name_servers: Vec<String> = cluster.name_servers.iter().map(ToString::to_string).collect();
@@ -146,7 +149,7 @@ impl Servers {
     pub fn backends(&self) -> Vec<Backend> {
         let both = self.mysql.is_some() && self.rabbitmq.is_some();
         let available = |backend: &Backend| match backend {
-            Backend::Embedded => true,
+            Backend::Embedded | Backend::Effects => true,
             Backend::RabbitMq => both,
             Backend::Redis => both && self.redis.is_some(),
             Backend::RocketMq => self.mysql.is_some() && self.rocketmq.is_some(),

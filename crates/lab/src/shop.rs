@@ -27,7 +27,10 @@ pub async fn open_order(life: &Life, paid: Paid) -> anyhow::Result<Transaction> 
 
 /// Appends the event of a payment.
 pub async fn append(life: &Life, tx: &mut Transaction, paid: Paid) -> anyhow::Result<()> {
-    let event = NewEvent::new("OrderPaid", paid.order_id, paid.body());
+    append_event(life, tx, NewEvent::new("OrderPaid", paid.order_id, paid.body())).await
+}
+
+pub async fn append_event(life: &Life, tx: &mut Transaction, event: NewEvent) -> anyhow::Result<()> {
     match (&life.database, tx) {
         (Database::Sqlite(store, _), Transaction::Sqlite(tx)) => {
             let outbox = sqlite::Outbox::new(store.clone(), OutboxMapping::default(), "shop");

@@ -75,7 +75,7 @@ impl Site {
 
     /// Fails, saying which, when a server that is needed cannot be reached.
     pub async fn reach(&self, backends: &[Backend]) -> anyhow::Result<()> {
-        if backends.iter().any(|backend| *backend != Backend::Embedded) {
+        if backends.iter().any(|backend| backend.needs_servers()) {
             self.mysql().await?.close().await?;
         }
         if backends.iter().any(|backend| matches!(backend, Backend::RabbitMq | Backend::Redis)) {
@@ -122,7 +122,7 @@ impl Site {
         let number = self.places.fetch_add(1, Ordering::Relaxed);
         let name = format!("{}_{number}", self.name);
         let place = match backend {
-            Backend::Embedded => Place {
+            Backend::Embedded | Backend::Effects => Place {
                 store: Store::File(self.folder.path().join(format!("{name}.db"))),
                 broker: Broker::File(self.folder.path().join(format!("{name}-queue.db"))),
                 redis: None,
@@ -156,7 +156,7 @@ impl Site {
             store: Store::Server(Address { url: url.expose(), ..address.clone() }),
             broker: match backend {
                 Backend::RocketMq => Broker::RocketMq(self.cluster()?.clone()),
-                Backend::Embedded | Backend::RabbitMq | Backend::Redis => {
+                Backend::Embedded | Backend::Effects | Backend::RabbitMq | Backend::Redis => {
                     Broker::RabbitMq(needed(self.servers.rabbitmq.as_ref(), "RabbitMQ")?.clone())
                 }
             },
@@ -185,7 +185,11 @@ impl Site {
         let (outbox, markers) = (OutboxMapping::default(), MarkerMapping::default());
         match &database {
             Database::Sqlite(store, _) => {
-                let schema = sqlite::Schema::new(store.clone()).with_outbox(outbox).with_markers(markers);
+                let schema = sqlite::Schema::new(store.clone())
+                    .with_outbox(outbox)
+                    .with_markers(markers)
+                    .with_effects()
+                    .with_requests();
                 schema.with_comparison(columns.into()).apply().await?;
             }
             Database::MySql(store) => {

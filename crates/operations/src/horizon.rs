@@ -38,6 +38,11 @@ pub async fn replay(
         "{}; see whether its consumers have applied it, and use `consign replay --force` if not",
         refusal(config, &format!("the event is older than {} days, or has no date", horizon.as_secs() / DAY)),
     );
+    if let Some(why) =
+        crate::effects::withheld(config, outbox, std::slice::from_ref(&found.event.id)).await?.values().next()
+    {
+        anyhow::bail!("the effect {why}");
+    }
     outbox
         .replay(&[found.event.id], audit)
         .await?

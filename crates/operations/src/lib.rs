@@ -2,12 +2,13 @@
 //!
 //! - *Asking*: [`trace`] follows one event, [`reconcile`] compares all of them, [`doctor`] inspects the parts, and [`rehearsal`]
 //!   shows what a message would do.
-//! - *Deciding*: [`dead`] letters; [`horizon`] says why what is old does not come again unasked.
+//! - *Deciding*: [`dead`] letters, doubtful [`effects`]; [`horizon`] says why what is old does not come again unasked.
 //! - [`places`] opens the databases of this service and of others, `reach` knows where a route leads, [`age`] reads ages.
 
 pub mod age;
 pub mod dead;
 pub mod doctor;
+pub mod effects;
 pub mod horizon;
 pub mod places;
 mod reach;

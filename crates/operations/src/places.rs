@@ -181,7 +181,9 @@ impl Receiver {
             Some(DestinationConfig::RocketMq(cluster)) => {
                 ask_within(patience, stored(cluster, &consumer.queue, event_id)).await
             }
-            None => Ok(QueueLook::Untold("its source is not in the config")),
+            Some(DestinationConfig::Http(_)) | None => {
+                Ok(QueueLook::Untold("its source is not in the config"))
+            }
         }
     }
 }

@@ -89,7 +89,7 @@ fn of(config: &Config, route: &Route, event_type: &str, queue: &str) -> Reach {
             },
             Some(_) | None => Reach::Misses,
         },
-        None => Reach::Misses,
+        Some(DestinationConfig::Http(_)) | None => Reach::Misses,
     }
 }
 

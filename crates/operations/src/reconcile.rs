@@ -8,7 +8,8 @@
 //!
 //! Keys are sorted here, on disk, so that neither collations nor indexes matter (`docs/decisions/0016`).
 //!
-//! - `effects`: the check that each consumer has. `declared`: the checks of the config. [`repair`]: what can be mended safely.
+//! - `effects`: the check that each consumer has, `provider`: that of each provider.
+//!   `declared`: the checks of the config. [`repair`]: what can be mended safely.
 //! - `walk` reads a side, `sorted` keeps its keys, `folder` keeps whatever is finished, and `outcome` is what comes of a check.
 
 use std::num::NonZeroU32;
@@ -26,6 +27,7 @@ mod declared;
 mod effects;
 mod folder;
 mod outcome;
+mod provider;
 pub mod repair;
 mod sorted;
 mod walk;
@@ -60,6 +62,8 @@ pub struct Reconciler<'r> {
 enum Check<'c> {
     Effects(&'c Receiver),
     Declared(&'c DeclaredCheck),
+    /// The effects at a destination.
+    Provider(&'c str),
     /// Stands for the consumers of a neighbour whose config cannot be read.
     Unread(&'c Silence),
 }
@@ -81,6 +85,7 @@ impl Options {
 pub fn checks(config: &Config) -> Vec<String> {
     let neighbours = places::neighbours(config);
     let mut names: Vec<String> = config.reconcile.checks.iter().map(|check| check.name.clone()).collect();
+    names.extend(config.providers().map(|(name, _)| provider::name(name)));
     let mut services = vec![(None, config)];
     for (name, neighbour) in &neighbours {
         match neighbour {
@@ -159,6 +164,7 @@ impl<'r> Reconciler<'r> {
         match self.check(name)? {
             Check::Effects(receiver) => effects::check(self, receiver, folder).await,
             Check::Declared(check) => declared::check(self, check, folder).await,
+            Check::Provider(destination) => provider::check(self, destination).await,
             Check::Unread(silence) => Err(silence.clone().into()),
         }
     }
@@ -170,6 +176,15 @@ impl<'r> Reconciler<'r> {
             || self.places.receivers.iter().find(|receiver| receiver.name == name).map(Check::Effects);
         let unread =
             || self.places.neighbours.get(name.split_once('/')?.0)?.as_ref().err().map(Check::Unread);
-        declared.or_else(effects).or_else(unread).with_context(|| format!("there is no check {name:?}"))
+        let provider = self
+            .config
+            .providers()
+            .find(|(own, _)| provider::name(own) == name)
+            .map(|(own, _)| Check::Provider(own.as_str()));
+        declared
+            .or(provider)
+            .or_else(effects)
+            .or_else(unread)
+            .with_context(|| format!("there is no check {name:?}"))
     }
 }

@@ -19,6 +19,7 @@ use crate::places::{PATIENCE, Places, Receiver, Sender, ask};
 use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
+mod provider;
 pub mod report;
 mod search;
 
@@ -92,6 +93,10 @@ impl Tracer<'_> {
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
         if let (Err(no_route), Copies::None, false) = (route, copies, config.routes.is_empty()) {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
+        }
+        if config.providers().any(|(name, _)| name.as_str() == destination) {
+            let records = ask(store.effects(std::slice::from_ref(&event.id))).await;
+            return provider::tell(&mut lines, config, (event_id, destination), &records, self.contents);
         }
         let mut asked = Vec::new();
         for receiver in &self.places.receivers {

@@ -6,6 +6,7 @@
 //! - [`options`]: what a seed decides before it runs. [`world`]: what then happens.
 //! - [`inbox`]: the consumers. [`store`], [`broker`]: the outbox's database and the broker. [`queue`], [`draw`]: the schedule and its randomness.
 //! - [`transactions`]: the check-back of transaction messages. [`panics`]: engines that panic.
+//! - [`effects`]: one effect at a provider.
 //! - [`book`], [`trace`], [`situation`]: what is written down.
 //! - [`run`]: many seeds. [`report`]: what they came to. [`shrink`], [`render`]: a failure made small, as a table.
 //! - [`guard`]: the store's guards, for the mutants of the feature `mutants`.
@@ -13,6 +14,7 @@
 pub mod book;
 pub mod broker;
 pub mod draw;
+pub mod effects;
 pub mod guard;
 pub mod inbox;
 #[cfg(feature = "mutants")]

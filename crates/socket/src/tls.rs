@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{AlertDescription, ClientConfig, Error, RootCertStore};
 
 /// TLS settings. The server certificate is always verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,6 +53,20 @@ impl Tls {
         let mut config = config.map_err(|error| TlsError(error.to_string()))??;
         config.alpn_protocols = protocol.map(|name| name.as_bytes().to_vec()).into_iter().collect();
         Ok(Self { connector: TlsConnector::from(Arc::new(config)), server_name })
+    }
+
+    /// Whether a read failed because the server does not take the client's certificate. In TLS 1.3 a client hears that only after it
+    /// has begun to write, and none of that was read (RFC 8446, section 4.4.2.4).
+    pub fn turned_away(error: &std::io::Error) -> bool {
+        use AlertDescription::{
+            BadCertificate, CertificateExpired, CertificateRequired, CertificateRevoked, UnknownCA,
+        };
+        matches!(
+            error.get_ref().and_then(|inner| inner.downcast_ref()),
+            Some(Error::AlertReceived(
+                BadCertificate | CertificateExpired | CertificateRequired | CertificateRevoked | UnknownCA
+            ))
+        )
     }
 
     /// Makes a connection to that host secure, or says why it cannot.

@@ -8,6 +8,7 @@
 //! - *The rules*: `outbox` (a file for each thing that is done with it), `ordered`, `inbox`, [`transaction`], `schema`, `findings`.
 //!   `refusals`: rows that no claim or sweep can change. `trouble`: what processes tell each other when all of a kind fails.
 //!   `process`: who runs, and whose turn it is. [`walk`]: whole tables, page by page. [`reconcile`]: what comparing them came to.
+//!   [`effect`]: doubts and results of calls to providers. [`once`]: the requests of an idempotent API.
 //! - *The seam*: `session` runs statements, whichever driver it has; `unit` keeps them whole, whoever stops waiting; `dialect`,
 //!   `failure` and [`introspection`] say what databases can do, what their errors mean, what a table really has.
 //! - *Texts*: [`mapping`] has the configured names, [`ids`] the forms of an event's id, `sql` the files, [`statement`] renders them,
@@ -23,6 +24,8 @@ pub mod destination;
 pub mod diagnostic;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod dialect;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+pub mod effect;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod failure;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
@@ -41,6 +44,8 @@ pub mod mapping;
 mod met;
 #[cfg(feature = "mysql")]
 pub mod mysql;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+pub mod once;
 pub mod order;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod ordered;

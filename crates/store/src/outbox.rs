@@ -20,11 +20,10 @@ use crate::outbox::bookmark::Bookmark;
 use crate::outbox::prepared::Prepared;
 use crate::retention::Keeping;
 use crate::session::query;
-use crate::settling::orders;
 use crate::text::Text;
 use crate::trouble;
 
-mod append;
+pub(crate) mod append;
 mod attempts;
 mod bookmark;
 pub(crate) mod claim;
@@ -165,7 +164,8 @@ impl<D: Backend> Outbox<D> {
                 let prepared =
                     Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, careful).await?;
                 let payload_bytes_max = shared.payload_bytes_max.load(Ordering::Relaxed);
-                Ok(Prepared { payload_bytes_max, ..prepared })
+                let time_zone = shared.database.time_zone().map(str::to_owned);
+                Ok(Prepared { time_zone, payload_bytes_max, ..prepared })
             }
             .boxed()
         });
@@ -200,9 +200,8 @@ impl<D: Backend> OutboxStore for Outbox<D> {
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
-        let orders = orders(batch);
         let prepared = self.prepared().await?;
-        self.noting(settle::settle(self.store(), prepared, orders, batch.repeat).await)
+        self.noting(settle::settle(self.store(), prepared, batch).await)
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {

@@ -18,7 +18,8 @@ use crate::ordered::aggregate_index;
 use crate::session::Session;
 use crate::sql::{
     ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
-    CREATE_CONSIGN_DEAD_DELIVERY, CREATE_CONSIGN_DISCREPANCY, CREATE_CONSIGN_PARKED_DELIVERY,
+    CREATE_CONSIGN_DEAD_DELIVERY, CREATE_CONSIGN_DISCREPANCY, CREATE_CONSIGN_EFFECT_DOUBT,
+    CREATE_CONSIGN_EFFECT_RESULT, CREATE_CONSIGN_IDEMPOTENCY, CREATE_CONSIGN_PARKED_DELIVERY,
     CREATE_CONSIGN_PARTITION, CREATE_CONSIGN_PROCESS, CREATE_CONSIGN_PROGRESS, CREATE_CONSIGN_RECONCILE,
     CREATE_CONSIGN_RELAY, CREATE_CONSIGN_TRANSACTION, CREATE_CONSIGN_TROUBLE, CREATE_CONSUMED_OPERATION,
     CREATE_OUTBOX_EVENT, EXTEND_CONSIGN_ATTEMPT, EXTEND_CONSIGN_CONFLICT, EXTEND_CONSIGN_DEAD_DELIVERY,
@@ -65,6 +66,7 @@ pub struct Schema<D = Database> {
 }
 
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is asked for by itself")]
 struct Tables {
     outbox: Option<OutboxMapping>,
     ordered: bool,
@@ -73,6 +75,8 @@ struct Tables {
     payload: PayloadColumn,
     transactions: bool,
     operations: bool,
+    effects: bool,
+    requests: bool,
 }
 
 impl Schema<Database> {
@@ -149,6 +153,20 @@ impl<D: Backend> Schema<D> {
         self
     }
 
+    /// With the doubts and results of effects at providers.
+    #[must_use]
+    pub fn with_effects(mut self) -> Self {
+        self.tables.effects = true;
+        self
+    }
+
+    /// With the markers and answers of an idempotent API.
+    #[must_use]
+    pub fn with_requests(mut self) -> Self {
+        self.tables.requests = true;
+        self
+    }
+
     /// The statements [`Schema::apply`] would run now, none when nothing is missing. Changes nothing.
     ///
     /// # Errors
@@ -220,6 +238,14 @@ impl Tables {
             statements.extend(own_table(session, "consign_process", CREATE_CONSIGN_PROCESS).await?);
             statements.extend(own_table(session, "consign_reconcile", CREATE_CONSIGN_RECONCILE).await?);
             statements.extend(own_table(session, "consign_discrepancy", CREATE_CONSIGN_DISCREPANCY).await?);
+        }
+        if self.effects {
+            statements.extend(own_table(session, "consign_effect_doubt", CREATE_CONSIGN_EFFECT_DOUBT).await?);
+            statements
+                .extend(own_table(session, "consign_effect_result", CREATE_CONSIGN_EFFECT_RESULT).await?);
+        }
+        if self.requests {
+            statements.extend(own_table(session, "consign_idempotency", CREATE_CONSIGN_IDEMPOTENCY).await?);
         }
         if self.transactions {
             statements.extend(own_table(session, "consign_transaction", CREATE_CONSIGN_TRANSACTION).await?);

@@ -14,11 +14,9 @@ use sqlx::{MySqlConnection, mysql::MySqlArguments};
 use sqlx::{SqliteConnection, sqlite::SqliteArguments};
 
 use crate::dialect::Dialect;
-use crate::introspection::TableShape;
-use crate::mapping::Names;
 use crate::sql::File;
 use crate::statement::bucket;
-use crate::text::Text;
+use crate::text::{Text, taken};
 use crate::unit::UnitError;
 
 mod row;
@@ -70,12 +68,27 @@ impl Session<'_> {
 
     /// The same with the optional lines of these words.
     pub(crate) fn own_where<'w>(&self, file: File, words: impl IntoIterator<Item = (&'w str, bool)>) -> Text {
-        Text::with_words(self.dialect(), file, &Names::new(), &TableShape::default(), words)
+        Text::own_where(self.dialect(), file, words)
     }
 
     /// The same for a list of `length`.
     pub(crate) fn own_list(&self, file: File, length: usize) -> Text {
-        Text::rendered(self.dialect(), &self.dialect().rendering().placeholders(bucket(length)), file)
+        self.own_list_where(file, length, [])
+    }
+
+    /// The same for a list, or so many rows, with the optional lines of these words.
+    pub(crate) fn own_list_where<'w>(
+        &self,
+        file: File,
+        length: usize,
+        words: impl IntoIterator<Item = (&'w str, bool)>,
+    ) -> Text {
+        let (present, size) = (taken(words).collect(), bucket(length));
+        Text::rendered(
+            self.dialect(),
+            &self.dialect().rendering().present(&present).placeholders(size).rows(size),
+            file,
+        )
     }
 
     /// Prepares a statement of a config or of a handler, and counts its placeholders. Nothing of a payload is in it.

@@ -24,6 +24,15 @@ impl Text {
         Self::rendered(dialect, &dialect.rendering(), file)
     }
 
+    /// The same with the optional lines of these words.
+    pub(crate) fn own_where<'w>(
+        dialect: Dialect,
+        file: File,
+        words: impl IntoIterator<Item = (&'w str, bool)>,
+    ) -> Self {
+        Self::with_words(dialect, file, &Names::new(), &TableShape::default(), words)
+    }
+
     /// Renders `file` for the names and columns at hand.
     pub(crate) fn new(dialect: Dialect, file: File, names: &Names, shape: &TableShape) -> Self {
         Self::with_words(dialect, file, names, shape, [])

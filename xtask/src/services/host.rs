@@ -14,6 +14,13 @@ pub fn program(name: &str, packages: &[&str]) -> Result<PathBuf> {
     if let Some(found) = on_path(name) {
         return Ok(found);
     }
+    install(name, packages)?;
+    on_path(name)
+        .ok_or_else(|| anyhow!(Unavailable(format!("installing {} brought no `{name}`", packages.join(" ")))))
+}
+
+/// Installs the Debian packages that bring `name`, when that is allowed.
+pub fn install(name: &str, packages: &[&str]) -> Result<()> {
     let wanted = packages.join(" ");
     if !geteuid().is_root() {
         bail!(Unavailable(format!(
@@ -35,10 +42,10 @@ pub fn program(name: &str, packages: &[&str]) -> Result<PathBuf> {
             bail!(Unavailable(format!("cannot install {wanted}: {}", message.trim())));
         }
     }
-    on_path(name).ok_or_else(|| anyhow!(Unavailable(format!("installing {wanted} brought no `{name}`"))))
+    Ok(())
 }
 
-fn on_path(name: &str) -> Option<PathBuf> {
+pub fn on_path(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file())
 }

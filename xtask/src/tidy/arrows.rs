@@ -56,6 +56,7 @@ const RULES: &[Rule] = &[
         never: &["consign", "consign-store"],
         why: "a broker adapter knows nothing of stores or of the application",
     },
+    Rule { package: "consign-stub", never: &["consign*"], why: "a judge shares no code with whom it judges" },
     Rule { package: "consign-failpoint", never: &["consign*"], why: "every crate may have crash points" },
     Rule { package: "seeded-fuzz", never: &["consign*"], why: "every crate may have fuzz targets" },
     Rule { package: "consign-output", never: &["consign*"], why: "output is text, whatever it is about" },

@@ -43,7 +43,7 @@ impl Broker {
                     config.message_type = MessageType::Normal;
                     return Ok(Self::RocketMq { config, admin: Box::new(admin) });
                 }
-                DestinationConfig::Embedded(_) => {}
+                DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {}
             }
         }
         bail!("no destination is of type rabbitmq or rocketmq: bench relay publishes to a broker")

@@ -125,7 +125,8 @@ fn cluster(config: &Config) -> anyhow::Result<(&DestinationName, &RocketMqConfig
             }
             DestinationConfig::RocketMq(_)
             | DestinationConfig::RabbitMq(_)
-            | DestinationConfig::Embedded(_) => {}
+            | DestinationConfig::Embedded(_)
+            | DestinationConfig::Http(_) => {}
         }
     }
     bail!(

@@ -1,4 +1,4 @@
-//! `consign dead list|show|requeue|discard`: what was given up on either side, and what is decided about it.
+//! `consign dead list|show|requeue|resolve|discard`: what was given up on either side, and what is decided about it.
 
 use anyhow::Context;
 use consign_config::parts;
@@ -14,6 +14,7 @@ use crate::actor::ActorArguments;
 use crate::pace::{Pace, Rate, parse_rate};
 
 mod decision;
+mod resolve;
 
 /// Of a reason, a list shows at most this many characters.
 const REASON_SHOWN: usize = 100;
@@ -25,6 +26,7 @@ const REASON_SHOWN: usize = 100;
                   consign dead requeue delivery:3 outbox:e-17 --note \"the account exists now\"\n  \
                   consign dead requeue --type OrderCreated --rate 100\n  \
                   consign dead requeue --all --yes --rate 50/s\n  \
+                  consign dead resolve e-19 --done re_123\n  \
                   consign dead discard outbox:e-18 --note TICKET-812\n  \
                   consign dead discard --reason \"too large\" --older-than 30d --dry-run\n\n\
                   Both sides in one list: DEAD rows of the outbox (outbox:EVENT_ID, or outbox/NAME:EVENT_ID when there are \
@@ -61,7 +63,15 @@ enum Action {
         json: bool,
     },
     /// Try again: an event is published under the same event id, a delivery is processed by its consumer.
-    Requeue(Choice),
+    Requeue {
+        #[command(flatten)]
+        choice: Choice,
+        /// The provider says that a doubtful effect was not done: send it under a new key. Only for events that are named.
+        #[arg(long, requires = "ids", conflicts_with = "all")]
+        new_effect: bool,
+    },
+    /// The provider says that a doubtful effect was done: record that, and send the follow-up event.
+    Resolve(resolve::Arguments),
     /// Give up for good: an event becomes DISCARDED, a delivery is noted as discarded; both stay in their tables.
     Discard(Choice),
 }
@@ -112,7 +122,10 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     match arguments.action {
         Action::List { filters, limit, json } => list(&config, &filters, limit, Form::of(json)).await,
         Action::Show { id, json } => show(&config, &id, Form::of(json)).await,
-        Action::Requeue(choice) => decide(&config, Verb::Requeue, choice).await,
+        Action::Requeue { choice, new_effect } => {
+            decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, choice).await
+        }
+        Action::Resolve(arguments) => resolve::run(&config, arguments).await,
         Action::Discard(choice) => decide(&config, Verb::Discard, choice).await,
     }
 }
@@ -233,8 +246,10 @@ async fn decide(config: &Config, verb: Verb, choice: Choice) -> anyhow::Result<E
     let decider = Decider { store: &store, config, audit: choice.actor.audit() };
     let limit = choice.limit.unwrap_or(u64::MAX);
     let refusal = match verb {
-        Verb::Requeue if !choice.force => too_old(&store, config, &ids, &choice.filters).await?,
-        Verb::Requeue | Verb::Discard => None,
+        Verb::Requeue | Verb::Renew if !choice.force => {
+            too_old(&store, config, &ids, &choice.filters).await?
+        }
+        Verb::Requeue | Verb::Renew | Verb::Discard => None,
     };
     if choice.asks() {
         if let Some(refusal) = refusal {

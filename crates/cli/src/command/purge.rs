@@ -1,7 +1,7 @@
 //! `consign purge`: deletes markers that are older than any copy of their events can be, and sent rows that nobody
 //! replays any more.
 //!
-//! - `sent`: sent rows of the outboxes. Markers are here.
+//! - `sent`: sent rows of the outboxes. `answers`: what an idempotent API keeps. Markers are here.
 
 use std::io::IsTerminal;
 use std::ops::ControlFlow;
@@ -17,6 +17,7 @@ use serde_json::json;
 
 use crate::signals;
 
+mod answers;
 mod sent;
 
 const DAY: u64 = 86_400;
@@ -41,6 +42,9 @@ pub struct Arguments {
     /// Sent rows of the outboxes.
     #[arg(long)]
     sent: bool,
+    /// Answers and markers of an idempotent API, by the ages of [api].
+    #[arg(long, conflicts_with_all = ["sent", "markers", "older_than"])]
+    answers: bool,
     /// Those applied or sent longer ago than this, such as 30d [default: retention_days of [inbox] or [[outbox]]].
     #[arg(long, value_name = "AGE", value_parser = age::parse)]
     older_than: Option<Duration>,
@@ -61,6 +65,9 @@ pub struct Arguments {
 /// Plans or purges.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
+    if arguments.answers {
+        return answers::run(&config, &arguments).await;
+    }
     if arguments.sent {
         let purge = sent::Purge {
             older_than: arguments.older_than,
@@ -89,7 +96,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 fn retention(config: &Config, arguments: &Arguments) -> Result<Duration, String> {
     if !arguments.markers {
         return Err(
-            "say what to purge: --markers purges markers of applied operations, --sent purges sent rows of the outboxes"
+            "say what to purge: --markers purges markers of applied operations, --sent purges sent rows of the outboxes, \
+             --answers what an idempotent API keeps"
                 .into(),
         );
     }

@@ -9,7 +9,7 @@ use anyhow::bail;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments, OutboxConfig};
 use consign_core::event::EventId;
-use consign_operations::horizon;
+use consign_operations::{effects, horizon};
 use consign_output::{self as output, Exit, Progress};
 use consign_store::destination::DestinationFilter;
 use consign_store::record::Audit;
@@ -97,6 +97,8 @@ struct Plan {
     newest: Option<String>,
     /// The event that was written first, whose marker is the first to go.
     first_written: Option<ReplayEvent>,
+    /// An effect among them that no relay sends again, and why.
+    withheld: Option<(EventId, String)>,
 }
 
 /// How far a replay got.
@@ -118,7 +120,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let outbox = outbox(&config, &arguments.choice)?;
     let store = parts::open_store(&config).await?;
     let mut replay = Replay::open(&store, &config, outbox, &arguments).await?;
-    let plan = replay.plan().await?;
+    let plan = replay.plan(&config).await?;
     let Some(plan) = plan else {
         eprintln!("stopped while counting: nothing was done");
         return Ok(Exit::Failed);
@@ -165,8 +167,13 @@ fn outbox<'a>(config: &'a Config, choice: &Choice) -> anyhow::Result<&'a OutboxC
     }
 }
 
-/// Why the plan must not be carried out, when a marker of one of its events may be gone.
+/// Why the plan must not be carried out, when an effect is among its events, or a marker of one may be gone.
 fn refusal(config: &Config, plan: &Plan) -> Option<String> {
+    if let Some((id, why)) = &plan.withheld {
+        return Some(format!(
+            "the effect of {id} {why}; choose by --type or --destination, or give --force: such events then become SENT again without a request"
+        ));
+    }
     let oldest = plan.first_written.as_ref().filter(|first| first.age > config.inbox.replay_horizon)?;
     let days = oldest.age.as_secs_f64() / Duration::from_hours(24).as_secs_f64();
     let oldest = format!("the oldest event chosen, {}, is {days:.1} days old", oldest.event_id);
@@ -233,12 +240,16 @@ impl Replay {
     }
 
     /// Counts what is chosen. `None` when somebody asked to stop.
-    async fn plan(&self) -> anyhow::Result<Option<Plan>> {
+    async fn plan(&self, config: &Config) -> anyhow::Result<Option<Plan>> {
         let mut plan = Plan::default();
         let mut progress = Progress::start();
         let mut after = self.after.clone();
         loop {
             let page = self.outbox.replay_page(&self.filter, after.as_deref(), PAGE).await?;
+            if plan.withheld.is_none() {
+                let ids: Vec<EventId> = page.chosen.iter().map(|event| event.event_id.clone()).collect();
+                plan.withheld = effects::withheld(config, &self.outbox, &ids).await?.into_iter().min();
+            }
             for event in page.chosen {
                 plan.events += 1;
                 if plan.newest.as_ref().is_none_or(|newest| *newest < event.at) {

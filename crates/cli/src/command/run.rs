@@ -15,6 +15,7 @@ use consign::consumer::{ConflictPolicy, ConsumerEnd, ConsumerRuntime, ConsumerSe
 use consign::faults;
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::metrics::measured::measured;
+use consign::once::{self, Once};
 use consign::partitions::{Partitioned, RelayOutbox, keep};
 use consign::relay::RelayRuntime;
 use consign::reload::{Reload, reload};
@@ -24,9 +25,9 @@ use consign_core::finding::{Finding, Severity};
 use consign_core::inbox::Inbox;
 use consign_core::relay::Totals;
 use consign_core::route::DestinationName;
-use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::reload::{Reloads, rotate};
 use crate::{retention, signals, supervisor};
 use consign_config::parts::{AnyFilter, Broker, running};
 use consign_config::{Config, ConfigArguments, ConsumerConfig, OnConflict, TransactionConfig};
@@ -40,7 +41,7 @@ use opening::Opened;
 #[command(
     after_help = "Examples:\n  consign run --config consign.toml\n  CONSIGN_CONFIG=consign.toml consign relay\n\n\
                         SIGTERM or Ctrl-C drains; a second signal ends at once, and nothing is lost either way.\n\
-                        SIGHUP reads routes, retry policies and the relay's limits again, and looks for new columns."
+                        SIGHUP reads routes, retry policies, the relay's limits and the credentials of providers again, and looks for new columns."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -104,6 +105,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let broker = Box::pin(Broker::open(&config, clock)).await?;
     let Opened { store, outboxes, inbox } = opened;
     store.warn_of_exposure();
+    telling.spawn(rotate(broker.providers().clone(), asked.tables.clone()));
     dashboard.join_others(&mut telling);
     if dashboard.is_heard() || supervisor::listens() {
         sampler::ask_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut telling);
@@ -112,7 +114,10 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
         }
     }
     let forgetful = outboxes.iter().map(|(_, outbox)| outbox.table().clone()).collect();
-    let forgetting = retention::start(&config, forgetful, &asked.shutdown);
+    let mut forgetting = retention::start(&config, forgetful, &asked.shutdown);
+    if let Some(settings) = config.api {
+        forgetting.spawn(once::forget(Once::new(store.home.clone(), settings), asked.shutdown.clone()));
+    }
     let markers = |transaction: &TransactionConfig| store.transaction_markers(transaction);
     let answering = if role.relays() {
         transactions::start(&config, markers, asked.shutdown.clone()).await?
@@ -154,7 +159,7 @@ struct Asked {
     shutdown: Shutdown,
     reload: Reload,
     /// Changes whenever the tables should be looked at again.
-    tables: watch::Receiver<()>,
+    tables: Reloads,
 }
 
 /// Runs one relay per outbox and every declared consumer, and joins them all.
@@ -181,18 +186,18 @@ async fn serve(
     };
     for (name, store) in outboxes {
         let wakeup = wakeups[&name].clone();
-        let store = Arc::new(store);
+        let (destinations, store) = (broker.destinations_of(store.table()), Arc::new(store));
         keepers.spawn(look_again(Arc::clone(&store), tables.clone(), shutdown.clone()));
         keepers.spawn(keep(
             name.clone(),
             Arc::clone(&store),
-            broker.destinations().values().cloned().collect(),
+            destinations.values().cloned().collect(),
             config.relay.partition_lease,
             shutdown.clone(),
         ));
         let (watched, outbox, stop) = (Arc::clone(&store), name.clone(), shutdown.clone());
         keepers.spawn(async move { faults::tell(&outbox, || watched.faults(), stop).await });
-        let (store, destinations) = measured(&dashboard.registry, &name, store, broker.destinations());
+        let (store, destinations) = measured(&dashboard.registry, &name, store, &destinations);
         let runtime = RelayRuntime {
             name: name.clone(),
             store: Arc::new(store),
@@ -268,7 +273,7 @@ async fn serve(
 }
 
 /// Makes the outbox look at its tables again whenever an operator asks for it.
-async fn look_again(store: Arc<RelayOutbox>, mut tables: watch::Receiver<()>, mut stop: Shutdown) {
+async fn look_again(store: Arc<RelayOutbox>, mut tables: Reloads, mut stop: Shutdown) {
     loop {
         tokio::select! {
             Ok(()) = tables.changed() => store.look_again(),

@@ -4,8 +4,9 @@ use consign_core::transaction::marker::MarkerStore;
 use std::time::Duration;
 
 use consign_config::parts::{self, Store};
-use consign_config::{Config, ConfigArguments, DestinationConfig};
+use consign_config::{Config, ConfigArguments, DestinationConfig, OutboxConfig};
 use consign_core::ports::StoreError;
+use consign_operations::effects::Open;
 use consign_output::{self as output, Exit, Table};
 use consign_store::order::OrderStatus;
 use consign_store::status::{HeldDeliveries, UntakenRows};
@@ -15,7 +16,8 @@ use tokio::time::MissedTickBehavior;
 /// What `consign status` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign status --config consign.toml\n  consign status --json\n  consign status --watch"
+    after_help = "Examples:\n  consign status --config consign.toml\n  consign status --json\n  consign status --watch\n\n\
+                  Exit code 3: a provider did an effect twice."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -36,7 +38,10 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        match document(&config, &store).await {
+        let document = document(&config, &store).await;
+        let mut effects = document.iter().filter_map(|document| document["effects"].as_array()).flatten();
+        let exit = if effects.any(|row| row["doubled"] != 0) { Exit::Findings } else { Exit::Fine };
+        match document {
             Ok(document) if arguments.json => output::print_json(&document)?,
             Ok(document) => print(&document)?,
             // Who watches wants to see the end of an outage, too.
@@ -46,7 +51,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             Err(error) => return Err(error),
         }
         if !arguments.watch {
-            return Ok(Exit::Fine);
+            return Ok(exit);
         }
     }
 }
@@ -55,7 +60,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let mut outboxes = Vec::new();
     let mut orders = Vec::new();
     let mut notes = Vec::new();
-    let mut stuck = Vec::new();
+    let (mut stuck, mut effects) = (Vec::new(), Vec::new());
     for outbox in &config.outboxes {
         let name = &outbox.name;
         let status = match store.outbox_status(config, outbox).await {
@@ -76,6 +81,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             "fenced": status.fenced,
             "untaken": status.untaken.iter().map(untaken_document).collect::<Vec<_>>(),
         }));
+        effects.extend(effect_documents(config, store, outbox, &mut notes).await?);
         stuck.extend(status.stuck.iter().map(|stuck| {
             json!({
                 "outbox": name, "way": stuck.way, "since_seconds": stuck.since.as_secs_f64(),
@@ -132,6 +138,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "outbox": outboxes,
         "order": orders,
         "stuck": stuck,
+        "effects": effects,
         "inbox": {
             "markers": inbox.markers, "conflicts": inbox.conflicts,
             "dead_deliveries": inbox.dead_deliveries, "parked_deliveries": inbox.parked,
@@ -141,6 +148,30 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "queues": queues,
         "notes": notes,
     }))
+}
+
+/// What is not in order at each provider. The first few effects that were done twice are named in `notes`.
+async fn effect_documents(
+    config: &Config,
+    store: &Store,
+    outbox: &OutboxConfig,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<Vec<Value>> {
+    const NAMED: u32 = 5;
+    let mut documents = Vec::new();
+    for (name, _) in config.providers() {
+        let open = store.outbox(outbox)?.open_effects(name.as_str(), Duration::ZERO, NAMED).await?;
+        notes.extend(
+            open.doubles
+                .iter()
+                .map(Open::doubled)
+                .map(|one| format!("the effect of {} {}", one.event_id, one.text)),
+        );
+        documents.push(json!({
+            "outbox": outbox.name, "destination": name.as_str(), "doubtful": open.doubtful, "doubled": open.doubled,
+        }));
+    }
+    Ok(documents)
 }
 
 /// What is missing, when the server ended some of the statements.
@@ -227,6 +258,7 @@ fn print(document: &Value) -> anyhow::Result<()> {
         print_rows(&["outbox", "aggregate_type", "aggregate_id", "dead", "waiting"], &blocked.into())?;
     }
     print_rows(&["outbox", "way", "since_seconds", "paused", "waiting", "reason"], &document["stuck"])?;
+    print_rows(&["outbox", "destination", "doubtful", "doubled"], &document["effects"])?;
     let inbox = ["markers", "conflicts", "dead_deliveries", "parked_deliveries"];
     print_rows(&inbox, &json!([document["inbox"]]))?;
     print_rows(&["store", "unconfirmed", "oldest_unconfirmed_seconds"], &document["transactions"])?;

@@ -31,6 +31,7 @@ mod declared;
 mod harness;
 mod held;
 mod lab;
+mod languages;
 mod losses;
 mod many_relays;
 mod metrics;

@@ -4,6 +4,7 @@
 mod conflicts;
 mod dashboard;
 mod dead;
+mod effects;
 mod neighbours;
 mod purge;
 mod reconcile;

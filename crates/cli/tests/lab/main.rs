@@ -31,6 +31,21 @@ const WINDOWS: [&str; 19] = [
     "purge-before-horizon",
 ];
 
+/// The windows at providers and APIs.
+const EFFECTS: [&str; 11] = [
+    "charge-inside-transaction",
+    "charge-after-commit",
+    "retry-with-new-key",
+    "resend-on-hang-up",
+    "key-forgotten",
+    "lookup-too-early",
+    "declined-is-retried",
+    "answer-beside-transaction",
+    "lock-shorter-than-work",
+    "token-only",
+    "late-token",
+];
+
 /// Where the lab finds servers that nobody named.
 const SERVERS: [&str; 5] = [
     "CONSIGN_TEST_MYSQL_URL",
@@ -68,7 +83,7 @@ fn every_naive_side_shows_its_defect_and_no_side_with_consign_has_one() {
     let output = lab(&["--json"]);
 
     assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
-    assert_proven(&output, "embedded", &WINDOWS);
+    assert_proven(&output, "embedded", &[&WINDOWS[..], &EFFECTS].concat());
 }
 
 /// The document has these scenarios: every naive side shows its defect, and no side with consign has one.
@@ -80,7 +95,10 @@ fn assert_proven(output: &Output, backend: &str, windows: &[&str]) {
     for scenario in scenarios {
         let figures =
             |side: &str| ["lost", "doubled", "wrong"].map(|word| scenario[side][word].as_i64().unwrap());
-        assert_eq!(scenario["backend"], backend);
+        assert_eq!(
+            scenario["backend"],
+            if EFFECTS.iter().any(|id| scenario["id"] == *id) { "effects" } else { backend }
+        );
         assert!(figures("naive").iter().any(|count| *count > 0), "{scenario}");
         assert_eq!(figures("consign"), [0, 0, 0], "{scenario}");
     }

@@ -90,7 +90,7 @@ fn place(consumer: &RawConsumer, around: &Surroundings<'_>) -> Option<(String, S
             format!("{}:{port}/{path}", broker.url.host.to_lowercase())
         }
         Some(DestinationConfig::Embedded(file)) => file.path.display().to_string(),
-        Some(DestinationConfig::RocketMq(_)) | None => source.clone(),
+        Some(DestinationConfig::RocketMq(_) | DestinationConfig::Http(_)) | None => source.clone(),
     };
     Some((broker, queue))
 }

@@ -30,6 +30,10 @@ pub fn source(
     let of_group = match source.as_deref().and_then(named) {
         Some(DestinationConfig::RocketMq(_)) => true,
         Some(DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_)) => false,
+        Some(DestinationConfig::Http(_)) => {
+            checker.refuse(&source_key, "is of type http and delivers nothing: route its follow-up events to a broker, and read there");
+            return None;
+        }
         None => group.is_some(),
     };
     let (name_key, name) = if of_group {

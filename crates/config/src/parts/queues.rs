@@ -38,7 +38,7 @@ impl Broker {
             Some(DestinationConfig::Embedded(_)) => {
                 self.files.get(name).cloned().map(AnyQueueCounter::Embedded)
             }
-            Some(DestinationConfig::RocketMq(_)) | None => None,
+            Some(DestinationConfig::RocketMq(_) | DestinationConfig::Http(_)) | None => None,
         })
     }
 }

@@ -18,6 +18,7 @@ use consign_store::{Database, Inbox, Outbox, TransactionMarkers};
 use crate::{Config, InboxConfig, OutboxConfig, RelayConfig, TransactionConfig};
 
 mod connect;
+mod effects;
 mod schema;
 mod transactions;
 
@@ -84,7 +85,11 @@ impl Store {
             let store = store.with_payload_max(outbox.payload_bytes_max.unwrap_or(u64::MAX));
             let RelayConfig { settings, partitions, name, .. } = &config.relay;
             let opened = RelayOutbox::new(store, settings.order, *partitions, name);
-            let opened = match opened.clone().looked_at().await {
+            let looking = async {
+                effects::open(config, opened.table()).await?;
+                opened.clone().looked_at().await
+            };
+            let opened = match looking.await {
                 Ok(opened) => opened,
                 Err(error @ (StoreError::Unavailable(_) | StoreError::Contended(_))) => {
                     away.push((&outbox.name, error));
@@ -124,6 +129,9 @@ impl Store {
         }
         if config.consumes() {
             findings.extend(self.inbox(config)?.findings().await?);
+        }
+        if let Some(settings) = config.api {
+            findings.push(effects::of_api(&self.home, settings).await?);
         }
         if let Some(transaction) = &config.transaction {
             let standing = self.transaction_markers(transaction).standing().await;
@@ -165,6 +173,7 @@ impl Store {
         }
         let store = self.outbox(outbox)?;
         findings.extend(store.findings().await?);
+        findings.extend(effects::findings(config, &store).await?);
         if let Some(settings) = order_settings(config) {
             findings.extend(store.ordered(settings).ordered_findings().await?);
         }

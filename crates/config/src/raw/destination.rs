@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{RawRabbitMq, RawRetryPart, RawRocketMq};
+use super::{RawHttp, RawRabbitMq, RawRetryPart, RawRocketMq};
 
 /// `[destination.NAME]`
 #[derive(Default, Serialize, Deserialize)]
@@ -23,6 +23,7 @@ pub enum RawBroker {
     RabbitMq(Box<RawRabbitMq>),
     RocketMq(Box<RawRocketMq>),
     Embedded(RawEmbedded),
+    Http(Box<RawHttp>),
 }
 
 /// `[destination.NAME]` of type embedded.

@@ -203,7 +203,7 @@ fn destinations_that_cannot_work_are_refused() {
         (
             "type = \"rabbitmq\"\n",
             "",
-            "5: destination.points.type: is missing: write type = \"rabbitmq\", \"rocketmq\" or \"embedded\"",
+            "5: destination.points.type: is missing: write type = \"rabbitmq\", \"rocketmq\", \"embedded\" or \"http\"",
         ),
         (
             "url = \"amqp:",

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::super::raw::{
-    RawBinding, RawBindingTable, RawCheck, RawConsumer, RawDashboard, RawDatabase, RawDeadLetter,
-    RawDestination, RawEmbedded, RawExchange, RawFilter, RawGroup, RawGuard, RawHistory, RawInbox, RawOutbox,
-    RawProxy, RawQueue, RawRabbitMq, RawReconcile, RawRelay, RawRetry, RawRetryPart, RawRocketMq, RawRoute,
-    RawSetup, RawSide, RawStatement, RawStore, RawToken, RawTopic, RawTransaction,
+    RawAnswer, RawApi, RawBinding, RawBindingTable, RawCheck, RawConsumer, RawDashboard, RawDatabase,
+    RawDeadLetter, RawDestination, RawEmbedded, RawExchange, RawFilter, RawGroup, RawGuard, RawHistory,
+    RawHttp, RawInbox, RawLookup, RawOutbox, RawProxy, RawQueue, RawRabbitMq, RawReconcile, RawRelay,
+    RawRetry, RawRetryPart, RawRocketMq, RawRoute, RawSetup, RawSide, RawStatement, RawStore, RawToken,
+    RawTopic, RawTransaction,
 };
 use super::super::shape::defaults;
 
@@ -40,6 +41,19 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
         ("bindings", shown(defaults::<RawBindingTable>())),
         ("[[destination.NAME.topic]]", shown(defaults::<RawTopic>())),
         ("[[destination.NAME.group]]", required("topic", shown(defaults::<RawGroup>()))),
+        ("type = \"http\"", required("second_copy", shown(defaults::<RawHttp>()))),
+        (
+            "[[destination.NAME.answer]]",
+            required("status", required("outcome", shown(defaults::<RawAnswer>()))),
+        ),
+        (
+            "[destination.NAME.lookup]",
+            required(
+                "found",
+                required("absent", required("settled_seconds", shown(defaults::<RawLookup>()))),
+            ),
+        ),
+        ("[api]", shown(defaults::<RawApi>())),
         ("[[route]]", shown(defaults::<RawRoute>())),
         ("[[consumer]]", shown(defaults::<RawConsumer>())),
         ("[[consumer.compare_history]]", required("version", shown(defaults::<RawHistory>()))),
@@ -60,7 +74,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     ] {
         assert_eq!(keys(section), expected, "section {section}");
     }
-    assert_eq!(documented.len(), 29, "a section of the page is unknown: {:?}", documented.keys());
+    assert_eq!(documented.len(), 33, "a section of the page is unknown: {:?}", documented.keys());
 }
 
 /// Tables of the page by heading: `## ` or `### ` with the section in backticks; rows `| `key` | default | meaning |`.

@@ -20,6 +20,7 @@ catalog! {
     FREE_PARTITIONS = "consign_order_free_partitions" "Partitions that no relay holds; their aggregates stand still.";
     BLOCKED_AGGREGATES = "consign_order_blocked_aggregates" "Aggregates that wait behind a DEAD event, 100 at most.";
     INBOX_OPEN = "consign_inbox_open" "Deliveries that wait in the consumer's database, for people or for their next try.";
+    EFFECTS_OPEN = "consign_effects_open" "Effects at a provider that may have been done, or were done twice.";
     QUEUE_MESSAGES = "consign_queue_messages" "Messages in the consumer's queue that wait to be delivered.";
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers that the broker has for the consumer's queue.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "What the last complete run of a check found.";

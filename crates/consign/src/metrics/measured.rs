@@ -162,9 +162,9 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
         flight.outcome = match &outcome {
             Outcome::Confirmed(_) => 0,
             Outcome::Unroutable { .. } => 1,
-            Outcome::Rejected { .. } => 2,
+            Outcome::Rejected { .. } | Outcome::Declined { .. } => 2,
             Outcome::Refused { .. } => 3,
-            Outcome::Unknown(_) => UNKNOWN,
+            Outcome::Unknown(_) | Outcome::Doubtful { .. } => UNKNOWN,
         };
         if let (Outcome::Confirmed(_), Some(created)) = (&outcome, created) {
             self.delay.observe(self.dates.age(created));

@@ -3,12 +3,13 @@
 //! - `staying`: a broker that keeps refused deliveries itself
 //! - `transaction`: a local transaction with its message in one call
 //! - `overdue`: a destination that never answers
-//! - `service`: everything from one builder; `shop`: the example, killed; `earlier`: a service of the first release
+//! - `service`: everything from one builder; `shop`, `order_api`: the examples, killed; `earlier`: a service of the first release
 //! - `relay`: when a relay claims; `wakeup`: how producers make it claim
 
 mod consumer;
 mod earlier;
 mod losses;
+mod order_api;
 mod overdue;
 mod relay;
 mod service;

@@ -113,7 +113,10 @@ where
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
             #[cfg(feature = "mutants")]
             _ if !stands(Safeguard::DeadLetterProof) => wrong::acknowledge_unproven(failed).await,
-            Outcome::Rejected { reason: why } | Outcome::Unroutable { text: why, .. } => {
+            Outcome::Rejected { reason: why }
+            | Outcome::Declined { reason: why, .. }
+            | Outcome::Doubtful { reason: why, .. }
+            | Outcome::Unroutable { text: why, .. } => {
                 let place = route.destination.as_str();
                 failed.error = ProcessError::Handler(format!("{reason}; {place} does not take it: {why}"));
                 return self.record(failed, key, report).await;

@@ -98,12 +98,15 @@ impl Circuit {
         }
     }
 
-    /// The destination answered about a message: it is healthy, whatever it said.
+    /// The destination answered about a message: it is healthy, whatever it said. A pause that it asked for stands: the answer
+    /// is to a publish from before.
     pub(super) fn answered(&mut self, now: Monotonic) {
         self.last_answer = Some(now);
         self.failures = 0;
         self.openings = 0;
-        self.state = State::Closed;
+        if !matches!(self.state, State::Open { until, asked: true } if now < until) {
+            self.state = State::Closed;
+        }
     }
 
     /// A failure that the destination must answer for. True when this opened the breaker.
@@ -117,7 +120,14 @@ impl Circuit {
         let opens = match self.state {
             State::Probing => true,
             State::Closed => self.failures >= FAILURES_TO_OPEN || retry_after.is_some(),
-            State::Open { .. } => false,
+            State::Open { until, .. } => {
+                if let Some(until) =
+                    retry_after.map(|asked| now.plus(granted(asked))).filter(|asked| *asked > until)
+                {
+                    self.state = State::Open { until, asked: true };
+                }
+                false
+            }
         };
         if opens {
             let ceiling = PAUSE_BASE.saturating_mul(1 << self.openings.min(5)).min(PAUSE_CAP);

@@ -24,6 +24,9 @@ use super::{Phase, Relay, Report};
 /// An event that may be at fault for good is tried again after this long.
 const SECOND_LOOK: Duration = Duration::from_millis(100);
 
+/// A doubtful effect is looked at so often, unless its provider needs longer.
+const DOUBT_LOOK: Duration = Duration::from_mins(1);
+
 /// When an event is given up that is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sentence {
@@ -52,6 +55,27 @@ impl<D: Draw> Relay<D> {
             Outcome::Rejected { reason } => {
                 self.answered(now, &name);
                 let to = self.blame(now, &flight, reason, Sentence::AtOnce);
+                self.push_settlement(now, flight.pending.settle(to));
+            }
+            Outcome::Declined { reason, ending, for_good } => {
+                self.answered(now, &name);
+                let to = if for_good {
+                    Transition::Dead { reason }
+                } else {
+                    self.blame(now, &flight, reason, Sentence::AtOnce)
+                };
+                self.push_settlement(now, flight.pending.settle(to).declined(ending));
+            }
+            Outcome::Doubtful { reason, again } => {
+                self.outlet(&name).circuit.probe_withdrawn(now);
+                let to = match again {
+                    Some(again) => {
+                        let delay =
+                            self.refused_delay(&flight.pending, &name).min(DOUBT_LOOK).max(granted(again));
+                        Transition::Release { delay, why: reason }
+                    }
+                    None => Transition::Dead { reason },
+                };
                 self.push_settlement(now, flight.pending.settle(to));
             }
             Outcome::Refused { reason, retry_after } => {
@@ -113,12 +137,13 @@ impl<D: Draw> Relay<D> {
             }
             // A lost connection takes everybody along; only a lone row can have caused it.
             Doubt::ConnectionLost(_) => alone,
-            Doubt::Abandoned => false,
+            Doubt::Abandoned | Doubt::Answered { .. } => false,
         };
         match doubt {
             Doubt::ConfirmTimedOut | Doubt::Inconclusive(_) | Doubt::ConnectionLost(_) => {
                 self.failed(now, name, None, &why);
             }
+            Doubt::Answered { retry_after, .. } => self.failed(now, name, *retry_after, &why),
             // Neither says anything about the destination: a closed channel speaks about its messages.
             Doubt::ChannelClosed(_) | Doubt::Abandoned => self.outlet(name).circuit.probe_withdrawn(now),
         }
@@ -127,6 +152,9 @@ impl<D: Draw> Relay<D> {
         } else {
             let delay = match doubt {
                 Doubt::Abandoned => Duration::ZERO,
+                Doubt::Answered { retry_after, .. } => {
+                    retry_after.map_or_else(|| self.refused_delay(&flight.pending, name), granted)
+                }
                 Doubt::ChannelClosed(_)
                 | Doubt::ConfirmTimedOut
                 | Doubt::Inconclusive(_)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::lease::{Claim, Pending, Publish, PublishId};
+use crate::lease::{Claim, Pending, Publish, PublishId, PublishLimits};
 use crate::ports::{Lane, Readiness};
 use crate::route::{DestinationName, Route};
 use crate::safeguard::{Safeguard, stands};
@@ -46,7 +46,7 @@ impl<D: Draw> Relay<D> {
                 Admission::Probe => outlet.circuit.probing(),
                 Admission::Full => {}
             }
-            match pending.publish(now, self.settings.publish, route.clone()) {
+            match pending.publish(now, self.publish_limits(name), route.clone()) {
                 Ok((publish, pending)) => {
                     self.take_off(now, publish, pending, route, Lane::Quarantine);
                 }
@@ -57,7 +57,8 @@ impl<D: Draw> Relay<D> {
 
     fn pump_waiting(&mut self, now: Monotonic, name: &DestinationName) {
         loop {
-            let (window, window_bytes) = (self.settings.window, self.settings.window_bytes);
+            let window = self.routes.limits(name).map_or(self.settings.window, |own| own.window);
+            let window_bytes = self.settings.window_bytes;
             let outlet = self.outlet(name);
             let Some((claim, _)) = outlet.waiting.front() else { return };
             let crowded = outlet.flights.len() >= window && stands(Safeguard::Window);
@@ -109,7 +110,11 @@ impl<D: Draw> Relay<D> {
             Admission::Probe => self.outlet(&route.destination).circuit.probing(),
             Admission::Full => {}
         }
-        match claim.start(now, self.settings.publish, route.clone()) {
+        if self.would_be_cut_short(now, &claim, &route.destination) {
+            self.withdraw(now, &route.destination, claim.release(Duration::ZERO, ""));
+            return None;
+        }
+        match claim.start(now, self.publish_limits(&route.destination), route.clone()) {
             Ok((publish, pending)) => Some(self.take_off(now, publish, pending, route, lane)),
             Err(settlement) => {
                 self.withdraw(now, &route.destination, settlement);
@@ -118,9 +123,27 @@ impl<D: Draw> Relay<D> {
         }
     }
 
+    fn publish_limits(&self, name: &DestinationName) -> PublishLimits {
+        let usual = self.settings.publish;
+        PublishLimits {
+            deadline: self.routes.limits(name).map_or(usual.deadline, |own| own.deadline),
+            ..usual
+        }
+    }
+
+    /// A request that is cut short is a doubt for nothing. In the first fifth of its lease a row always goes, or a tight
+    /// lease would let none.
+    fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
+        let margin = self.settings.publish.margin;
+        self.routes.limits(name).is_some_and(|own| {
+            let needed = own.deadline.min(self.settings.lease.saturating_sub(margin) * 4 / 5);
+            now.plus(needed + margin) > claim.lease.ends
+        })
+    }
+
     /// Whether the event's way is open, or the event is the one that tries it.
     fn is_free(&mut self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
-        let limits = self.settings.publish;
+        let limits = self.publish_limits(name);
         let patience = limits.deadline + limits.margin;
         self.ways.is_free(now, &self.routes, name, claim.event(), patience)
     }

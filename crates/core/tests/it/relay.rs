@@ -8,6 +8,7 @@ mod drain;
 mod losses;
 mod ordering;
 mod outcome;
+mod providers;
 mod publishing;
 mod reconfiguring;
 mod settling;

@@ -44,6 +44,7 @@ fn span(config: &Config, span: &Span) -> Value {
                 DestinationConfig::RabbitMq(_) => "rabbitmq",
                 DestinationConfig::RocketMq(_) => "rocketmq",
                 DestinationConfig::Embedded(_) => "embedded",
+                DestinationConfig::Http(_) => "http",
             }
         });
     let facts = [

@@ -1,6 +1,6 @@
 //! What surrounds every page: search, the other pages, and whatever is away.
 
-use consign::metrics::catalog::{DISCREPANCIES, EVENTS, INBOX_OPEN};
+use consign::metrics::catalog::{DISCREPANCIES, EFFECTS_OPEN, EVENTS, INBOX_OPEN};
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
@@ -102,11 +102,13 @@ fn navigation(visit: &Visit<'_>) -> Markup {
         ("events", "e", visit.say("Events", "事件"), 0.0),
         ("dead", "d", visit.say("Dead", "死信"), open(EVENTS, "dead") + open(INBOX_OPEN, "dead")),
         ("conflicts", "c", visit.say("Conflicts", "冲突"), open(INBOX_OPEN, "conflict")),
+        ("effects", "x", visit.say("Effects", "外部效果"), open(EFFECTS_OPEN, "*")),
         ("reconcile", "r", visit.say("Reconcile", "对账"), open(DISCREPANCIES, "*")),
         ("flow", "f", visit.say("Flow", "链路"), 0.0),
         ("doctor", "t", visit.say("Doctor", "诊断"), 0.0),
         ("audit", "a", visit.say("Audit", "审计"), 0.0),
     ];
+    let pages = pages.into_iter().filter(|(page, ..)| *page != "effects" || visit.config.has_effects());
     html! {
         nav {
             @for (page, key, name, waiting) in pages {

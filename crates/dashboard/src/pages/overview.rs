@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use consign::metrics::catalog::{
-    ACCEPTING, BLOCKED_AGGREGATES, DELIVERIES, DELIVERY_DELAY, DISCREPANCIES, EVENTS, FREE_PARTITIONS,
-    INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES, QUEUE_CONSUMERS, QUEUE_MESSAGES,
+    ACCEPTING, BLOCKED_AGGREGATES, DELIVERIES, DELIVERY_DELAY, DISCREPANCIES, EFFECTS_OPEN, EVENTS,
+    FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES, QUEUE_CONSUMERS,
+    QUEUE_MESSAGES,
 };
 use hyper::StatusCode;
 use maud::{Markup, html};
@@ -67,6 +68,8 @@ fn needs(visit: &Visit<'_>, figures: &Figures) -> BTreeMap<(Mood, String), (&'st
         (Doubtful, INBOX_OPEN, &["*", "conflict"], any, "conflicts", "conflicts: ", "冲突："),
         (Doubtful, INBOX_OPEN, &["*", "parked"], any, "doctor", "deliveries that wait for another try: ", "等待重试的投递："),
         (Doubtful, DISCREPANCIES, &[], any, "reconcile", "discrepancies: ", "对账差异："),
+        (Bad, EFFECTS_OPEN, &["*", "doubled"], any, "effects", "effects that were done twice: ", "重复执行的外部效果："),
+        (Doubtful, EFFECTS_OPEN, &["*", "doubtful"], any, "effects", "effects in doubt: ", "结果存疑的外部效果："),
     ];
     let mut needs = BTreeMap::new();
     for (rule, (mood, metric, labels, judge, page, english, chinese)) in rules.into_iter().enumerate() {

@@ -72,7 +72,7 @@ pub fn show(visit: &Visit<'_>) -> Answer {
         (table(visit.say(["Letter", "Result"], ["死信", "结果"]), rows))
     };
     let title = match task.verb {
-        Verb::Requeue => visit.say("Requeue", "重新入队"),
+        Verb::Requeue | Verb::Renew => visit.say("Requeue", "重新入队"),
         Verb::Discard => visit.say("Discard", "丢弃"),
     };
     let page = frame::page(visit, title, &content);

@@ -8,7 +8,7 @@ use consign::consumer::{Observation, Observe};
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::inbox::{ProcessError, Processed};
 use consign_core::lease::{ClaimRequest, Publish};
-use consign_core::outcome::Outcome;
+use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::{Claimed, Destination, Lane, OutboxStore, Readiness, Source, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::trouble::{Trouble, TroubleNote};
@@ -104,10 +104,11 @@ impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
         for (settlement, answer) in batch.settlements.iter().zip(&answers) {
             let what = match (answer, settlement.to()) {
                 (Settled::Fenced, _) => What::Fenced,
+                (Settled::Applied | Settled::AlreadyApplied, Transition::Dead { .. }) => What::PutAside,
                 (Settled::Applied | Settled::AlreadyApplied, Transition::Sent(_)) => What::MarkedSent,
                 (
                     Settled::Applied | Settled::AlreadyApplied,
-                    Transition::Retry { .. } | Transition::Release { .. } | Transition::Dead { .. },
+                    Transition::Retry { .. } | Transition::Release { .. },
                 ) => What::MarkedNew,
             };
             self.life.tell(self.actor, what, None);
@@ -129,9 +130,15 @@ impl<D: Destination> Destination for Watched<D> {
         let order = order(&publish);
         let outcome = self.inner.publish(lane, publish).await;
         let what = match &outcome {
+            Outcome::Confirmed(Proof::Answered(ending)) if ending.answer.status == Some(402) => {
+                What::Declined
+            }
+            Outcome::Confirmed(Proof::Answered(_)) => What::Charged,
             Outcome::Confirmed(_) => What::Confirmed,
             Outcome::Unroutable { .. } => What::Unroutable,
-            Outcome::Rejected { .. } | Outcome::Refused { .. } => What::Refused,
+            Outcome::Declined { .. } | Outcome::Rejected { .. } | Outcome::Refused { .. } => What::Refused,
+            Outcome::Doubtful { again: Some(_), .. } => What::Withheld,
+            Outcome::Doubtful { again: None, .. } => What::LeftToPeople,
             Outcome::Unknown(_) => What::Unknown,
         };
         self.life.tell(self.actor, what, order);

@@ -159,7 +159,9 @@ const fn tone(what: What) -> Tone {
         | What::DatabaseAway
         | What::StillAtWork
         | What::NoQuestion
-        | What::MemoryLost => Tone::Bad,
+        | What::MemoryLost
+        | What::NothingFound
+        | What::KeyForgotten => Tone::Bad,
         What::OrderCommitted
         | What::EventCommitted
         | What::Confirmed
@@ -169,7 +171,10 @@ const fn tone(what: What) -> Tone {
         | What::PutAside
         | What::KeyFenced
         | What::Found
-        | What::PurgeRefused => Tone::Good,
+        | What::PurgeRefused
+        | What::Charged
+        | What::LeftToPeople
+        | What::RequestRefused => Tone::Good,
         What::Started
         | What::Unroutable
         | What::Unknown
@@ -199,7 +204,9 @@ const fn tone(what: What) -> Tone {
         | What::LeftOpen
         | What::DatabaseBack
         | What::LocalRolledBack
-        | What::Replayed => Tone::Plain,
+        | What::Replayed
+        | What::Declined
+        | What::Withheld => Tone::Plain,
     }
 }
 

@@ -41,6 +41,13 @@ pub const fn actor(actor: Actor) -> &'static str {
 
 pub const fn what(what: What) -> &'static str {
     match what {
+        What::Charged => "charged",
+        What::Declined => "card declined",
+        What::NothingFound => "look-up finds nothing",
+        What::Withheld => "no copy: it waits",
+        What::LeftToPeople => "left to people",
+        What::KeyForgotten => "the key is forgotten",
+        What::RequestRefused => "request refused",
         What::Started => "starts again",
         What::Died => "dies",
         What::OrderCommitted => "commits the order",
@@ -100,6 +107,7 @@ pub const fn what(what: What) -> &'static str {
     }
 }
 
+const EFFECTS: &str = "Any database: here SQLite, and a stub provider on this machine.";
 const EVERYWHERE: &str = "Any database and any broker: embedded, and MySQL with RabbitMQ or RocketMQ.";
 
 #[expect(clippy::too_many_lines, reason = "a text for each scenario")]
@@ -333,6 +341,83 @@ pub const fn story(id: Window) -> Story {
             naive: "A nightly job empties the marker table.",
             consign: "The purge knows the retry and replay horizon and refuses an age below it; the markers are still there.",
             backends: EVERYWHERE,
+        },
+        Window::ChargeInsideTransaction => Story {
+            title: "charged inside the transaction",
+            window: "The provider is called while the transaction is open, and the process dies before COMMIT. A rollback takes no charge back.",
+            naive: "Calls the provider, then commits the order: a charge without an order.",
+            consign: "The request is a row of the same transaction. Without a commit nothing is sent.",
+            backends: EFFECTS,
+        },
+        Window::ChargeAfterCommit => Story {
+            title: "charged after the commit",
+            window: "The order is committed, and the process dies before it calls the provider.",
+            naive: "Commits, then calls: an order that nobody pays for.",
+            consign: "The request was committed with the order; the next relay sends it.",
+            backends: EFFECTS,
+        },
+        Window::RetryWithNewKey => Story {
+            title: "a new key for each attempt",
+            window: "The provider charges, and a gateway answers 503. The provider knows repeats by their key only.",
+            naive: "Draws a key for each attempt, so the retry is a new charge.",
+            consign: "The key comes from the event's id. The retry gets the first answer.",
+            backends: EFFECTS,
+        },
+        Window::ResendOnHangUp => Story {
+            title: "sent again after a hang-up",
+            window: "A provider without keys charges and hangs up. That looks exactly like an idle connection that was closed.",
+            naive: "Its client library sends once more when the connection closes before an answer.",
+            consign: "A byte has left, so nobody knows. The event goes DEAD for people, and no copy follows.",
+            backends: EFFECTS,
+        },
+        Window::KeyForgotten => Story {
+            title: "the provider forgot the key",
+            window: "An answer is lost, and the retry comes after the provider has forgotten the key.",
+            naive: "Retries under the same key, however late.",
+            consign: "Knows since when the effect is in doubt and how long keys are kept. After that it is for people.",
+            backends: EFFECTS,
+        },
+        Window::LookupTooEarly => Story {
+            title: "looked up too early",
+            window: "The connection is lost while the provider is still at work. A look-up finds nothing yet.",
+            naive: "Takes that for proof, and sends again.",
+            consign: "Nothing found counts only after the provider's longest work. The next look-up finds the charge.",
+            backends: EFFECTS,
+        },
+        Window::DeclinedIsRetried => Story {
+            title: "a declined card is retried",
+            window: "The provider answers 402. That is a decision, and no outage.",
+            naive: "Retries and gives up. The order stays paid, and its customer is never told.",
+            consign: "The answer is recorded with a follow-up event, and the shop marks the order declined.",
+            backends: EFFECTS,
+        },
+        Window::AnswerBesideTransaction => Story {
+            title: "the answer is stored apart",
+            window: "An API commits an order and dies before it answers. The client sends its request again.",
+            naive: "Stores key and answer after the commit, so the repeat finds nothing.",
+            consign: "Key, order and answer are one transaction. The repeat gets that answer.",
+            backends: EFFECTS,
+        },
+        Window::LockShorterThanWork => Story {
+            title: "the lock ends before the work",
+            window: "A handler takes longer than the lock on its key lasts, and the client repeats its request meanwhile.",
+            naive: "The repeat finds the lock expired and runs beside the first request.",
+            consign: "The open transaction is the lock. The repeat waits for it and gets its answer.",
+            backends: EFFECTS,
+        },
+        Window::TokenOnly => Story {
+            title: "the same key, another amount",
+            window: "A client uses a key a second time, for another amount.",
+            naive: "Replays the old answer. The client believes in an order that does not exist.",
+            consign: "The marker has the request's fingerprint: 422.",
+            backends: EFFECTS,
+        },
+        Window::LateToken => Story {
+            title: "a repeat after the purge",
+            window: "Old keys are deleted. A client that was offline for long sends its request again.",
+            naive: "Knows nothing of the key, and makes the order again.",
+            consign: "Keys carry their date, and one that is older than markers are kept gets 410.",
+            backends: EFFECTS,
         },
     }
 }

@@ -39,6 +39,13 @@ pub const fn actor(actor: Actor) -> &'static str {
 
 pub const fn what(what: What) -> &'static str {
     match what {
+        What::Charged => "已扣款",
+        What::Declined => "被拒付",
+        What::NothingFound => "查询不到",
+        What::Withheld => "不重发，等待",
+        What::LeftToPeople => "交由人工",
+        What::KeyForgotten => "幂等键已被遗忘",
+        What::RequestRefused => "请求被拒绝",
         What::Started => "重新启动",
         What::Died => "进程死亡",
         What::OrderCommitted => "提交订单",
@@ -98,6 +105,7 @@ pub const fn what(what: What) -> &'static str {
     }
 }
 
+const EFFECTS: &str = "任何数据库：此处为 SQLite 和本机上的模拟服务商。";
 const EVERYWHERE: &str = "任何数据库和任何中间件：内嵌队列，以及 MySQL 加 RabbitMQ 或 RocketMQ。";
 
 #[expect(clippy::too_many_lines, reason = "a text for each scenario")]
@@ -298,6 +306,83 @@ pub const fn story(id: Window) -> Story {
             naive: "夜间任务清空标记表。",
             consign: "清理命令知道重试与重放的期限，拒绝更短的保留时间；标记仍然在。",
             backends: EVERYWHERE,
+        },
+        Window::ChargeInsideTransaction => Story {
+            title: "在事务内扣款",
+            window: "事务尚未提交就调用服务商，进程在 COMMIT 之前崩溃。回滚撤不回已经发生的扣款。",
+            naive: "先调用服务商再提交订单：扣了款却没有订单。",
+            consign: "请求是同一事务中的一行。没有提交就不会发出。",
+            backends: EFFECTS,
+        },
+        Window::ChargeAfterCommit => Story {
+            title: "提交之后再扣款",
+            window: "订单已经提交，进程在调用服务商之前崩溃。",
+            naive: "先提交再调用：订单永远没有扣款。",
+            consign: "请求随订单一同提交，由下一个 relay 发出。",
+            backends: EFFECTS,
+        },
+        Window::RetryWithNewKey => Story {
+            title: "每次重试换一个键",
+            window: "服务商已经扣款，网关却返回 503。服务商只凭幂等键识别重复请求。",
+            naive: "每次尝试都生成新键，重试就成了第二笔扣款。",
+            consign: "幂等键来自事件 ID，重试得到的是第一次的答复。",
+            backends: EFFECTS,
+        },
+        Window::ResendOnHangUp => Story {
+            title: "连接断开后重发",
+            window: "不支持幂等键的服务商扣款后断开连接，看上去和空闲连接被关闭一模一样。",
+            naive: "客户端库发现连接在答复前关闭，便自动重发。",
+            consign: "只要发出过一个字节，结果就是未知。事件转为 DEAD 交由人工，不再重发。",
+            backends: EFFECTS,
+        },
+        Window::KeyForgotten => Story {
+            title: "服务商已忘记幂等键",
+            window: "答复丢失，而重试到达时服务商已经忘记了这个键。",
+            naive: "无论隔了多久，都用同一个键重试。",
+            consign: "记录存疑的起始时间，也知道键的保留期限；过期后交由人工。",
+            backends: EFFECTS,
+        },
+        Window::LookupTooEarly => Story {
+            title: "查询得太早",
+            window: "连接断开时服务商仍在处理，此时查询还查不到。",
+            naive: "把查不到当作没有执行，于是重发。",
+            consign: "超过服务商的最长处理时间后，查不到才算数。下一次查询找到了这笔扣款。",
+            backends: EFFECTS,
+        },
+        Window::DeclinedIsRetried => Story {
+            title: "把拒付当故障重试",
+            window: "服务商返回 402。这是业务结论，而不是故障。",
+            naive: "反复重试后放弃。订单仍显示已支付，顾客毫不知情。",
+            consign: "答复与后续事件一同记录，商店据此把订单标为拒付。",
+            backends: EFFECTS,
+        },
+        Window::AnswerBesideTransaction => Story {
+            title: "答复存在事务之外",
+            window: "API 提交订单后、答复之前崩溃，客户端重发请求。",
+            naive: "提交之后才保存键和答复，重发时什么也查不到。",
+            consign: "键、订单和答复在同一个事务里，重发得到原来的答复。",
+            backends: EFFECTS,
+        },
+        Window::LockShorterThanWork => Story {
+            title: "锁比处理先到期",
+            window: "处理时间超过了键上锁的有效期，客户端在此期间重发。",
+            naive: "重发的请求发现锁已过期，与第一个请求同时执行。",
+            consign: "未提交的事务就是锁。重发的请求等它结束，并得到它的答复。",
+            backends: EFFECTS,
+        },
+        Window::TokenOnly => Story {
+            title: "同一个键，不同的金额",
+            window: "客户端把用过的键用于另一个金额。",
+            naive: "照样返回旧答复，客户端以为新金额的订单已经生成。",
+            consign: "标记里存有请求的指纹：返回 422。",
+            backends: EFFECTS,
+        },
+        Window::LateToken => Story {
+            title: "清理之后才到的重发",
+            window: "旧的键已被删除，长期离线的客户端又发来同一个请求。",
+            naive: "不认识这个键，于是再下一单。",
+            consign: "键自带时间，早于标记保留期的键得到 410。",
+            backends: EFFECTS,
         },
     }
 }

@@ -1,6 +1,6 @@
 //! Requeue and discard: small batches, each in a transaction of its own with its lines of the audit.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use consign_config::Config;
 use consign_config::parts::Store;
@@ -8,6 +8,7 @@ use consign_core::event::EventId;
 use consign_store::record::Audit;
 
 use super::letter::{self, Letter, LetterId};
+use crate::effects;
 
 /// Decides in somebody's name.
 pub struct Decider<'a> {
@@ -24,6 +25,8 @@ const MAYBE_SENT: &str = "; an earlier publish of it may have reached its consum
 pub enum Verb {
     /// Try again.
     Requeue,
+    /// Try again under a new key, whatever came of earlier copies at a provider.
+    Renew,
     /// Give up for good.
     Discard,
 }
@@ -32,7 +35,7 @@ impl Verb {
     /// What became of a letter.
     pub const fn done(self) -> &'static str {
         match self {
-            Self::Requeue => "requeued",
+            Self::Requeue | Self::Renew => "requeued",
             Self::Discard => "discarded",
         }
     }
@@ -40,7 +43,8 @@ impl Verb {
     const fn meaning(self, id: &LetterId) -> &'static str {
         match (self, id) {
             (Self::Requeue, LetterId::Event { .. }) => "a relay publishes it again under the same event id",
-            (Self::Requeue, LetterId::Delivery(_)) => "its consumer processes it again",
+            (Self::Renew, LetterId::Event { .. }) => "a relay sends it as a new effect, under a new key",
+            (Self::Requeue | Self::Renew, LetterId::Delivery(_)) => "its consumer processes it again",
             (Self::Discard, _) => "it stays in its table",
         }
     }
@@ -48,7 +52,7 @@ impl Verb {
     /// The statuses an event must have.
     const fn statuses(self) -> &'static str {
         match self {
-            Self::Requeue => "DEAD",
+            Self::Requeue | Self::Renew => "DEAD",
             Self::Discard => "NEW or DEAD",
         }
     }
@@ -64,18 +68,31 @@ impl Decider<'_> {
         verb: Verb,
         batch: &[LetterId],
     ) -> anyhow::Result<Vec<anyhow::Result<String>>> {
-        let decided = self.carry_out(verb, batch).await?;
+        let withheld = self.withheld(verb, batch).await?;
+        let why_withheld = |id: &LetterId| withheld.get(&event_id(id)?);
+        let free: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
+        let decided = self.carry_out(verb, &free).await?;
         let maybe_sent = self.maybe_sent(batch).await;
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
             let doubt = if maybe_sent.contains(id) { MAYBE_SENT } else { "" };
             results.push(if decided.contains(id) {
                 Ok(format!("{}{doubt}", verb.meaning(id)))
+            } else if let Some(why) = why_withheld(id) {
+                Err(anyhow::anyhow!("the effect {why}"))
             } else {
                 Err(self.unchanged(id, verb.statuses()).await)
             });
         }
         Ok(results)
+    }
+
+    async fn withheld(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<HashMap<EventId, String>> {
+        let (Verb::Requeue, [LetterId::Event { outbox: name, .. }, ..]) = (verb, batch) else {
+            return Ok(HashMap::new());
+        };
+        let outbox = self.store.outbox(letter::outbox(self.config, name.as_deref())?)?;
+        effects::withheld(self.config, &outbox, &batch.iter().filter_map(event_id).collect::<Vec<_>>()).await
     }
 
     /// Those events of the batch that may have reached the broker. Whoever cannot be asked knows of none.
@@ -100,6 +117,7 @@ impl Decider<'_> {
                 let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
                 let changed = match verb {
                     Verb::Requeue => store.outbox(outbox)?.requeue_dead(&ids, audit).await?,
+                    Verb::Renew => store.outbox(outbox)?.renew_effects(&ids, audit).await?,
                     Verb::Discard => store.outbox(outbox)?.discard(&ids, audit).await?,
                 };
                 decided.extend(
@@ -113,7 +131,7 @@ impl Decider<'_> {
                 for id in ids {
                     let LetterId::Delivery(number) = id else { continue };
                     let changed = match verb {
-                        Verb::Requeue => inbox.requeue_dead_delivery(*number, audit).await?,
+                        Verb::Requeue | Verb::Renew => inbox.requeue_dead_delivery(*number, audit).await?,
                         Verb::Discard => inbox.discard_dead_delivery(*number, audit).await?,
                     };
                     if changed {

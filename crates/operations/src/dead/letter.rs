@@ -6,6 +6,7 @@ use std::str::FromStr;
 use anyhow::{Context, bail};
 use consign_config::{Config, OutboxConfig};
 use consign_core::delivery::Message;
+use consign_core::event::EventId;
 use consign_core::event::Headers;
 use consign_output::Payload;
 use consign_store::record::{DeadDeliveryRecord, DeadEvent};
@@ -226,6 +227,16 @@ impl Letter {
             }
             Self::Delivery(delivery) => Some(Payload::new(&delivery.payload, delivery.payload_bytes)),
         }
+    }
+}
+
+/// The event that somebody means, and its outbox.
+pub fn event<'c>(config: &'c Config, text: &str) -> anyhow::Result<(&'c OutboxConfig, EventId)> {
+    match LetterId::meant(config, text)? {
+        LetterId::Event { outbox: name, event_id } => {
+            Ok((outbox(config, name.as_deref())?, EventId::stored(event_id)))
+        }
+        LetterId::Delivery(_) => anyhow::bail!("{text} is a delivery: name an event"),
     }
 }
 

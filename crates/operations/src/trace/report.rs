@@ -58,6 +58,8 @@ pub enum Reason {
     DeadLetterQueue,
     /// The broker tells nothing about single messages.
     Unaskable,
+    /// A request has left for a provider, and no answer is recorded.
+    Doubtful,
     /// Older rows were not looked at.
     NotSearched,
 }
@@ -129,6 +131,7 @@ impl Reason {
             Self::Undeclared => "undeclared",
             Self::DeadLetterQueue => "dead_letter_queue",
             Self::Unaskable => "unaskable",
+            Self::Doubtful => "doubtful",
             Self::NotSearched => "not_searched",
         }
     }
@@ -156,6 +159,7 @@ impl Reason {
             }
             Self::DeadLetterQueue => "look into the queue of the dead letters",
             Self::Unaskable => "a copy does no harm, since consumers know it by its id and its key",
+            Self::Doubtful => "the provider knows",
             Self::NotSearched => "trace the event's id, or create an index on the column",
         }
     }
@@ -247,6 +251,11 @@ impl<'r> Lines<'r> {
     pub fn unknown(&mut self, (handoff, place): (Handoff, &str), reason: Reason, why: &str) {
         self.fact((handoff, place), Evidence::Unknown, None, why);
         self.gap(format!("the {} at {place}", handoff.word()), reason, why);
+    }
+
+    /// Takes back what was said to be unknown for this reason.
+    pub fn withdraw(&mut self, reason: Reason) {
+        self.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
     }
 
     /// Something beside the steps that nobody can tell.

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 
 use super::report::{Evidence, Handoff, Lines, Reason, Report};
 use super::{ATTEMPTS_MAX, Found, Tracer, judge, markers_kept};
-use crate::places::{Answer, Places, Receiver, Sender, Silence, ask};
+use crate::places::{Answer, Receiver, Sender, Silence, ask};
 
 /// Of an aggregate or a key, so many of the newest events are followed.
 const EVENTS_MAX: u32 = 20;
@@ -89,7 +89,7 @@ async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Answer<bo
             Ok(None) | Err(_) => {}
         }
     }
-    if followed != Ok(true) && forgotten(tracer.places, report, id).await {
+    if followed != Ok(true) && forgotten(tracer, report, id).await {
         return Ok(true);
     }
     followed
@@ -100,18 +100,32 @@ fn has_no_outbox(sender: &Sender, silence: &Silence) -> bool {
     silence.reason == Reason::Unfit && !sender.config.produces()
 }
 
-/// An event whose row is gone while its attempts are still recorded.
-async fn forgotten(places: &Places, report: &mut Report, id: &EventId) -> bool {
-    for Sender { name, outbox, store, .. } in &places.senders {
+/// An event whose row is gone while its attempts or its result are still recorded.
+async fn forgotten(tracer: Tracer<'_>, report: &mut Report, id: &EventId) -> bool {
+    for Sender { name, outbox, store, config, .. } in &tracer.places.senders {
         let Ok(store) = store else { continue };
-        let Ok(Some(attempts)) = ask(store.attempts(id, ATTEMPTS_MAX)).await else { continue };
-        if attempts.is_empty() {
+        let attempts = ask(store.attempts(id, ATTEMPTS_MAX)).await.ok().flatten().unwrap_or_default();
+        let records =
+            if config.has_effects() { ask(store.effects(std::slice::from_ref(id))).await.ok() } else { None };
+        let provider = records
+            .and_then(|records| Some((records.results.get(id.as_str())?.destination.clone(), records)));
+        if attempts.is_empty() && provider.is_none() {
             continue;
         }
         let mut lines = Lines::of(id.as_str(), report);
         let why = format!("its row is gone: {}", deletion(outbox));
         lines.unknown((Handoff::Intent, name), Reason::RowGone, &why);
         judge::attempts(&mut lines, "broker", &attempts);
+        if let Some((destination, records)) = provider {
+            super::provider::tell(
+                &mut lines,
+                config,
+                (id.as_str(), &destination),
+                &Ok(records),
+                tracer.contents,
+            );
+            return true;
+        }
         let why = "the payload went with the row, and consumers form their keys from it";
         lines.unknown((Handoff::Effect, "consumers"), Reason::RowGone, why);
         return true;

@@ -48,6 +48,11 @@ impl Ids {
         self.kind.key(id.strip_prefix(self.prefix.as_str())?)
     }
 
+    /// The id of an event that is to have this UUID; `None` where the table numbers its rows.
+    pub(crate) fn of_uuid(&self, uuid: &EventId) -> Option<EventId> {
+        (!matches!(self.kind, IdKind::Number { .. })).then(|| EventId::stored(self.named(uuid.to_string())))
+    }
+
     fn named(&self, text: String) -> String {
         if self.prefix.is_empty() { text } else { format!("{}{text}", self.prefix) }
     }

@@ -195,7 +195,7 @@ impl Database {
         let trust = Arc::new(Trust::default());
         let reserve =
             || Arc::new(Reserve::new(Arc::clone(&connect), options.connect_timeout, Arc::clone(&trust)));
-        let general = pool_options(options, &trust).max_connections(options.connections_max.max(1));
+        let general = pool_options(options, &trust, RESET).max_connections(options.connections_max.max(1));
         Self {
             claims: reserve(),
             settles: reserve(),
@@ -206,6 +206,24 @@ impl Database {
             plain: options.encryption == Encryption::Off,
             unit_timeout: options.unit_timeout,
         }
+    }
+
+    /// The same server with a pool for the requests of an API. The server ends a session of it that is `silent` for so long, and
+    /// with it the hold of a process that hangs; nothing in one commits by itself, also after a deadlock.
+    pub(crate) fn for_requests(&self, connections: u32, silent: Duration) -> Self {
+        let seconds = silent.as_secs().max(1);
+        let mut options = Options::new("");
+        options.connect_timeout = self.general.options().get_acquire_timeout();
+        let pool = pool_options(&options, &self.trust, "ROLLBACK").max_connections(connections.max(1));
+        let pool = pool.idle_timeout(Duration::from_secs(seconds) / 3).after_connect(move |connection, _| {
+            async move {
+                prepare_session(connection).await?;
+                let set = format!("SET SESSION autocommit = 0, wait_timeout = {seconds}");
+                raw_sql(AssertSqlSafe(set)).execute(connection).await.map(drop)
+            }
+            .boxed()
+        });
+        Self { general: pool.connect_lazy_with(self.options.as_ref().clone()), ..self.clone() }
     }
 
     /// The pool behind inbox transactions; for producers that have none of their own.
@@ -497,7 +515,7 @@ impl Trust {
     }
 }
 
-fn pool_options(options: &Options, trust: &Arc<Trust>) -> MySqlPoolOptions {
+fn pool_options(options: &Options, trust: &Arc<Trust>, reset: &'static str) -> MySqlPoolOptions {
     let (on_acquire, on_release) = (Arc::clone(trust), Arc::clone(trust));
     MySqlPoolOptions::new()
         .acquire_timeout(options.connect_timeout)
@@ -520,7 +538,7 @@ fn pool_options(options: &Options, trust: &Arc<Trust>) -> MySqlPoolOptions {
                 if !admitted {
                     return Ok(false);
                 }
-                match tokio::time::timeout(CLEANUP_LIMIT, raw_sql(RESET).execute(connection)).await {
+                match tokio::time::timeout(CLEANUP_LIMIT, raw_sql(reset).execute(connection)).await {
                     Ok(result) => result.map(|_| true),
                     Err(_) => Err(sqlx::Error::Protocol("no answer to ROLLBACK".into())),
                 }

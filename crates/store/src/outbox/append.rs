@@ -78,11 +78,7 @@ impl<D: Backend> Outbox<D> {
         events: Vec<NewEvent>,
     ) -> Result<Vec<EventId>, AppendError> {
         let prepared = self.prepared().await?;
-        let appending = Appending {
-            names: self.mapping().names(),
-            prepared: &prepared,
-            time_zone: self.store().time_zone(),
-        };
+        let appending = Appending { prepared: &prepared };
         let result = appending.run(session, events).await;
         if matches!(result, Err(AppendError::Store(StoreError::Schema(_)) | AppendError::NoColumn { .. })) {
             self.shared.prepared.forget();
@@ -91,15 +87,13 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-struct Appending<'a> {
-    names: &'a crate::mapping::Names,
-    prepared: &'a Prepared,
-    time_zone: Option<&'a str>,
+pub(crate) struct Appending<'a> {
+    pub(crate) prepared: &'a Prepared,
 }
 
 impl Appending<'_> {
     /// Checks all events, then inserts them in as few statements as the packet limit allows.
-    async fn run(
+    pub(crate) async fn run(
         &self,
         session: &mut Session<'_>,
         events: Vec<NewEvent>,
@@ -141,7 +135,7 @@ impl Appending<'_> {
     async fn insert(&self, session: &mut Session<'_>, events: &[Appended]) -> Result<i128, AppendError> {
         let (dialect, shape) = (session.dialect(), &self.prepared.shape);
         let present = shape.present();
-        let rendering = dialect.rendering().names(self.names).present(&present).rows(events.len());
+        let rendering = dialect.rendering().names(&self.prepared.names).present(&present).rows(events.len());
         let mut insert = query(&Text::rendered(dialect, &rendering, sql::APPEND));
         for event in events {
             insert = self.bind(insert, event, dialect);
@@ -165,7 +159,8 @@ impl Appending<'_> {
     async fn stands(&self, session: &mut Session<'_>, event: &Appended) -> Result<bool, AppendError> {
         let shared = [("shared", true)];
         let shape = &self.prepared.shape;
-        let text = Text::with_words(session.dialect(), sql::SETTLE_INSPECT, self.names, shape, shared);
+        let text =
+            Text::with_words(session.dialect(), sql::SETTLE_INSPECT, &self.prepared.names, shape, shared);
         let row =
             query(&text).bind(self.prepared.ids.bind(event.id.as_str())).once().fetch_optional(session).await;
         row.map(|row| row.is_some()).map_err(|error| AppendError::Store(store_error(&error)))
@@ -180,7 +175,9 @@ impl Appending<'_> {
             .bind(payload(event, shape, dialect));
         let delay = Bind::After(event.delay_micros);
         insert = match dialect {
-            Dialect::MySql => insert.bind(self.time_zone).bind(delay).bind(self.time_zone),
+            Dialect::MySql => {
+                insert.bind(&self.prepared.time_zone).bind(delay).bind(&self.prepared.time_zone)
+            }
             Dialect::Sqlite => insert.bind(delay),
         };
         if shape.has("aggregate_type") {

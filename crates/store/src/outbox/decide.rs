@@ -1,17 +1,19 @@
 //! Decisions about many events at once: each call is one transaction with its lines of the audit.
 
+use consign_core::effect::Ending;
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::audit;
 use crate::database::{Backend, Purpose};
+use crate::effect::Sequel;
 use crate::ids::Ids;
 use crate::outbox::Outbox;
 use crate::record::Audit;
 use crate::record::draft::AuditDraft;
 use crate::session::{Session, query};
-use crate::sql::{DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENTS_STANDING, File};
+use crate::sql::{DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENTS_STANDING, File};
 use crate::statement::{lists, padded};
 use crate::text::ListText;
 use crate::unit::UnitError;
@@ -27,6 +29,8 @@ struct Decision {
 const REQUEUE: Decision = Decision { standing: "dead", file: DEAD_EVENT_REQUEUE, action: "event_requeue" };
 const DISCARD: Decision =
     Decision { standing: "waiting_or_dead", file: EVENT_DISCARD, action: "event_discard" };
+const RENEW: Decision = Decision { action: "event_new_effect", ..REQUEUE };
+const RESOLVE: Decision = Decision { standing: "dead", file: EVENT_RESOLVE, action: "event_resolve" };
 const REPLAY: Decision = Decision { standing: "sent", file: EVENT_REPLAY, action: "event_replay" };
 
 impl<D: Backend> Outbox<D> {
@@ -35,7 +39,7 @@ impl<D: Backend> Outbox<D> {
     /// # Errors
     /// The database cannot be reached, or refuses: nothing is changed.
     pub async fn requeue_dead(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, REQUEUE, audit).await
+        self.decide(ids, REQUEUE, None, audit).await
     }
 
     /// Puts waiting or dead events aside for good. Gives those that were either.
@@ -43,7 +47,7 @@ impl<D: Backend> Outbox<D> {
     /// # Errors
     /// The database cannot be reached, or refuses: nothing is changed.
     pub async fn discard(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, DISCARD, audit).await
+        self.decide(ids, DISCARD, Some(Sequel::Discarded), audit).await
     }
 
     /// Lets the relays publish sent events again under the same event ids. Gives those that were sent.
@@ -51,13 +55,32 @@ impl<D: Backend> Outbox<D> {
     /// # Errors
     /// The database cannot be reached, or refuses: nothing is changed.
     pub async fn replay(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, REPLAY, audit).await
+        self.decide(ids, REPLAY, None, audit).await
+    }
+
+    /// Requeues dead events as new effects: each leaves under a new key, whatever came of its copies before.
+    ///
+    /// # Errors
+    /// The database cannot be reached, or refuses: nothing is changed.
+    pub async fn renew_effects(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
+        self.decide(ids, RENEW, Some(Sequel::Renewed), audit).await
+    }
+
+    /// Makes a dead event SENT with the answer that somebody got from its provider, and appends its follow-up event. False when it is
+    /// not dead.
+    ///
+    /// # Errors
+    /// The database cannot be reached, or refuses: nothing is changed.
+    pub async fn resolve_effect(&self, ending: Ending, audit: &Audit) -> Result<bool, StoreError> {
+        let ids = [ending.event.id.clone()];
+        Ok(!self.decide(&ids, RESOLVE, Some(Sequel::Resolved(Box::new(ending))), audit).await?.is_empty())
     }
 
     async fn decide(
         &self,
         ids: &[EventId],
         decision: Decision,
+        sequel: Option<Sequel>,
         audit: &Audit,
     ) -> Result<Vec<EventId>, StoreError> {
         let (dialect, names, prepared) = (self.dialect(), self.mapping().names(), self.prepared().await?);
@@ -76,6 +99,9 @@ impl<D: Backend> Outbox<D> {
                     let found = change(session, &prepared.ids, &standing, &update, list).await?;
                     let drafts = found.iter().map(|id| AuditDraft::new(&audit, decision.action, id.as_str()));
                     audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
+                    if let Some(sequel) = &sequel {
+                        sequel.follow(session, &prepared, &found).await?;
+                    }
                     decided.extend(found);
                 }
                 Ok(decided)

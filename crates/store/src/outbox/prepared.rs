@@ -8,7 +8,7 @@ use crate::findings::{ids, remedy, words};
 use crate::ids::Ids;
 use crate::introspection::look::{self, index_on};
 use crate::introspection::{ColumnKind, TableShape};
-use crate::mapping::{OUTBOX_REQUIRED, OutboxMapping, Statuses};
+use crate::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
 use crate::outbox::attempts::AttemptTexts;
 use crate::refusals::Refusals;
 use crate::retention::{Keeping, OnSent};
@@ -21,6 +21,9 @@ use crate::unit::UnitError;
 #[derive(Debug)]
 pub(crate) struct Prepared {
     pub(crate) shape: TableShape,
+    pub(crate) names: Names,
+    /// The zone that its dates are written in, when one is configured.
+    pub(crate) time_zone: Option<String>,
     pub(crate) statuses: Statuses,
     pub(crate) ids: Ids,
     /// The largest packet the server takes, in bytes; `None` where there are no packets.
@@ -103,6 +106,8 @@ impl Prepared {
             deletes_sent,
             log,
             refusals: Refusals::default(),
+            names: names.clone(),
+            time_zone: None,
             statuses: mapping.statuses().clone(),
             ids,
             shape,

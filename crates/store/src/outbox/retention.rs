@@ -38,23 +38,23 @@ impl<D: Backend> Retention for Outbox<D> {
     ) -> Result<PurgeStep, StoreError> {
         let (mut step, mut ids) = self.page(before, after, rows).await?;
         if ids.is_empty() {
-            return Ok(step);
+            return self.with_results(step, before, after).await;
         }
         // Rows are changed in key order, as everywhere.
         ids.sort_unstable();
         let prepared = self.prepared().await?;
         let texts = ListText::new(self.dialect(), SENT_PURGE, self.mapping().names(), &prepared.shape);
-        let before = before.to_owned();
+        let date = before.to_owned();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let started = Instant::now();
-                let purged = delete(session, &prepared.ids, &texts, &before, &ids).await?;
+                let purged = delete(session, &prepared.ids, &texts, &date, &ids).await?;
                 Ok((purged, started.elapsed()))
             }
             .boxed()
         });
         (step.purged, step.took) = unit.await?;
-        Ok(step)
+        self.with_results(step, before, after).await
     }
 
     async fn purge_attempts(&self, before: &str, rows: u32) -> Result<PurgeStep, StoreError> {
@@ -70,6 +70,20 @@ impl<D: Backend> Retention for Outbox<D> {
 }
 
 impl<D: Backend> Outbox<D> {
+    /// Behind the last sent row the walk goes on with the results of effects.
+    async fn with_results(
+        &self,
+        mut step: PurgeStep,
+        before: &str,
+        after: Option<&SentPosition>,
+    ) -> Result<PurgeStep, StoreError> {
+        if !step.more && self.purge_results(before).await? {
+            step.more = true;
+            step.last = step.last.or(after.cloned());
+        }
+        Ok(step)
+    }
+
     /// The next sent rows, and the ids of those that are old.
     async fn page(
         &self,

@@ -4,14 +4,15 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use consign_core::ports::StoreError;
-use consign_core::settle::Settled;
+use consign_core::settle::{SettleBatch, Settled};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use crate::database::{Database, Purpose};
+use crate::effect::ending::Endings;
 use crate::outbox::prepared::Prepared;
 use crate::session::{Bind, Session, query};
-use crate::settling::{Change, Groups, Order, groups};
+use crate::settling::{Change, Groups, Order, groups, orders};
 use crate::statement::{lists, padded};
 use crate::unit::UnitError;
 
@@ -20,20 +21,19 @@ use crate::unit::UnitError;
 pub(crate) async fn settle(
     database: &Database,
     prepared: Arc<Prepared>,
-    orders: Vec<Order>,
-    repeat: bool,
+    batch: &SettleBatch,
 ) -> Result<Vec<Settled>, StoreError> {
-    if orders.is_empty() {
+    if batch.settlements.is_empty() {
         return Ok(Vec::new());
     }
-    let orders = Arc::new(orders);
+    let (orders, endings, repeat) = (Arc::new(orders(batch)), Endings::of(batch), batch.repeat);
     if !repeat {
-        let (prepared, orders) = (Arc::clone(&prepared), Arc::clone(&orders));
+        let (prepared, orders, endings) = (Arc::clone(&prepared), Arc::clone(&orders), Endings::of(batch));
         let quick = database
             .transact(Purpose::Settle, move |session| {
                 async move {
                     change_all(session, &prepared, &groups(orders.iter())).await?;
-                    Ok(vec![Settled::Applied; orders.len()])
+                    finish(session, &prepared, &endings, vec![Settled::Applied; orders.len()]).await
                 }
                 .boxed()
             })
@@ -44,9 +44,25 @@ pub(crate) async fn settle(
     }
     database
         .transact(Purpose::Settle, move |session| {
-            async move { settle_exactly(session, &prepared, &orders, repeat).await }.boxed()
+            async move {
+                let answers = settle_exactly(session, &prepared, &orders, repeat).await?;
+                finish(session, &prepared, &endings, answers).await
+            }
+            .boxed()
         })
         .await
+}
+
+/// What is left to do when the rows are changed.
+async fn finish(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    endings: &Endings,
+    answers: Vec<Settled>,
+) -> Result<Vec<Settled>, UnitError> {
+    endings.settled(session, prepared, &answers).await?;
+    failpoint::pass("settle.after_update_before_commit");
+    Ok(answers)
 }
 
 /// Runs one statement per group and list; every statement must change exactly its rows.
@@ -69,7 +85,6 @@ async fn change_all(
             }
         }
     }
-    failpoint::pass("settle.after_update_before_commit");
     Ok(())
 }
 

@@ -18,9 +18,11 @@ macro_rules! on_every_database {
 
 mod advice;
 mod callers;
+mod effects;
 mod hostile;
 mod losses;
 mod mysql;
+mod once;
 mod operators;
 mod ordered;
 mod oversize;

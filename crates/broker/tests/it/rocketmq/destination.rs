@@ -190,6 +190,7 @@ async fn a_group_behind_a_message_without_a_confirm_is_turned_back() {
             Outcome::Rejected { .. } => "rejected",
             Outcome::Refused { .. } => "refused",
             Outcome::Unroutable { .. } | Outcome::Unknown(_) => "open",
+            Outcome::Declined { .. } | Outcome::Doubtful { .. } => unreachable!("only providers say that"),
         })
         .collect();
     // Which of two that start at once is first is not said.

@@ -129,7 +129,7 @@ fn size_finding(config: &Config, source: &DestinationName, largest: u64) -> Opti
     let taken = match config.destinations.get(source)? {
         DestinationConfig::RabbitMq(broker) => broker.message_bytes_max,
         DestinationConfig::RocketMq(cluster) => cluster.message_bytes_max,
-        DestinationConfig::Embedded(_) => None,
+        DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => None,
     };
     taken.filter(|taken| *taken as u64 > largest).map(|taken| {
         Finding::warning(

@@ -28,7 +28,7 @@ pub fn check_relay(
 ) {
     let clusters = destinations.iter().filter_map(|(name, destination)| match destination {
         DestinationConfig::RocketMq(cluster) => Some((name, cluster.as_ref())),
-        DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_) => None,
+        DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => None,
     });
     let clusters: Vec<(&DestinationName, &RocketMqConfig)> = clusters.collect();
     for (index, (name, cluster)) in clusters.iter().enumerate() {

@@ -48,12 +48,16 @@ impl Store {
                 let schema = Schema::new(self.holding(outbox));
                 let schema = schema.with_outbox(outbox_mapping(outbox)?, PayloadColumn::default());
                 let schema = if order_settings(config).is_some() { schema.with_order() } else { schema };
+                let schema = if config.has_effects() { schema.with_effects() } else { schema };
                 schemas.push((outbox.database.as_ref().map(|_| outbox.name.clone()), schema));
             }
         }
         if config.consumes() {
             let schema = Schema::new(self.home.clone()).with_markers(marker_mapping(&config.inbox)?);
             schemas.push((None, schema.with_comparison(comparison_columns(config)?)));
+        }
+        if config.api.is_some() {
+            schemas.push((None, Schema::new(self.home.clone()).with_requests()));
         }
         if config.transaction.is_some() {
             schemas.push((None, Schema::new(self.home.clone()).with_transactions()));

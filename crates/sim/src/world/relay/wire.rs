@@ -188,6 +188,7 @@ impl World {
         let (landed, word) = match outcome {
             Outcome::Confirmed(_) => (Landed::Confirmed, "gets a confirm"),
             Outcome::Unroutable { .. } => (Landed::Unroutable, "gets a return"),
+            Outcome::Declined { .. } | Outcome::Doubtful { .. } => unreachable!("only providers say that"),
             Outcome::Rejected { .. } => (Landed::Rejected, "gets a rejection"),
             Outcome::Refused { .. } => (Landed::Refused, "gets a refusal"),
             Outcome::Unknown(Doubt::ConfirmTimedOut) if flight.company && silent => {

@@ -159,11 +159,30 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("purge_limit", (Any, 1)),
         ("packet_limit", (Any, 0)),
         ("marker_purge", (Index("PRIMARY"), 0)),
+        ("doubt_depart", (Any, 0)),
+        ("doubt_again", (Index("PRIMARY"), 1)),
+        ("doubt_land", (Index("PRIMARY"), 0)),
+        ("doubt_hear", (Index("PRIMARY"), 0)),
+        ("doubt_renew", (Any, 0)),
+        ("doubt_select", (Index("PRIMARY"), 0)),
+        ("result_select", (Index("PRIMARY"), 0)),
+        ("result_insert", (Any, 0)),
+        ("effect_double", (Index("PRIMARY"), 0)),
+        ("result_resolve", (Index("PRIMARY"), 0)),
+        ("effect_delete", (Index("PRIMARY"), 0)),
+        ("effect_count", (Any, 1)),
+        ("result_page", (Any, 4)),
+        ("event_resolve", (Index("PRIMARY"), 0)),
+        ("request_select", (Index("PRIMARY"), 0)),
+        ("request_insert", (Any, 0)),
+        ("request_answer", (Index("PRIMARY"), 1)),
+        ("request_forget", (Any, 3)),
+        ("request_count", (Any, 2)),
     ])
 }
 
 /// The others, in an order in which they run on an empty database.
-const DEFINITIONS: [&str; 33] = [
+const DEFINITIONS: [&str; 36] = [
     "session",
     "session_unlimited",
     "session_isolation",
@@ -185,6 +204,9 @@ const DEFINITIONS: [&str; 33] = [
     "create_consign_process",
     "create_consign_reconcile",
     "create_consign_discrepancy",
+    "create_consign_effect_doubt",
+    "create_consign_effect_result",
+    "create_consign_idempotency",
     "extend_outbox_event",
     "extend_consumed_operation",
     "extend_consign_attempt",
@@ -219,7 +241,7 @@ pub fn bare(text: &str) -> String {
 /// 10,000 waiting rows, 1,000 in flight and 10,000 sent ones.
 async fn filled(server: Server) -> Bench {
     let bench = Bench::migrated_for_order(server, PayloadColumn::Json).await;
-    Schema::new(bench.database()).with_operations().apply().await.unwrap();
+    Schema::new(bench.database()).with_operations().with_effects().with_requests().apply().await.unwrap();
     let numbers = "WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
                    SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n AS number FROM ten a, ten b, ten c, ten d";
     bench.run(&format!("CREATE TABLE numbers AS {numbers}")).await;

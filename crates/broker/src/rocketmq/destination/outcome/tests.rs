@@ -19,6 +19,7 @@ fn class(outcome: &Outcome) -> Class {
         Outcome::Rejected { .. } => Class::Rejected,
         Outcome::Refused { .. } => Class::Refused,
         Outcome::Unknown(_) => Class::Unknown,
+        Outcome::Declined { .. } | Outcome::Doubtful { .. } => unreachable!("only providers say that"),
     }
 }
 

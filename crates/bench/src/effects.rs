@@ -1,0 +1,224 @@
+//! `consign bench effects`: relay processes against the stub provider, whose ledger judges.
+
+mod requests;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow, bail, ensure};
+use consign::NewEvent;
+use consign_config::{Config, Environment, parts, setup};
+use consign_output::{self as output, Exit, Progress, Table};
+use consign_store::mapping::{Identifier, OutboxMapping};
+use consign_store::record::DeadFilter;
+use consign_store::{Database, Outbox, PayloadColumn, Schema};
+use consign_stub::Stub;
+use serde_json::{Value, json};
+use tokio::time::{sleep, timeout};
+
+use crate::relay_process::RelayProcess;
+use crate::rounded;
+
+const TABLE: &str = "consign_bench_effects";
+const KILLS: u64 = 100;
+const CONNECTIONS: u32 = 8;
+/// Nothing is charged for so long: the bench gives up.
+const STALLED: Duration = Duration::from_mins(2);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+const HONOURS_KEYS: (&str, &str) = ("refunds", "second_copy = \"recognised\"\nkey_hours = 24");
+const KNOWS_NO_KEYS: (&str, &str) = ("messages", "second_copy = \"harmful\"");
+
+/// What a killed relay held is to be little, and to come back soon.
+const SHORT_LIVES: &str = "batch_rows = 32\nheld_rows = 64\nlease_seconds = 5\npublish_deadline_seconds = 3\n\
+                           margin_seconds = 1\nsweep_seconds = 1\nsweep_delay_seconds = 0";
+
+/// What `consign bench effects` is asked to do.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Examples:\n  consign bench effects --config consign.toml\n  consign bench effects --kill --json\n\n\
+    On a MySQL store it uses tables of its own (consign_bench*) and removes them afterwards; with any other, or without a \
+    config, a SQLite file of its own. The provider is always a stub on this machine. Exit code 1: an effect was lost or \
+    done twice."
+)]
+pub struct Arguments {
+    /// Effects to send.
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(2_000..=1_000_000))]
+    effects: u32,
+    /// Kill the relay a hundred times meanwhile; then all of it again at a provider that knows no keys.
+    #[arg(long)]
+    kill: bool,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+struct Bench<'b> {
+    config: &'b Config,
+    outbox: Outbox,
+    folder: &'b Path,
+    effects: u32,
+}
+
+struct Round {
+    per_second: f64,
+    kills: u64,
+    twice: usize,
+    /// Neither charged nor DEAD.
+    lost: usize,
+    dead: usize,
+}
+
+pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Result<Exit> {
+    let folder = tempfile::tempdir()?;
+    let own =
+        Config::read("bench", "[store]\nurl = \"sqlite:bench.db\"", folder.path(), &Environment::default())?;
+    let server =
+        config.filter(|config| matches!(config.store.database, consign_config::Database::MySql { .. }));
+    if server.is_none() {
+        setup::set_up(&own).await?;
+    }
+    let config = server.unwrap_or(&own);
+    let outbox = Outbox::new(
+        parts::open_store(config).await?.home,
+        OutboxMapping::new(Identifier::table(TABLE)?),
+        "bench",
+    );
+    let bench = Bench { config, outbox, folder: folder.path(), effects: arguments.effects };
+    let measured = tokio::select! {
+        document = bench.measure(arguments.kill) => document,
+        _ = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
+    };
+    bench.clear().await?;
+    let mut document = measured?;
+    document["store"] = if server.is_some() { "mysql" } else { "sqlite" }.into();
+    if arguments.json {
+        output::print_json(&document)?;
+    } else {
+        let mut table = Table::new(["figure", "value"]);
+        for (name, value) in document.as_object().into_iter().flatten() {
+            table.row([name, &value.to_string()]);
+        }
+        output::print(&table)?;
+    }
+    let wrong =
+        ["charged_twice", "blind_repeats", "lost"].iter().any(|name| document[name].as_u64() > Some(0));
+    Ok(if wrong { Exit::Failed } else { Exit::Fine })
+}
+
+impl Bench<'_> {
+    async fn measure(&self, kill: bool) -> anyhow::Result<Value> {
+        let keyed = self.round(HONOURS_KEYS, kill).await?;
+        let mut document = json!({
+            "effects": self.effects, "connections": CONNECTIONS, "charged_twice": keyed.twice,
+            "lost": keyed.lost + keyed.dead, "relay_kills": keyed.kills,
+        });
+        if kill {
+            let keyless = self.round(KNOWS_NO_KEYS, kill).await?;
+            document["blind_repeats"] = keyless.twice.into();
+            document["left_to_people"] = keyless.dead.into();
+            document["lost"] = (keyed.lost + keyed.dead + keyless.lost).into();
+            document["relay_kills"] = (keyed.kills + keyless.kills).into();
+        } else {
+            let cost = requests::cost(&self.outbox).await?;
+            document["effects_per_second"] = rounded(keyed.per_second).into();
+            document["business_transaction_ms"] = rounded(cost.plain_ms).into();
+            document["idempotent_request_ratio"] = rounded(cost.ratio).into();
+        }
+        Ok(document)
+    }
+
+    async fn round(&self, (path, terms): (&str, &str), kill: bool) -> anyhow::Result<Round> {
+        self.clear().await?;
+        self.schema().apply().await?;
+        self.fill().await?;
+        let stub = Stub::start(0, &self.folder.join(path)).await?;
+        let sections = format!(
+            "[[outbox]]\ntable = \"{TABLE}\"\n[relay]\nname = \"{TABLE}\"\nattempt_days = 36500\n{}\n\
+             [[route]]\nevent_type = \"*\"\ndestination = \"stub\"\n\
+             [destination.stub]\ntype = \"http\"\nurl = \"http://{}/{path}\"\nallow_networks = [\"127.0.0.1\"]\n\
+             concurrency = {CONNECTIONS}\n{terms}\nanswer = [{{ status = [200], outcome = \"confirmed\", reference = \"/id\" }}]\n",
+            if kill { SHORT_LIVES } else { "" },
+            stub.address
+        );
+        let (mut charges, mut progress, mut kills) = (stub.charges(), Progress::start(), 0);
+        let mut relay = RelayProcess::with_sections(self.config, &sections)?;
+        // Each kill may leave as many uncharged as there are connections, and a few more are charged until it lands.
+        let each = (u64::from(self.effects) / KILLS).saturating_sub(4 * u64::from(CONNECTIONS)).max(1);
+        let mut more = async |more| {
+            let wanted = *charges.borrow() + more;
+            timeout(STALLED, charges.wait_for(|charges| *charges >= wanted))
+                .await
+                .map(drop)
+                .context("the relay sends nothing")
+        };
+        while kill && kills < KILLS {
+            more(each).await?;
+            relay.kill().await?;
+            kills += 1;
+            progress.tell(|| format!("/{path}: {kills} relays killed"));
+            relay = RelayProcess::with_sections(self.config, &sections)?;
+        }
+        more(1).await?;
+        let (began, mut moved) = (Instant::now(), Instant::now());
+        loop {
+            sleep(LOOK_EVERY).await;
+            relay.check()?;
+            let is_done = *charges.borrow() >= u64::from(self.effects);
+            if charges.borrow_and_update().has_changed() && !is_done {
+                moved = Instant::now();
+            } else if self.outbox.unsent().await.map(|unsent| unsent.new + unsent.sending)? == 0 {
+                break;
+            }
+            ensure!(moved.elapsed() < STALLED, "events are neither sent nor given up");
+        }
+        let per_second = f64::from(self.effects) / began.elapsed().as_secs_f64();
+        relay.stop().await?;
+        let dead = self.outbox.dead(&DeadFilter { limit: self.effects, ..DeadFilter::default() }).await?;
+        let mut known: BTreeSet<i64> =
+            stub.ledger("SELECT order_id FROM charge").await?.into_iter().collect();
+        known.extend(dead.iter().filter_map(|event| event.aggregate_id.as_ref()?.parse::<i64>().ok()));
+        let twice =
+            stub.ledger("SELECT order_id FROM charge GROUP BY order_id HAVING COUNT(*) > 1").await?.len();
+        Ok(Round { per_second, kills, twice, lost: self.effects as usize - known.len(), dead: dead.len() })
+    }
+
+    async fn fill(&self) -> anyhow::Result<()> {
+        let event = |order| {
+            NewEvent::new("RefundRequested", order, json!({ "order": order, "amount": 100 }).to_string())
+        };
+        let (events, mapping) = ((0..self.effects).map(event).collect(), self.outbox.mapping().clone());
+        match self.outbox.database().clone() {
+            Database::MySql(server) => {
+                let mut tx = server.pool().begin().await?;
+                Outbox::new(server, mapping, "bench").append_all(&mut tx, events).await?;
+                Ok(tx.commit().await?)
+            }
+            Database::Sqlite(file) => {
+                let mut tx = file.begin().await?;
+                Outbox::new(file, mapping, "bench").append_all(&mut tx, events).await?;
+                Ok(tx.commit().await?)
+            }
+            _ => bail!("bench effects knows MySQL and SQLite"),
+        }
+    }
+
+    fn schema(&self) -> Schema {
+        Schema::new(self.outbox.database().clone())
+            .with_outbox(self.outbox.mapping().clone(), PayloadColumn::Json)
+            .with_effects()
+            .with_requests()
+    }
+
+    async fn clear(&self) -> anyhow::Result<()> {
+        self.schema().apply().await?;
+        let statements = format!(
+            "DELETE FROM consign_effect_doubt WHERE outbox = '{TABLE}'; DELETE FROM consign_effect_result WHERE outbox = '{TABLE}';
+             DELETE FROM consign_idempotency WHERE caller = '{TABLE}';
+             DELETE FROM consign_attempt WHERE event_id IN (SELECT event_id FROM {TABLE});
+             DROP TABLE {TABLE}; DROP TABLE IF EXISTS consign_bench_order"
+        );
+        Ok(self.outbox.database().run(&statements).await?)
+    }
+}

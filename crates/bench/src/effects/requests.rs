@@ -1,0 +1,61 @@
+//! What an idempotent request costs: an order with its event, one after another, without and with its marker in turn.
+
+use std::time::Instant;
+
+use consign::NewEvent;
+use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+use consign_store::{Database, Outbox};
+
+use super::TABLE;
+use crate::{median, median_ratio};
+
+const ROUNDS: u32 = 9;
+const REQUESTS: u32 = 200;
+const ORDER: &str = "INSERT INTO consign_bench_order (id, amount) VALUES (?, 100)";
+const BODY: &str = r#"{"userId":7,"amount":100}"#;
+
+pub struct Cost {
+    pub plain_ms: f64,
+    pub ratio: f64,
+}
+
+pub async fn cost(outbox: &Outbox) -> anyhow::Result<Cost> {
+    outbox.database().run("CREATE TABLE consign_bench_order (id BIGINT PRIMARY KEY, amount INT)").await?;
+    let (mut plain, mut marked, mut orders) = (Vec::new(), Vec::new(), 0_i64..);
+    let millis = |began: Instant| began.elapsed().as_secs_f64() * 1000.0 / f64::from(REQUESTS);
+    // Each dialect has a transaction of its own type.
+    macro_rules! rounds {
+        ($database:expr, $begin:expr) => {{
+            let outbox = Outbox::new($database.clone(), outbox.mapping().clone(), "bench");
+            let once = Once::new($database.clone(), OnceSettings::default());
+            for _ in 0..ROUNDS {
+                let began = Instant::now();
+                for order in orders.by_ref().take(REQUESTS as usize) {
+                    let mut tx = $begin.await?;
+                    sqlx::query(ORDER).bind(order).execute(&mut *tx).await?;
+                    outbox.append(&mut tx, NewEvent::new("OrderCreated", order, BODY)).await?;
+                    tx.commit().await?;
+                }
+                plain.push(millis(began));
+                let began = Instant::now();
+                for order in orders.by_ref().take(REQUESTS as usize) {
+                    let fingerprint = Fingerprint::of("POST", "/orders", "application/json", BODY.as_bytes());
+                    let call = Call::new(TABLE, format!("{order:036}"), fingerprint)?;
+                    let Begun::Run(mut run) = once.begin(call).await? else {
+                        anyhow::bail!("a new key was known")
+                    };
+                    sqlx::query(ORDER).bind(order).execute(&mut **run.tx()).await?;
+                    outbox.append(run.tx(), NewEvent::new("OrderCreated", order, BODY)).await?;
+                    run.finish(Answer { status: 201, headers: Vec::new(), body: BODY.into() }).await?;
+                }
+                marked.push(millis(began));
+            }
+        }};
+    }
+    match outbox.database() {
+        Database::MySql(server) => rounds!(server, server.pool().begin()),
+        Database::Sqlite(file) => rounds!(file, file.begin()),
+        _ => anyhow::bail!("bench effects knows MySQL and SQLite"),
+    }
+    Ok(Cost { plain_ms: median(&plain), ratio: median_ratio(&marked, &plain) })
+}

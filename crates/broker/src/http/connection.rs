@@ -1,0 +1,244 @@
+//! Connections of HTTP/1.1 that know whether a byte of a request has left, and let none leave after its deadline.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use consign_failpoint as failpoint;
+use consign_socket::{Tls, TlsError};
+use http_body_util::{BodyExt, Full};
+use hyper::HeaderMap;
+use hyper::client::conn::http1::{Builder, SendRequest};
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::lookup_host;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::guard::{self, Network};
+use super::request::Request;
+use super::{Options, Url};
+
+/// Node.js and Apache close an idle connection after five seconds.
+const IDLE_MAX: Duration = Duration::from_secs(4);
+const HEAD_BYTES_MAX: usize = 16 << 10;
+/// So much of a body is read; then the connection is closed.
+const BODY_BYTES_MAX: usize = 64 << 10;
+/// How long a connection may take to be done with its last request.
+const READY_WITHIN: Duration = Duration::from_millis(100);
+
+/// Why there is no answer.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Failure {
+    /// The guard lets no connection be made.
+    #[error("{0}")]
+    Forbidden(String),
+    #[error("nothing was sent: {0}")]
+    Unsent(String),
+    /// Bytes have left.
+    #[error("{0}")]
+    Lost(String),
+    /// Bytes have left.
+    #[error("no answer in time")]
+    Silent,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Response {
+    pub status: u16,
+    pub headers: HeaderMap,
+    pub body: Vec<u8>,
+    /// The body came to its end.
+    pub whole: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Host {
+    url: Url,
+    tls: Option<Tls>,
+    allowed: Vec<Network>,
+    idle: Mutex<Vec<(Instant, Connection)>>,
+}
+
+impl Host {
+    pub async fn new(url: &Url, options: &Options) -> Result<Self, TlsError> {
+        let tls = if url.encrypted { Some(Tls::load(&options.tls, Some("http/1.1")).await?) } else { None };
+        Ok(Self { url: url.clone(), tls, allowed: options.allowed.clone(), idle: Mutex::default() })
+    }
+
+    pub fn idle(&self) -> Option<Connection> {
+        let mut idle = lock(&self.idle);
+        idle.retain(|(since, connection)| since.elapsed() < IDLE_MAX && !connection.sender.is_closed());
+        idle.pop().map(|(_, connection)| connection)
+    }
+
+    pub fn keep(&self, connection: Connection) {
+        lock(&self.idle).push((Instant::now(), connection));
+    }
+
+    pub async fn connect(&self, until: Instant) -> Result<Connection, Failure> {
+        let unsent = |why: &dyn std::fmt::Display| Failure::Unsent(format!("{}: {why}", self.url));
+        let connecting = async {
+            let (mut usable, mut forbidden) = (Vec::new(), None);
+            for address in lookup_host(self.url.address()).await.map_err(|error| unsent(&error))? {
+                match guard::check(address.ip(), self.url.encrypted, &self.allowed) {
+                    Ok(()) => usable.push(address),
+                    Err(why) => forbidden = Some(why),
+                }
+            }
+            if let Some(why) = forbidden.filter(|_| usable.is_empty()) {
+                return Err(Failure::Forbidden(why));
+            }
+            let stream = consign_socket::connect(usable.into_iter()).await.map_err(|error| unsent(&error))?;
+            let stream: Box<dyn Stream> = match &self.tls {
+                Some(tls) => {
+                    Box::new(tls.secure(self.url.address().0, stream).await.map_err(|error| unsent(&error))?)
+                }
+                None => Box::new(stream),
+            };
+            Connection::over(stream).await.map_err(|error| unsent(&error))
+        };
+        timeout_at(until, connecting).await.unwrap_or_else(|_| Err(unsent(&"no connection in time")))
+    }
+}
+
+/// Dropping it closes it.
+#[derive(Debug)]
+pub(super) struct Connection {
+    sender: SendRequest<Full<Bytes>>,
+    gate: Arc<Mutex<Gate>>,
+    _driver: JoinSet<hyper::Result<()>>,
+}
+
+#[derive(Debug, Default)]
+struct Gate {
+    open_until: Option<Instant>,
+    passed: bool,
+    /// The provider has ended the handshake of TLS over our certificate.
+    turned_away: bool,
+}
+
+impl Connection {
+    async fn over(stream: Box<dyn Stream>) -> hyper::Result<Self> {
+        let gate = Arc::default();
+        let gated = TokioIo::new(Gated { stream, gate: Arc::clone(&gate) });
+        let (sender, connection) =
+            Builder::new().max_buf_size(HEAD_BYTES_MAX).title_case_headers(true).handshake(gated).await?;
+        let mut driver = JoinSet::new();
+        driver.spawn(connection);
+        Ok(Self { sender, gate, _driver: driver })
+    }
+
+    pub async fn is_open(&mut self) -> bool {
+        matches!(timeout(READY_WITHIN, self.sender.ready()).await, Ok(Ok(())))
+    }
+
+    /// Writes until the `deadline`, and listens for so much `longer`.
+    pub async fn exchange(
+        &mut self,
+        request: Request,
+        deadline: Instant,
+        longer: Duration,
+    ) -> Result<Response, Failure> {
+        {
+            let mut gate = lock(&self.gate);
+            (gate.open_until, gate.passed) = (Some(deadline), false);
+        }
+        let (head, mut body) =
+            match timeout_at(deadline + longer, self.sender.send_request(request.map(Full::new))).await {
+                Ok(Ok(response)) => response.into_parts(),
+                Ok(Err(error)) => return Err(self.shut(Failure::Lost(described(&error)))),
+                Err(_) => return Err(self.shut(Failure::Silent)),
+            };
+        failpoint::pass("effect.after_head");
+        let mut response =
+            Response { status: head.status.as_u16(), headers: head.headers, ..Response::default() };
+        let reading = async {
+            while response.body.len() <= BODY_BYTES_MAX {
+                match body.frame().await {
+                    Some(Ok(frame)) => {
+                        response.body.extend_from_slice(frame.data_ref().map_or(&[], |data| data));
+                    }
+                    Some(Err(_)) => break,
+                    None => return true,
+                }
+            }
+            false
+        };
+        let until = if Instant::now() < deadline { deadline } else { deadline + longer };
+        response.whole = timeout_at(until, reading).await.unwrap_or(false);
+        Ok(response)
+    }
+
+    /// Closes the gate and reads it in one step, so that "nothing was sent" stays true.
+    fn shut(&self, failure: Failure) -> Failure {
+        let Gate { passed, turned_away, .. } = std::mem::take(&mut *lock(&self.gate));
+        match (turned_away, passed) {
+            (true, _) => {
+                Failure::Unsent("the provider wants another certificate: see tls_client_cert_file".into())
+            }
+            (false, true) => failure,
+            (false, false) => Failure::Unsent(failure.to_string()),
+        }
+    }
+}
+
+fn described(error: &hyper::Error) -> String {
+    std::error::Error::source(error).map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+struct Gated {
+    stream: Box<dyn Stream>,
+    gate: Arc<Mutex<Gate>>,
+}
+
+impl AsyncRead for Gated {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let read = Pin::new(&mut self.stream).poll_read(context, buffer);
+        if let Poll::Ready(Err(error)) = &read {
+            lock(&self.gate).turned_away |= Tls::turned_away(error);
+        }
+        read
+    }
+}
+
+impl AsyncWrite for Gated {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        {
+            let mut gate = lock(&self.gate);
+            if gate.open_until.is_none_or(|until| Instant::now() >= until) {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+            // Before the write: TLS may send a part and fail.
+            gate.passed = true;
+        }
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}

@@ -1,0 +1,93 @@
+//! Which addresses may be connected to. The address that is judged is the one that is used, so a name that is resolved anew leads
+//! nowhere else.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::str::FromStr;
+
+/// The addresses that begin with the same bits, such as `10.1.0.0/16`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Network(IpAddr, u32);
+
+const fn v4(a: u8, b: u8, c: u8, d: u8, bits: u32) -> Network {
+    Network(IpAddr::V4(Ipv4Addr::new(a, b, c, d)), bits)
+}
+
+const fn v6(first: u16, second: u16, bits: u32) -> Network {
+    Network(IpAddr::V6(Ipv6Addr::new(first, second, 0, 0, 0, 0, 0, 0)), bits)
+}
+
+/// Link-local, and where clouds hand out their credentials outside of it (Azure, Alibaba, AWS).
+const NEVER: [Network; 5] = [
+    v4(169, 254, 0, 0, 16),
+    v6(0xfe80, 0, 10),
+    v4(168, 63, 129, 16, 32),
+    v4(100, 100, 100, 200, 32),
+    v6(0xfd00, 0xec2, 32),
+];
+
+const PUBLIC: [Network; 2] = [v4(0, 0, 0, 0, 0), v6(0x2000, 0, 3)];
+
+/// IANA's registries of addresses for special purposes (RFC 6890).
+const SPECIAL: [Network; 17] = [
+    v4(0, 0, 0, 0, 8),
+    v4(10, 0, 0, 0, 8),
+    v4(100, 64, 0, 0, 10),
+    v4(127, 0, 0, 0, 8),
+    v4(172, 16, 0, 0, 12),
+    v4(192, 0, 0, 0, 24),
+    v4(192, 0, 2, 0, 24),
+    v4(192, 88, 99, 0, 24),
+    v4(192, 168, 0, 0, 16),
+    v4(198, 18, 0, 0, 15),
+    v4(198, 51, 100, 0, 24),
+    v4(203, 0, 113, 0, 24),
+    v4(224, 0, 0, 0, 3),
+    v6(0x2001, 0, 23),
+    v6(0x2001, 0xdb8, 32),
+    v6(0x2002, 0, 16),
+    v6(0x3fff, 0, 20),
+];
+
+impl Network {
+    fn contains(self, address: IpAddr) -> bool {
+        let common = match (self.0, address) {
+            (IpAddr::V4(own), IpAddr::V4(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
+            (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
+            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return false,
+        };
+        common >= self.1
+    }
+}
+
+impl FromStr for Network {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let read = || {
+            let (address, bits) =
+                text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
+            let address: IpAddr = address.parse().ok()?;
+            let all = if address.is_ipv4() { 32 } else { 128 };
+            Some(Self(address, bits.map_or(Some(all), |bits| bits.parse().ok()).filter(|bits| *bits <= all)?))
+        };
+        read().ok_or_else(|| format!("{text:?} is no network: write it as \"10.1.0.0/16\""))
+    }
+}
+
+/// Says why the address must not be connected to.
+pub(super) fn check(address: IpAddr, encrypted: bool, allowed: &[Network]) -> Result<(), String> {
+    let address = address.to_canonical();
+    let among = |networks: &[Network]| networks.iter().any(|network| network.contains(address));
+    let why = if among(&NEVER) {
+        "is link-local or a cloud's own, and is never connected to: correct the url"
+    } else if among(allowed) {
+        return Ok(());
+    } else if !among(&PUBLIC) || among(&SPECIAL) {
+        "is not public: name its network in allow_networks if it is meant"
+    } else if encrypted {
+        return Ok(());
+    } else {
+        "would be spoken to unencrypted: write https://, or name its network in allow_networks"
+    };
+    Err(format!("the address {address} {why}"))
+}

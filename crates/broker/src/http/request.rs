@@ -1,0 +1,137 @@
+//! An event as a request. The row holds the body, so every copy has the same bytes.
+
+use std::time::UNIX_EPOCH;
+
+use bytes::Bytes;
+use consign_core::event::Event;
+use consign_core::json::Json;
+use consign_core::route::DestinationName;
+use hyper::Method;
+use hyper::header::{
+    ACCEPT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderName, HeaderValue, USER_AGENT,
+};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
+use super::{Credentials, Options, Url, signing, today};
+use crate::envelope;
+
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+/// What the HTTP binding of CloudEvents 1.0 encodes in a header (section 3.1.3.2).
+const NO_ATTRIBUTE: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
+
+pub(super) type Request = hyper::Request<Bytes>;
+
+/// How a payload becomes a body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    /// As it is.
+    Json,
+    /// A flat object as form fields.
+    Form,
+    /// As it is, with the attributes of CloudEvents as headers.
+    CloudEvents,
+}
+
+/// The request as far as it needs no key, or what is wrong with the event.
+pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> Result<Request, String> {
+    let payload = event.payload.clone().unwrap_or_default();
+    let (body, media) = match options.encoding {
+        Encoding::Form if payload.len() <= BODY_BYTES_MAX => {
+            (form(&payload)?, "application/x-www-form-urlencoded")
+        }
+        Encoding::Json | Encoding::CloudEvents | Encoding::Form => (payload, "application/json"),
+    };
+    let bytes = body.len();
+    if bytes > BODY_BYTES_MAX {
+        return Err(format!(
+            "the request has {bytes} bytes, and {BODY_BYTES_MAX} are sent: keep the content elsewhere"
+        ));
+    }
+    let mut request = Request::new(body);
+    *request.method_mut() = Method::POST;
+    request
+        .headers_mut()
+        .extend([(CONTENT_TYPE, HeaderValue::from_static(media)), (CONTENT_LENGTH, bytes.into())]);
+    for (name, value) in event.trace_context() {
+        set(&mut request, name, value)?;
+    }
+    if options.encoding == Encoding::CloudEvents {
+        for (name, value) in envelope::headers(event, &format!("consign/{name}")) {
+            if let Some(attribute) = name.strip_prefix(envelope::CLOUD_EVENTS_PREFIX) {
+                set(
+                    &mut request,
+                    &format!("ce-{attribute}"),
+                    &utf8_percent_encode(&value, NO_ATTRIBUTE).to_string(),
+                )?;
+            }
+        }
+    }
+    Ok(request)
+}
+
+/// Adds address, credentials, key and signatures.
+pub(super) fn seal(
+    mut request: Request,
+    options: &Options,
+    credentials: &Credentials,
+    event: &Event,
+    key: &str,
+) -> Result<Request, String> {
+    let (head, _) = get(&options.url, credentials, event, key)?.into_parts();
+    *request.uri_mut() = head.uri;
+    request.headers_mut().extend(head.headers);
+    let quote = if options.key_quoted { "\"" } else { "" };
+    set(&mut request, options.key_header.as_str(), &format!("{quote}{key}{quote}"))?;
+    if !credentials.signing.is_empty() {
+        let seconds = today().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let signatures = signing::sign(&credentials.signing, key, seconds, request.body());
+        set(&mut request, "webhook-id", key)?;
+        set(&mut request, "webhook-timestamp", &seconds.to_string())?;
+        set(&mut request, "webhook-signature", &signatures)?;
+    }
+    Ok(request)
+}
+
+pub(super) fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result<Request, String> {
+    let mut request = Request::default();
+    *request.uri_mut() = url.target(event, key)?;
+    request.headers_mut().extend([
+        (HOST, url.host_header()),
+        (USER_AGENT, HeaderValue::from_static(concat!("consign/", env!("CARGO_PKG_VERSION")))),
+        (ACCEPT_ENCODING, HeaderValue::from_static("identity")),
+    ]);
+    request.headers_mut().extend(credentials.headers.clone());
+    Ok(request)
+}
+
+fn set(request: &mut Request, name: &str, value: &str) -> Result<(), String> {
+    let (Ok(header), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) else {
+        return Err(format!(
+            "the header {name:?} has a character that HTTP does not carry, such as a line break: remove it"
+        ));
+    };
+    request.headers_mut().insert(header, value);
+    Ok(())
+}
+
+fn form(payload: &[u8]) -> Result<Bytes, String> {
+    const FIX: &str = "encode = \"form\" needs a flat object, with keys such as \"metadata[order]\"";
+    let fields = match Json::parse(payload) {
+        Ok(Json::Object(fields)) => fields,
+        Ok(other) => return Err(format!("the payload is {}: {FIX}", other.kind())),
+        Err(invalid) => return Err(format!("the payload is {invalid}: {FIX}")),
+    };
+    let mut form = form_urlencoded::Serializer::new(String::new());
+    for (name, value) in &fields {
+        match value {
+            Json::Null => continue,
+            Json::Text(text) => form.append_pair(name, text),
+            Json::Boolean(_) | Json::Number(_) => form.append_pair(name, &value.canonical()),
+            Json::Array(_) | Json::Object(_) => {
+                return Err(format!("{name:?} of the payload is {}: {FIX}", value.kind()));
+            }
+        };
+    }
+    Ok(form.finish().into())
+}

@@ -1,0 +1,46 @@
+//! Signatures of Standard Webhooks 1.0.
+
+use std::str::FromStr;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use ring::hmac;
+use ring::signature::Ed25519KeyPair;
+
+/// `whsec_…` signs with HMAC-SHA256, `whsk_…` with Ed25519.
+#[derive(Clone)]
+pub struct SigningKey(Arc<Key>);
+
+enum Key {
+    Shared(hmac::Key),
+    Private(Ed25519KeyPair),
+}
+
+impl FromStr for SigningKey {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (kind, encoded) = text.trim().split_once('_').unwrap_or_default();
+        let bytes = STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).unwrap_or_default();
+        let key = match (kind, bytes.len()) {
+            ("whsec", 24..) => Some(Key::Shared(hmac::Key::new(hmac::HMAC_SHA256, &bytes))),
+            ("whsk", 32) => Ed25519KeyPair::from_seed_unchecked(&bytes).ok().map(Key::Private),
+            ("whsk", 64) => {
+                Ed25519KeyPair::from_seed_and_public_key(&bytes[..32], &bytes[32..]).ok().map(Key::Private)
+            }
+            _ => None,
+        };
+        key.map(|key| Self(key.into())).ok_or("holds no signing key: write whsec_ and 24 or more random bytes in base64, or whsk_ and a key of Ed25519")
+    }
+}
+
+/// The value of `webhook-signature`: one signature for each key, so that receivers change over when they like.
+pub(super) fn sign(keys: &[SigningKey], id: &str, seconds: u64, body: &[u8]) -> String {
+    let content = [format!("{id}.{seconds}.").as_bytes(), body].concat();
+    let signatures = keys.iter().map(|key| match &*key.0 {
+        Key::Shared(key) => format!("v1,{}", STANDARD.encode(hmac::sign(key, &content))),
+        Key::Private(key) => format!("v1a,{}", STANDARD.encode(key.sign(&content))),
+    });
+    signatures.collect::<Vec<_>>().join(" ")
+}

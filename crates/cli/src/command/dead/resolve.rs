@@ -1,0 +1,47 @@
+//! `consign dead resolve`: what people found out about a doubtful effect.
+
+use consign_config::{Config, parts};
+use consign_operations::dead::letter;
+use consign_operations::effects;
+use consign_output::{Decisions, Exit, Form};
+
+use crate::actor::ActorArguments;
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    /// The dead event, as the list calls it.
+    #[arg(value_name = "ID")]
+    id: String,
+    /// The provider's name for the effect.
+    #[arg(long, value_name = "REFERENCE", value_parser = reference)]
+    done: String,
+    /// The follow-up event [default: that of the look-up, or of the answers 2xx].
+    #[arg(long, value_name = "TYPE")]
+    event: Option<String>,
+    #[command(flatten)]
+    actor: ActorArguments,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+fn reference(text: &str) -> Result<String, &'static str> {
+    (1..=255).contains(&text.len()).then(|| text.to_owned()).ok_or("use 1 to 255 bytes")
+}
+
+pub async fn run(
+    config: &Config,
+    Arguments { id, done, event, actor, json }: Arguments,
+) -> anyhow::Result<Exit> {
+    let (outbox, event_id) = letter::event(config, &id)?;
+    let outbox = parts::open_store(config).await?.outbox(outbox)?;
+    let mut decisions = Decisions::new(Form::of(json));
+    match effects::resolve(config, &outbox, &event_id, (&done, event), &actor.audit()).await {
+        Ok(Some(event)) => {
+            decisions.done(id, "resolved", &format!("it is SENT, and {event} is on its way"))?;
+        }
+        Ok(None) => decisions.done(id, "resolved", "it is SENT")?,
+        Err(error) => decisions.failed(id, &error),
+    }
+    Ok(decisions.end("resolved", serde_json::Map::new())?)
+}

@@ -1,0 +1,38 @@
+//! `consign purge --answers`: what an idempotent API keeps, in whichever language it is written.
+
+use consign::once::{Forgotten, Once};
+use consign_config::{Config, parts};
+use consign_output::{self as output, Exit, Progress};
+use serde_json::json;
+
+use super::Arguments;
+use crate::pace::Pace;
+
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit> {
+    let Some(settings) = config.api else {
+        output::print_error(
+            "how long requests are kept is not set: add [api] with answer_hours and token_days",
+        );
+        return Ok(Exit::Usage);
+    };
+    let once = Once::new(parts::open_store(config).await?.home, settings);
+    let (pace, mut progress) = (Pace::new(None)?, Progress::start());
+    let mut all = if arguments.yes { Forgotten::default() } else { once.old().await? };
+    let mut finished = !arguments.yes;
+    while !finished && !pace.is_stopped() {
+        let step = once.forget(arguments.batch).await?;
+        all = Forgotten { answers: all.answers + step.answers, markers: all.markers + step.markers };
+        finished = step.answers.max(step.markers) < u64::from(arguments.batch);
+        progress.tell(|| format!("purged {} answers and {} markers so far", all.answers, all.markers));
+    }
+    let Forgotten { answers, markers } = all;
+    if arguments.json {
+        output::print_json(
+            &json!({ "dry_run": !arguments.yes, "answers": answers, "markers": markers, "finished": finished }),
+        )?;
+    } else {
+        let verb = if arguments.yes { "purged" } else { "--yes would purge" };
+        output::print(format!("{verb} {answers} answers and {markers} markers\n"))?;
+    }
+    Ok(if finished { Exit::Fine } else { Exit::Failed })
+}

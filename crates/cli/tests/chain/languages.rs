@@ -1,0 +1,119 @@
+//! Idempotent requests from other languages, as `docs/reference/idempotency.md` tells them.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+use consign_config::ConnectionUrl;
+
+use crate::harness::World;
+use crate::post::{must, run};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/idempotency");
+const VECTORS: &str = include_str!("../../../../examples/idempotency/vectors.tsv");
+
+fn vectors() -> impl Iterator<Item = Vec<&'static str>> {
+    VECTORS.lines().skip(1).map(|line| line.split('\t').collect())
+}
+
+fn fingerprint(vector: &[&str]) -> Fingerprint {
+    Fingerprint::of(vector[0], vector[1], vector[2], vector[3].as_bytes())
+}
+
+#[test]
+fn the_vectors_hold_and_every_example_has_the_statements_of_the_page() {
+    for vector in vectors() {
+        assert_eq!(
+            fingerprint(&vector).0.map(|byte| format!("{byte:02x}")).concat(),
+            vector[5],
+            "{vector:?}"
+        );
+    }
+    let page = include_str!("../../../../docs/reference/idempotency.md");
+    let statements: Vec<&str> =
+        page.lines().filter_map(|line| line.strip_suffix(';')).filter(|line| line.contains('?')).collect();
+    assert_eq!((vectors().count(), statements.len()), (10, 4));
+    for file in ["order.php", "Order.java", "order.go", "order.py"] {
+        let code = std::fs::read_to_string(format!("{FOLDER}/{file}")).unwrap().replace("%s", "?");
+        assert!(statements.iter().all(|statement| code.contains(statement)), "{file}");
+    }
+}
+
+/// The answers of a language's example.
+fn ask(toolchain: &str, url: &str, requests: &str) -> String {
+    let url = ConnectionUrl::parse(url, |_| None).unwrap();
+    let mut command = Command::new(toolchain);
+    match toolchain {
+        "php" => command.arg("order.php"),
+        "java" => command.args([
+            "-XX:TieredStopAtLevel=1",
+            "-cp",
+            "/usr/share/java/mariadb-java-client.jar",
+            "Order.java",
+        ]),
+        "go" => command.args(["run", "order.go"]).envs([
+            ("GO111MODULE", "off"),
+            ("GOPATH", "/usr/share/gocode"),
+            ("CGO_ENABLED", "0"),
+            ("GOFLAGS", ""),
+            ("GOCACHE", concat!(env!("CARGO_TARGET_TMPDIR"), "/go")),
+        ]),
+        _ => command.args(["-B", "order.py"]).env("PYTHONPATH", "/usr/lib/python3/dist-packages"),
+    };
+    command.args([url.host, url.port.unwrap_or(3306).to_string(), url.path.unwrap(), url.user.unwrap()]);
+    command.env("MYSQL_PWD", url.password.as_ref().map_or("", |secret| secret.expose()));
+    let mut child = command.current_dir(FOLDER).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    child.stdin.take().unwrap().write_all(requests.as_bytes()).unwrap();
+    String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap()
+}
+
+/// `cargo xtask test` names the toolchains that it found, and warns of each other one.
+#[tokio::test(flavor = "multi_thread")]
+async fn each_language_runs_a_request_once_and_replays_what_the_others_answered() {
+    let world = World::unmigrated().await;
+    let (config, url) = (world.folder.path().join("api.toml"), world.store_url());
+    std::fs::write(&config, format!("[store]\nurl = \"{url}\"\n[api]\n")).unwrap();
+    let is_missed = || run(&["doctor", "--json"], &config).stdout.contains("effect-table-missing");
+    assert!(is_missed());
+    must(&["migrate"], &config);
+    assert!(!is_missed());
+    world.run("CREATE TABLE api_order (id SERIAL, caller TEXT)").await;
+    let once = Once::new(consign::mysql::Database::beside(&world.pool), OnceSettings::default());
+    let first = vectors().next().unwrap();
+    let request = |key: &str, vector: &[&str]| format!("ada\t{key}\t{}\n", vector[..4].join("\t"));
+    let mut known = Vec::new();
+    for (key, vector) in vectors()
+        .enumerate()
+        .map(|(number, vector)| (number.to_string(), vector))
+        .chain([("old".into(), first.clone())])
+    {
+        let Ok(Begun::Run(run)) = once.begin(Call::new("ada", &key, fingerprint(&vector)).unwrap()).await
+        else {
+            panic!("{key} is new")
+        };
+        run.finish(Answer { status: 200, headers: Vec::new(), body: key.clone().into() }).await.unwrap();
+        known.push((
+            request(&key, &vector),
+            if key == "old" { "410\n".into() } else { format!("200 {key} replayed\n") },
+        ));
+    }
+    known.push((request("2", &first), "422\n".into()));
+    world
+        .run("UPDATE consign_idempotency SET created_at = created_at - INTERVAL 2 DAY WHERE token = 'old'")
+        .await;
+    assert_eq!(run(&["purge", "--answers"], &config).stdout, "--yes would purge 1 answers and 0 markers\n");
+    assert_eq!(run(&["purge", "--answers", "--yes"], &config).stdout, "purged 1 answers and 0 markers\n");
+
+    let toolchains = std::env::var("CONSIGN_TEST_LANGUAGES").unwrap_or_else(|_| "php java go python3".into());
+    for (order, toolchain) in (1..).zip(toolchains.split_whitespace()) {
+        let (own, body) = (request(toolchain, &first), format!("{{\"id\":{order}}}"));
+        known.push((own.clone(), format!("201 {body} replayed\n")));
+        let (requests, answers): (String, String) = known.iter().cloned().unzip();
+
+        assert_eq!(ask(toolchain, &url, &(own + &requests)), format!("201 {body}\n{answers}"), "{toolchain}");
+
+        assert_eq!(world.number("SELECT COUNT(*) FROM api_order").await, order);
+        let again = once.begin(Call::new("ada", toolchain, fingerprint(&first)).unwrap()).await;
+        assert!(matches!(again, Ok(Begun::Replayed(answer)) if answer.body == body), "{toolchain}");
+    }
+}

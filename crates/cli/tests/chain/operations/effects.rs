@@ -1,0 +1,273 @@
+//! Effects at a provider that misbehaves on purpose. Its ledger judges.
+
+mod credentials;
+
+use consign_conformance::waiting::eventually;
+use consign_stub::Stub;
+use serde_json::json;
+
+use super::on_both;
+use super::site::{Site, drain};
+use crate::harness::{Child, require_failpoints};
+use crate::post::{SOON, run};
+use crate::web::Client;
+
+on_both! {
+    a_provider_that_honours_keys_charges_once_whatever_it_does
+    a_doubt_is_looked_up_or_left_to_people_on_every_path
+    an_effect_that_was_done_twice_is_found_and_shown_everywhere
+    no_kill_around_a_request_charges_twice
+}
+
+const UNFINISHED: &str = "SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')";
+const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Done'";
+
+/// Events of the type `keyed` go to a provider that honours keys, `blind` to one that does not, `asked` to one that can be looked up.
+async fn provider(site: &Site) -> Stub {
+    let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
+    let at = stub.address;
+    let lookup = format!(
+        "'harmful'\nlookup = {{ url = 'http://{at}/charges?key={{key}}', settled_seconds = 4, \
+         found = {{ status = [200], pointer = '/charges/0', event = 'Done' }}, absent = {{ status = [200], equals = {{ '/charges' = [] }} }} }}"
+    );
+    let kinds = [
+        ("keyed", "refunds", "'recognised'\nkey_hours = 24"),
+        ("blind", "messages", "'harmful'"),
+        ("asked", "messages", &lookup),
+    ];
+    let sections = kinds.map(|(name, path, second_copy)| format!(
+        "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n\
+         [destination.{name}]\ntype = 'http'\nurl = 'http://{at}/{path}'\nallow_networks = ['127.0.0.1']\nsecond_copy = {second_copy}\n\
+         answer = [{{ status = ['2xx'], outcome = 'confirmed', event = 'Done', reference = '/id' }}, \
+         {{ status = [402], outcome = 'rejected', event = 'Declined' }}]\n"
+    ));
+    site.config_with("consign.toml", |text| sections.concat() + &text);
+    assert!(site.call(&["relay"]).stderr.contains("consign migrate"));
+    assert_eq!(site.call(&["migrate"]).code, 0);
+    stub
+}
+
+async fn request(site: &Site, kind: &str, order: i64, quirks: &[&str]) {
+    site.event(&format!("e-{order}"), kind, &json!({ "order": order, "quirks": quirks }).to_string()).await;
+}
+
+async fn charged(stub: &Stub) -> Vec<i64> {
+    stub.ledger("SELECT order_id FROM charge ORDER BY order_id").await.unwrap()
+}
+
+async fn dead(site: &Site) -> Vec<String> {
+    site.until(UNFINISHED, 0).await;
+    site.texts("SELECT event_id FROM outbox_event WHERE status = 'DEAD' ORDER BY event_id").await
+}
+
+async fn a_provider_that_honours_keys_charges_once_whatever_it_does(site: Site) {
+    let stub = provider(&site).await;
+    let relay = site.start();
+    let quirks = [
+        "hang-up",
+        "late",
+        "drip",
+        "none",
+        "slow",
+        "gateway",
+        "endless",
+        "busy",
+        "redirect",
+        "moved",
+        "drop",
+        "stored-500",
+        "decline",
+    ];
+    for (order, quirk) in (1..).zip(quirks) {
+        request(&site, "keyed", order, &[quirk]).await;
+    }
+
+    assert_eq!(dead(&site).await, ["e-12", "e-13"]);
+
+    assert_eq!(charged(&stub).await, (1..=12).collect::<Vec<_>>());
+    assert_eq!(site.number(FOLLOW_UPS).await, 11);
+    assert_eq!(
+        site.number("SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Declined' AND status = 'SENT'")
+            .await,
+        1
+    );
+    assert_eq!(site.texts("SELECT event_id FROM consign_effect_doubt").await, ["e-12"]);
+    assert_eq!(
+        site.texts("SELECT event_id FROM consign_effect_result WHERE body_cut ORDER BY event_id").await,
+        ["e-3", "e-7"]
+    );
+    let trace = site.json(&["trace", "e-1"]).to_string();
+    assert!(trace.contains("reference ch_") && trace.contains("follow-up Done"), "{trace}");
+
+    // The key of the one that is left is forgotten by now.
+    site.run("UPDATE consign_effect_doubt SET doubtful_since = {long_ago}; UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e-12'").await;
+    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%no longer knows the key%'", 1).await;
+
+    // 429 for an hour holds for all, and burns no attempt.
+    for order in [21, 22] {
+        request(&site, "keyed", order, &["closed"]).await;
+        site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error IS NOT NULL", order - 20).await;
+    }
+    drain(relay).await;
+    assert_eq!([21, 22].map(|order| stub.requests(order).0), [1, 0]);
+}
+
+async fn a_doubt_is_looked_up_or_left_to_people_on_every_path(site: Site) {
+    let stub = provider(&site).await;
+    let requests = [
+        ("blind", "hang-up"),
+        ("blind", "drop"),
+        ("blind", "late"),
+        ("blind", "busy"),
+        ("asked", "hang-up"),
+        ("asked", "drop"),
+        ("asked", "drop"),
+    ];
+    for (order, (kind, quirk)) in (1..).zip(requests) {
+        request(&site, kind, order, &[quirk, if order == 7 { "hang-up" } else { "none" }]).await;
+    }
+    let relay = site.start();
+    assert_eq!(dead(&site).await, ["e-1", "e-2", "e-3"]);
+    assert_eq!(
+        site.texts("SELECT event_id FROM consign_effect_result WHERE learnt_by = 'lookup' ORDER BY event_id")
+            .await,
+        ["e-5", "e-7"]
+    );
+    stub.release();
+    site.until("SELECT COUNT(reference) FROM consign_effect_doubt", 1).await;
+
+    assert!(site.json_of_failure(&["dead", "requeue", "e-1"]).to_string().contains("--new-effect"));
+    assert_eq!(site.call(&["replay", "--id", "e-4"]).code, 2);
+    assert!(site.call(&["trace", "e-1", "--json"]).stdout.contains("\"doubtful\""));
+    site.json(&["replay", "--id", "e-4", "--force"]);
+    site.json(&["dead", "requeue", "e-3"]);
+    site.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id IN ('e-1', 'e-5')").await;
+    site.run("UPDATE outbox_event SET status = 'NEW', event_type = 'keyed' WHERE event_id = 'e-2'").await;
+    assert_eq!(dead(&site).await, ["e-1", "e-2"]);
+    assert_eq!(charged(&stub).await, [1, 3, 4, 5, 6, 7]);
+
+    let key = || {
+        consign_stub::Message { head: stub.requests(2).1, body: String::new() }
+            .header("idempotency-key")
+            .to_owned()
+    };
+    let old_key = key();
+    assert!(site.json(&["effects", "list"]).to_string().contains(&old_key));
+    site.json(&["dead", "resolve", "e-1", "--done", "re_123"]);
+    site.json_of_failure(&["dead", "resolve", "e-1", "--done", "re_124"]);
+    site.json(&["dead", "requeue", "e-2", "--new-effect"]);
+    assert_eq!(dead(&site).await, [""; 0]);
+    drain(relay).await;
+    assert_eq!(charged(&stub).await, (1..=7).collect::<Vec<_>>());
+    assert_ne!(key(), old_key);
+    assert_eq!(site.number(FOLLOW_UPS).await, 7);
+    assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%re_123%'")).await, 1);
+    assert_eq!(site.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
+
+    // A result stays for as long as its event.
+    site.run("UPDATE consign_effect_result SET answered_at = {long_ago};
+              UPDATE outbox_event SET available_at = {long_ago}, sent_at = {long_ago} WHERE event_id <> 'e-4'").await;
+    site.json(&["purge", "--sent", "--older-than", "60d", "--yes"]);
+    assert_eq!(site.texts("SELECT event_id FROM consign_effect_result").await, ["e-4"]);
+}
+
+async fn an_effect_that_was_done_twice_is_found_and_shown_everywhere(site: Site) {
+    let stub = provider(&site).await;
+    site.configure("[dashboard]\nlisten = '127.0.0.1:0'");
+    request(&site, "keyed", 1, &["late", "forget"]).await;
+    let relay = site.start();
+    site.until(FOLLOW_UPS, 1).await;
+
+    stub.release();
+
+    site.until("SELECT COUNT(*) FROM consign_effect_result WHERE doubled", 1).await;
+    for command in
+        [&["status"][..], &["effects", "list"], &["trace", "e-1"], &["reconcile", "--check", "effects:keyed"]]
+    {
+        let ended = site.call(command);
+        assert!(
+            ended.code == 3 && ended.stdout.contains("ch_2 and ch_1"),
+            "{command:?}: {}{}",
+            ended.stdout,
+            ended.stderr
+        );
+    }
+    let client = Client::of(&relay).await;
+    client.until("/effects", "ch_2 and ch_1").await;
+    client.until("/", "keyed · effects that were done twice: 1").await;
+    assert!(site.call(&["doctor", "--json"]).stdout.contains("effect-doubled"));
+    site.json(&["effects", "resolve", "e-1"]);
+    assert!(!site.call(&["doctor", "--json"]).stdout.contains("effect-doubled"));
+    site.json(&["status"]);
+    assert_eq!(site.number(FOLLOW_UPS).await, 1);
+}
+
+async fn no_kill_around_a_request_charges_twice(site: Site) {
+    require_failpoints();
+    let stub = provider(&site).await;
+    let around = [
+        "publish.after_outcome",
+        "settle.before_update",
+        "settle.after_update_before_commit",
+        "settle.after_commit",
+    ];
+    let points: Vec<&str> = ["publish.before_first_byte"]
+        .into_iter()
+        .chain(consign_failpoint::EFFECT_POINTS)
+        .chain(around)
+        .collect();
+    for (first, kind) in [(10, "keyed"), (20, "blind")] {
+        for (order, point) in (first..).zip(&points) {
+            request(&site, kind, order, &[]).await;
+            let mut relay =
+                Child::start("relay", &site.config, &[("CONSIGN_FAILPOINTS", &format!("{point}=abort"))]);
+            assert_eq!(relay.wait(SOON).await.code(), None, "{point}");
+            // Each relay is to die at its own request.
+            site.run("UPDATE outbox_event SET status = 'later' WHERE status IN ('NEW', 'SENDING')").await;
+        }
+    }
+    site.run("UPDATE outbox_event SET status = 'SENDING', locked_until = {long_ago} WHERE status = 'later'")
+        .await;
+
+    let relay = site.start();
+
+    assert_eq!(dead(&site).await, ["e-22", "e-23", "e-24", "e-25", "e-26"]);
+    drain(relay).await;
+    let mut charged = charged(&stub).await;
+    charged.push(22);
+    charged.sort_unstable();
+    assert_eq!(
+        charged,
+        (10..18).chain(20..28).collect::<Vec<_>>(),
+        "only that one died between its doubt and its first byte"
+    );
+    assert_eq!(site.number(FOLLOW_UPS).await, 11);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_story_goes_as_its_page_says() {
+    let folder = tempfile::tempdir().unwrap();
+    let stub = Stub::start(0, &folder.path().join("ledger.db")).await.unwrap();
+    for file in ["effects.toml", "effects.sql"] {
+        let text =
+            std::fs::read_to_string(format!("{}/../../examples/points/{file}", env!("CARGO_MANIFEST_DIR")))
+                .unwrap();
+        std::fs::write(folder.path().join(file), text.replace("127.0.0.1:9186", &stub.address.to_string()))
+            .unwrap();
+    }
+    let config = folder.path().join("effects.toml");
+    let _program = Child::start("run", &config, &[]);
+    let shop = sqlx::SqlitePool::connect_lazy(folder.path().join("effects.db").to_str().unwrap()).unwrap();
+    let history = || async {
+        sqlx::query_scalar::<_, String>("SELECT what FROM order_history ORDER BY order_id")
+            .fetch_all(&shop)
+            .await
+            .unwrap_or_default()
+    };
+
+    eventually(SOON, || async { stub.requests(42).0 > 0 && history().await.len() == 3 }).await;
+
+    assert_eq!(history().await, ["RefundDone", "RefundDeclined", "SmsSent"]);
+    assert_eq!(charged(&stub).await, [42, 44]);
+    assert_eq!(run(&["trace", "refund-42"], &config).code, 0);
+}

@@ -1,0 +1,116 @@
+//! Who is talked to, and with what: the guard, TLS in both directions, secrets that change.
+
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+
+use consign_conformance::waiting::eventually;
+use consign_stub::{Message, Stub};
+use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use tokio_rustls::rustls::{RootCertStore, ServerConfig, server::WebPkiClientVerifier};
+
+use super::{FOLLOW_UPS, provider, request};
+use crate::harness::Child;
+use crate::operations::site::{Site, drain};
+use crate::post::{SOON, run};
+
+/// TLS before the stub, as `localhost`, for clients that show the same certificate. Gives its port.
+async fn front(stub: &Stub, folder: &Path) -> u16 {
+    let making = "req -x509 -newkey ed25519 -nodes -keyout own.key -out own.pem -subj /CN=test \
+                  -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE -config /dev/null";
+    assert!(
+        Command::new("openssl")
+            .args(making.split(' '))
+            .current_dir(folder)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    let certificate = CertificateDer::from_pem_file(folder.join("own.pem")).unwrap();
+    let mut roots = RootCertStore::empty();
+    roots.add(certificate.clone()).unwrap();
+    let config = ServerConfig::builder()
+        .with_client_cert_verifier(WebPkiClientVerifier::builder(roots.into()).build().unwrap());
+    let config = config
+        .with_single_cert(vec![certificate], PrivateKeyDer::from_pem_file(folder.join("own.key")).unwrap())
+        .unwrap();
+    let (acceptor, listener) =
+        (TlsAcceptor::from(Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let (port, behind) = (listener.local_addr().unwrap().port(), stub.address);
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let accepting = acceptor.accept(stream).into_fallible();
+            tokio::spawn(async move {
+                match accepting.await {
+                    Ok(mut client) => {
+                        tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(behind).await?)
+                            .await
+                            .map(drop)
+                    }
+                    // A reset could overtake the alert.
+                    Err((_, mut client)) => {
+                        tokio::io::copy(&mut client, &mut tokio::io::sink()).await.map(drop)
+                    }
+                }
+            });
+        }
+    });
+    port
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_leaves_only_for_whom_the_config_names_and_with_its_latest_secrets() {
+    const FILES: &str =
+        "tls_ca_file = 'own.pem'\ntls_client_cert_file = 'own.pem'\ntls_client_key_file = 'own.key'";
+    let site = Site::on_sqlite_and_embedded().await;
+    let (stub, folder) = (provider(&site).await, site.config.parent().unwrap());
+    let port = front(&stub, folder).await;
+    let write = |file, text: &str| std::fs::write(folder.join(file), text).unwrap();
+    write("auth", "Bearer s3cret-1\n");
+    write("old", &format!("whsec_{}", "A".repeat(32)));
+    write("new", &format!("whsec_{}", "B".repeat(32)));
+    let secured =
+        format!("https://localhost:{port}/messages'\n{FILES}\nauth_file = 'auth'\nsigning_files = ['old']");
+    site.config_with("consign.toml", |text| {
+        text.replacen(&format!("http://{}/messages'", stub.address), &secured, 1)
+    });
+    request(&site, "blind", 1, &[]).await;
+
+    for (right, wrong, reason, doctor_sees) in [
+        ("['127.0.0.1']", "['10.0.0.0/8']", "is not public", true),
+        ("//localhost", "//127.0.0.1", "not valid for name", true),
+        (FILES, "tls_ca_file = 'own.pem'", "nothing was sent%tls_client_cert_file", false),
+    ] {
+        let config = site.config_with("wrong.toml", |text| text.replace(right, wrong));
+        let relay = Child::start("relay", &config, &[]);
+        site.until(&format!("SELECT COUNT(*) > 0 FROM consign_attempt WHERE detail LIKE '%{reason}%'"), 1)
+            .await;
+        drain(relay).await;
+        assert_eq!(
+            run(&["doctor", "--json"], &config).stdout.contains("provider-unavailable"),
+            doctor_sees,
+            "{reason}"
+        );
+    }
+    assert_eq!(stub.requests(1).0, 0);
+    assert!(!site.call(&["doctor", "--json"]).stdout.contains("provider-unavailable"));
+
+    let relay = site.start();
+    site.until(FOLLOW_UPS, 1).await;
+    write("auth", "Bearer s3cret-2\n");
+    site.config_with("consign.toml", |text| text.replace("['old']", "['new', 'old']"));
+    relay.hang_up();
+    eventually(SOON, || async { relay.log().matches("credentials were read again").count() == 3 }).await;
+    request(&site, "blind", 2, &[]).await;
+    site.until(FOLLOW_UPS, 2).await;
+
+    for order in [1_u8, 2] {
+        let seen = Message { head: stub.requests(order.into()).1, body: String::new() };
+        assert_eq!(seen.header("authorization"), format!("Bearer s3cret-{order}"));
+        assert_eq!(seen.header("webhook-signature").matches("v1,").count(), usize::from(order));
+    }
+    assert!(!relay.log().contains("s3cret"));
+}

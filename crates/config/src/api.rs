@@ -1,0 +1,18 @@
+//! `[api]`: how long the requests of an idempotent API are kept, in whichever language it is written.
+
+use std::time::Duration;
+
+use consign::once::OnceSettings;
+
+use super::checker::Checker;
+use super::raw::RawApi;
+use super::store::{DAYS_MAX, days};
+
+pub fn api(checker: &mut Checker<'_>, raw: &RawApi) -> OnceSettings {
+    let mut settings = OnceSettings::default();
+    let token_days = checker.within("api.token_days", raw.token_days, 1..=DAYS_MAX);
+    settings.markers_kept = days(token_days);
+    settings.answers_kept =
+        Duration::from_hours(checker.within("api.answer_hours", raw.answer_hours, 1..=token_days * 24));
+    settings
+}

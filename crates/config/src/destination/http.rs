@@ -1,0 +1,194 @@
+//! `type = "http"`: a provider of effects.
+
+mod answers;
+
+use std::time::Duration;
+
+use consign::effects::{
+    Credentials, Encoding, HeaderName, HeaderValue, Network, Options, SecondCopy, TlsOptions, Url,
+};
+use consign_core::relay::RelaySettings;
+
+use super::{TlsFiles, check_client, tls_files};
+use crate::checker::Checker;
+use crate::raw::RawHttp;
+use crate::secret::Secret;
+
+pub use answers::check_routes;
+
+/// Headers that frame a request, or that consign writes itself.
+const OWN_HEADERS: [&str; 7] =
+    ["host", "content-length", "transfer-encoding", "connection", "upgrade", "expect", "accept-encoding"];
+
+/// Checks a destination of type http.
+pub fn http(
+    checker: &mut Checker<'_>,
+    section: &str,
+    mut raw: RawHttp,
+    relay: &RelaySettings,
+) -> Option<Options> {
+    let key = |key: &str| format!("{section}.{key}");
+    let url = url(checker, &key("url"), raw.url.take());
+    let deadline = deadline(checker, &key("deadline_seconds"), raw.deadline_seconds, relay);
+    // Stand-ins, so that the other mistakes come at once.
+    let second_copy = second_copy(checker, section, &raw, deadline).unwrap_or(SecondCopy::Harmful);
+    let mut options = Options::new(url.or_else(|| "https://unknown.invalid".parse().ok())?, second_copy);
+    options.limits.deadline = deadline;
+    options.credentials = credentials(checker, section, &raw);
+    options.key_quoted = raw.key_quoted;
+    if let Some(name) = raw.key_header.and_then(|name| header_name(checker, &key("key_header"), &name)) {
+        options.key_header = name;
+    }
+    let encodings =
+        [("json", Encoding::Json), ("form", Encoding::Form), ("cloudevents", Encoding::CloudEvents)];
+    if let Some(encoding) = raw.encode.and_then(|word| checker.choice(&key("encode"), &word, &encodings)) {
+        options.encoding = encoding;
+    }
+    if let Some(requests) = raw.concurrency {
+        options.limits.window = checker.within(&key("concurrency"), requests, 1..=1000);
+    }
+    if let Some(bytes) = raw.answer_bytes {
+        options.answer_bytes = checker.within(&key("answer_bytes"), bytes, 0..=64 << 10);
+    }
+    for network in &raw.allow_networks {
+        options
+            .allowed
+            .extend(network.parse::<Network>().map_err(|why| checker.refuse(&key("allow_networks"), why)));
+    }
+    for (index, rule) in raw.answer.into_iter().enumerate() {
+        options.answers.push(answers::rule(checker, &key(&format!("answer[{index}]")), rule));
+    }
+    options.lookup = raw.lookup.and_then(|lookup| answers::lookup(checker, &key("lookup"), lookup));
+    let tls = tls_files(checker, section, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
+    check_client(checker, section, &tls);
+    if !options.url.is_encrypted() && tls != TlsFiles::default() {
+        checker.refuse(&key("url"), "is not encrypted although tls files are given: write https://");
+    }
+    for (name, url) in
+        [("url", Some(&options.url)), ("lookup.url", options.lookup.as_ref().map(|lookup| &lookup.url))]
+    {
+        if url.is_some_and(|url| !url.is_encrypted()) && raw.allow_networks.is_empty() {
+            checker.refuse(&key(name), "is not encrypted: write https://, or name its network, as in allow_networks = [\"127.0.0.0/8\"]");
+        }
+    }
+    options.tls = TlsOptions {
+        ca_file: tls.ca,
+        client_cert: tls.client_cert,
+        client_key: tls.client_key,
+        server_name: None,
+    };
+    Some(options)
+}
+
+fn url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url> {
+    let text = checker.required(key, text, "url = \"https://api.pay.example/v1/refunds\"")?;
+    match checker.expanded(key, &text)?.expose().parse() {
+        Ok(url) => Some(url),
+        Err(why) => {
+            // A neighbour's variables are not here.
+            if checker.is_own() {
+                checker.refuse(key, why);
+            }
+            None
+        }
+    }
+}
+
+fn deadline(checker: &mut Checker<'_>, key: &str, seconds: Option<u64>, relay: &RelaySettings) -> Duration {
+    let Some(seconds) = seconds else { return relay.publish.deadline };
+    let deadline = checker.seconds(key, seconds, 1..=3600);
+    let (lease, needed) = (relay.lease.as_secs(), (deadline + relay.publish.margin).as_secs());
+    if needed > lease {
+        checker.refuse(key, format!("{seconds} and the margin do not fit a lease of {lease} s: raise lease_seconds of [relay] to {needed} or more"));
+    }
+    deadline
+}
+
+fn second_copy(
+    checker: &mut Checker<'_>,
+    section: &str,
+    raw: &RawHttp,
+    deadline: Duration,
+) -> Option<SecondCopy> {
+    let (key, hours_key) = (format!("{section}.second_copy"), format!("{section}.key_hours"));
+    let example =
+        "what a second copy does at the provider: \"recognised\" by its key, \"harmful\" or \"harmless\"";
+    let word = checker.required(&key, raw.second_copy.clone(), example)?;
+    let words = [
+        ("recognised", None),
+        ("harmful", Some(SecondCopy::Harmful)),
+        ("harmless", Some(SecondCopy::Harmless)),
+    ];
+    let why = match (checker.choice(&key, &word, &words)?, raw.key_hours) {
+        (Some(plain), None) => return Some(plain),
+        (Some(_), Some(_)) => format!("means nothing where a second copy is {word}: remove it"),
+        (None, None) => {
+            "is missing: write how long the provider promises to remember a key, such as key_hours = 24"
+                .into()
+        }
+        (None, Some(hours)) => match Duration::try_from_secs_f64(hours * 3600.0) {
+            Ok(kept) if kept > deadline => return Some(SecondCopy::Recognised(kept)),
+            _ => format!(
+                "{hours} is no span longer than one request: write the provider's promise, or second_copy = \"harmful\""
+            ),
+        },
+    };
+    checker.refuse(&hours_key, why);
+    None
+}
+
+fn credentials(checker: &mut Checker<'_>, section: &str, raw: &RawHttp) -> Credentials {
+    let key = |key: &str| format!("{section}.{key}");
+    let mut credentials = Credentials::default();
+    let mut add = |checker: &mut Checker<'_>, key: &str, name: &str, value: Option<Secret>| {
+        let (Some(name), Some(value)) = (header_name(checker, key, name), value) else { return };
+        match HeaderValue::from_str(value.expose()) {
+            Ok(value) => drop(credentials.headers.insert(name, value)),
+            Err(_) => {
+                checker.refuse(key, "has a character that no header has, such as a line break: remove it");
+            }
+        }
+    };
+    for (name, text) in &raw.headers {
+        let key = key(&format!("headers.{name}"));
+        let value = checker.expanded(&key, text);
+        add(checker, &key, name, value);
+    }
+    if raw.auth.is_some() && raw.auth_file.is_some() {
+        checker.refuse(&key("auth_file"), "stands beside auth: keep one of them");
+    }
+    let name = raw.auth_header.as_deref().unwrap_or("authorization");
+    if let Some(text) = &raw.auth {
+        if !text.contains("${") {
+            checker.reveals(&key("auth"));
+        }
+        let value = checker.expanded(&key("auth"), text);
+        add(checker, &key("auth"), name, value);
+    } else if let Some(file) = &raw.auth_file {
+        let value = checker.secret(&key("auth_file"), file);
+        add(checker, &key("auth_file"), name, value);
+    }
+    for (index, file) in raw.signing_files.iter().enumerate() {
+        let key = key(&format!("signing_files[{index}]"));
+        match checker.secret(&key, file).filter(|_| checker.is_own()).map(|secret| secret.expose().parse()) {
+            Some(Ok(signing)) => credentials.signing.push(signing),
+            Some(Err(why)) => checker.refuse(&key, format!("{file} {why}")),
+            None => {}
+        }
+    }
+    credentials
+}
+
+fn header_name(checker: &mut Checker<'_>, key: &str, name: &str) -> Option<HeaderName> {
+    let usable = HeaderName::try_from(name).ok().filter(|name| !OWN_HEADERS.contains(&name.as_str()));
+    if usable.is_none() {
+        checker.refuse(
+            key,
+            format!(
+                "{name:?} is no header that can be set: use letters, digits and -, and none of {}",
+                OWN_HEADERS.join(", ")
+            ),
+        );
+    }
+    usable
+}

@@ -1,0 +1,73 @@
+//! The providers of effects that a config names.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use consign::adapters::AnyDestination;
+use consign::clock::ProcessClock;
+use consign::effects::{Effects, Options, Provider};
+use consign_core::finding::Finding;
+use consign_core::route::DestinationName;
+use consign_store::Outbox;
+
+use crate::Config;
+
+/// Cloning it shares the connections.
+#[derive(Clone, Debug)]
+pub struct Providers(BTreeMap<DestinationName, Arc<Provider>>);
+
+impl Providers {
+    pub(super) async fn open(config: &Config) -> anyhow::Result<Self> {
+        let mut providers = BTreeMap::new();
+        for (name, options) in config.providers() {
+            let provider = Provider::new(name.clone(), options.clone())
+                .await
+                .with_context(|| format!("destination {name}"))?;
+            providers.insert(name.clone(), Arc::new(provider));
+        }
+        Ok(Self(providers))
+    }
+
+    pub(super) fn destinations(
+        &self,
+        outbox: &Outbox,
+        clock: ProcessClock,
+    ) -> impl Iterator<Item = (DestinationName, Arc<AnyDestination>)> {
+        let effects =
+            move |provider| Arc::new(AnyDestination::Http(Effects::new(Arc::clone(provider), outbox, clock)));
+        self.0.iter().map(move |(name, provider)| (name.clone(), effects(provider)))
+    }
+
+    /// Later requests go with the credentials of a config that was read again.
+    pub fn rotate(&self, config: &Config) {
+        for (name, options) in config.providers() {
+            if let Some(provider) = self.0.get(name) {
+                provider.rotate(options.credentials.clone());
+                tracing::info!(destination = %name, "credentials were read again");
+            }
+        }
+    }
+}
+
+/// Connects, and sends nothing: any request could be an effect.
+pub async fn finding(name: &DestinationName, options: &Options) -> Finding {
+    const PATIENCE: Duration = Duration::from_secs(5);
+    let reaching = async {
+        Provider::new(name.clone(), options.clone())
+            .await
+            .map_err(|error| error.to_string())?
+            .reach(PATIENCE)
+            .await
+    };
+    match reaching.await {
+        Ok(()) => Finding::fine("provider", name.as_str(), format!("{} takes connections", options.url)),
+        Err(why) => Finding::error(
+            "provider-unavailable",
+            name.as_str(),
+            why,
+            "correct its url, allow_networks or tls files, or wait for the provider",
+        ),
+    }
+}

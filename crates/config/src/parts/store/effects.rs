@@ -1,0 +1,52 @@
+//! What `doctor` says about the tables of effects and of an idempotent API.
+
+use std::time::Duration;
+
+use consign::once::{Once, OnceSettings};
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use consign_store::{Database, Outbox};
+
+use crate::Config;
+
+/// How many effects each provider has done twice. It fails where the tables are missing.
+pub async fn open(config: &Config, outbox: &Outbox) -> Result<Vec<(String, u64)>, StoreError> {
+    let mut doubled = Vec::new();
+    for (name, _) in config.providers() {
+        doubled
+            .push((name.to_string(), outbox.open_effects(name.as_str(), Duration::ZERO, 0).await?.doubled));
+    }
+    Ok(doubled)
+}
+
+pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, StoreError> {
+    let doubled = match open(config, outbox).await {
+        Ok(doubled) => doubled,
+        Err(error) => return Ok(vec![missing("consign_effect_result", error)?]),
+    };
+    let fix =
+        "see `consign effects list`, undo one of each at the provider, and run `consign effects resolve`";
+    let found = doubled.into_iter().filter(|(_, count)| *count > 0);
+    Ok(found
+        .map(|(name, count)| {
+            Finding::error("effect-doubled", name, format!("did {count} effects twice"), fix)
+        })
+        .collect())
+}
+
+pub async fn of_api(database: &Database, settings: OnceSettings) -> Result<Finding, StoreError> {
+    const TABLE: &str = "consign_idempotency";
+    match Once::new(database.clone(), settings).old().await {
+        Ok(old) => Ok(Finding::fine(
+            "api",
+            TABLE,
+            format!("{} answers and {} markers wait for their purge", old.answers, old.markers),
+        )),
+        Err(error) => missing(TABLE, error),
+    }
+}
+
+fn missing(table: &str, error: StoreError) -> Result<Finding, StoreError> {
+    let StoreError::Schema(text) = error else { return Err(error) };
+    Ok(Finding::error("effect-table-missing", table, text, "run `consign migrate`"))
+}

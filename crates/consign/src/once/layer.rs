@@ -1,0 +1,137 @@
+//! From a request of HTTP to a [`Call`].
+
+use std::error::Error;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use consign_core::once::{Call, Fingerprint, Refusal};
+use futures_util::future::BoxFuture;
+use http::header::CONTENT_TYPE;
+use http::request::Parts;
+use http::{HeaderName, Request, Response, StatusCode};
+use http_body::Body;
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use tower_layer::Layer;
+use tower_service::Service;
+use tracing::Instrument;
+
+use super::respond::{broken, problem, refused};
+
+/// A request is read whole, for its fingerprint.
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+/// Reads key and body of each request that may change something, and puts its [`Call`] among the request's extensions. The handler
+/// runs in a task of its own, so that a client that hangs up stops nothing half-way.
+///
+/// The fingerprint has the path as the layer sees it: put it outside of routers that strip a prefix.
+#[derive(Clone, Debug)]
+pub struct OnceLayer<F> {
+    caller: F,
+    header: HeaderName,
+}
+
+impl<F: Fn(&Parts) -> Option<String>> OnceLayer<F> {
+    /// `caller` names who asks, from the application's authentication; without one the request gets 401.
+    pub fn new(caller: F) -> Self {
+        Self { caller, header: HeaderName::from_static("idempotency-key") }
+    }
+
+    /// Takes the key from another header than `Idempotency-Key`, such as a provider's `webhook-id`.
+    #[must_use]
+    pub fn with_header(self, header: HeaderName) -> Self {
+        Self { header, ..self }
+    }
+
+    fn key(&self, head: &Parts) -> Result<String, Refusal> {
+        let mut values = head.headers.get_all(&self.header).iter();
+        let (Some(value), None) = (values.next(), values.next()) else {
+            return Err(Refusal::Invalid(format!(
+                "send one header {}: a new UUID for each intent, the same for its repeats",
+                self.header
+            )));
+        };
+        let key = String::from_utf8_lossy(value.as_bytes());
+        // The draft quotes keys, and most clients do not.
+        Ok(key.strip_prefix('"').and_then(|key| key.strip_suffix('"')).unwrap_or(&key).to_owned())
+    }
+}
+
+impl<S, F: Clone> Layer<S> for OnceLayer<F> {
+    type Service = OnceService<S, F>;
+
+    fn layer(&self, inner: S) -> Self::Service {
+        OnceService { inner, layer: self.clone() }
+    }
+}
+
+/// A service behind [`OnceLayer`].
+#[derive(Clone, Debug)]
+pub struct OnceService<S, F> {
+    inner: S,
+    layer: OnceLayer<F>,
+}
+
+impl<S, F, In, Out> Service<Request<In>> for OnceService<S, F>
+where
+    S: Service<Request<In>, Response = Response<Out>, Future: Send, Error: Send> + Clone + Send + 'static,
+    F: Fn(&Parts) -> Option<String>,
+    In: Body<Data: Send, Error: Error + Send + Sync> + From<Bytes> + Send + 'static,
+    Out: From<Bytes> + Send + 'static,
+{
+    type Response = Response<Out>;
+    type Error = S::Error;
+    type Future = BoxFuture<'static, Result<Response<Out>, S::Error>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<In>) -> Self::Future {
+        if request.method().is_safe() {
+            return Box::pin(self.inner.call(request));
+        }
+        // The service that said it is ready is the one to call.
+        let spare = self.inner.clone();
+        let mut inner = std::mem::replace(&mut self.inner, spare);
+        let (mut head, body) = request.into_parts();
+        let (caller, key) = ((self.layer.caller)(&head), self.layer.key(&head));
+        let reading = Limited::new(body, BODY_BYTES_MAX).collect();
+        let reading: BoxFuture<'static, _> = Box::pin(reading);
+        Box::pin(async move {
+            let Some(caller) = caller else {
+                return Ok(problem(StatusCode::UNAUTHORIZED, "nobody knows who asks: authenticate"));
+            };
+            let body = match reading.await {
+                Ok(body) => body.to_bytes(),
+                Err(error) if error.is::<LengthLimitError>() => {
+                    return Ok(problem(
+                        StatusCode::PAYLOAD_TOO_LARGE,
+                        "the body is longer than 1 MiB: upload it first, and send its digest",
+                    ));
+                }
+                Err(_) => {
+                    return Ok(problem(
+                        StatusCode::BAD_REQUEST,
+                        "the body did not come whole: repeat the request",
+                    ));
+                }
+            };
+            match key.and_then(|key| Call::new(caller, key, fingerprint(&head, &body))) {
+                Ok(call) => head.extensions.insert(call),
+                Err(refusal) => return Ok(refused(&refusal)),
+            };
+            let handling = tokio::spawn(inner.call(Request::from_parts(head, body.into())).in_current_span());
+            handling.await.unwrap_or_else(|_| Ok(broken()))
+        })
+    }
+}
+
+fn fingerprint(head: &Parts, body: &[u8]) -> Fingerprint {
+    let media = head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    Fingerprint::of(
+        head.method.as_str(),
+        head.uri.path_and_query().map_or("/", |target| target.as_str()),
+        media,
+        body,
+    )
+}

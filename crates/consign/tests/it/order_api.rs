@@ -1,0 +1,108 @@
+//! The example `order_api`, as its clients meet it.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Stdio;
+
+use consign_stub::send;
+use futures_util::future::join_all;
+use sqlx::SqlitePool;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
+
+const ORDER: &str = r#"{"amount":100,"note":"x"}"#;
+
+async fn start(folder: &Path, failpoints: &str) -> (Child, SocketAddr) {
+    let mut command = Command::new(
+        std::env::current_exe().unwrap().parent().unwrap().with_file_name("examples").join("order_api"),
+    );
+    command
+        .env("ORDER_API_FOLDER", folder)
+        .envs([("ORDER_API_LISTEN", "127.0.0.1:0"), ("CONSIGN_FAILPOINTS", failpoints)]);
+    let mut api =
+        command.stdout(Stdio::piped()).kill_on_drop(true).spawn().expect("cargo test builds the examples");
+    let line = BufReader::new(api.stdout.as_mut().unwrap()).lines().next_line().await.unwrap().unwrap();
+    (api, line.rsplit(' ').next().unwrap().parse().unwrap())
+}
+
+fn shop(folder: &Path) -> SqlitePool {
+    SqlitePool::connect_lazy(folder.join("shop.db").to_str().unwrap()).unwrap()
+}
+
+/// Orders, events and markers.
+async fn rows(folder: &Path) -> (i64, i64, i64) {
+    let sql = "SELECT (SELECT COUNT(*) FROM purchase_order), (SELECT COUNT(*) FROM outbox_event), COUNT(*) FROM consign_idempotency";
+    sqlx::query_as(sql).fetch_one(&shop(folder)).await.unwrap()
+}
+
+#[tokio::test]
+async fn one_intent_is_one_order() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_api, at) = start(folder.path(), "").await;
+    let post = async |key, body| send(at, "POST /orders", key, body).await.unwrap();
+
+    let answers = join_all((0..32).map(|_| post("k", ORDER))).await;
+
+    assert!(
+        answers.iter().all(|answer| (answer.word(1), answer.header("content-type"), &*answer.body)
+            == ("201", "application/json", r#"{"id":1}"#)),
+        "{answers:?}"
+    );
+    assert_eq!(answers.iter().filter(|answer| answer.header("idempotent-replayed") == "true").count(), 31);
+    assert_eq!(post("\"k\"", r#"{"note":"x", "amount":100}"#).await.header("idempotent-replayed"), "true");
+    let (long_key, long_body) = ("k".repeat(256), " ".repeat((1 << 20) + 1));
+    for (key, body, status) in [
+        ("k", r#"{"amount":250}"#, "422"),
+        ("", ORDER, "400"),
+        ("é", ORDER, "400"),
+        (&long_key, ORDER, "400"),
+        ("l", &long_body, "413"),
+    ] {
+        let answer = send(at, "POST /orders", key, body).await.unwrap();
+        assert_eq!(
+            (answer.word(1), answer.header("content-type")),
+            (status, "application/problem+json"),
+            "{key}"
+        );
+    }
+    assert_eq!(rows(folder.path()).await, (1, 1, 1));
+}
+
+#[cfg(feature = "failpoints")]
+#[tokio::test]
+async fn a_process_that_dies_leaves_all_of_a_request_or_nothing() {
+    for (point, committed) in consign_failpoint::ONCE_POINTS.into_iter().zip([0, 0, 1]) {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut dying, at) = start(folder.path(), &format!("{point}=abort")).await;
+        assert!(send(at, "POST /orders", "k", ORDER).await.is_err());
+        dying.wait().await.unwrap();
+        let (_api, at) = start(folder.path(), "").await;
+        assert_eq!(rows(folder.path()).await, (committed, committed, committed), "{point}");
+
+        assert_eq!(send(at, "POST /orders", "k", ORDER).await.unwrap().body, r#"{"id":1}"#);
+
+        assert_eq!(rows(folder.path()).await, (1, 1, 1), "{point}");
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_goes_away_stops_no_handler() {
+    let (steps, mut heard) = tokio::sync::mpsc::channel(1);
+    let handler = async move || {
+        for step in 1..=3 {
+            steps.send(step).await.unwrap();
+        }
+    };
+    let app = axum::Router::new().route("/", axum::routing::post(handler));
+    let mut app = app.layer(consign::once::OnceLayer::new(|_| Some("ada".into())));
+    let request =
+        http::Request::post("/").header("idempotency-key", "k").body(axum::body::Body::empty()).unwrap();
+
+    tokio::select! {
+        _ = tower_service::Service::call(&mut app, request) => unreachable!("the handler waits to be heard"),
+        first = heard.recv() => assert_eq!(first, Some(1)),
+    }
+    drop(app);
+
+    assert_eq!([heard.recv().await, heard.recv().await], [Some(2), Some(3)]);
+}

@@ -1,0 +1,70 @@
+//! What the windows of an API share: a client with one intent, and the order that it asks for, by hand and with consign.
+
+use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
+
+use crate::life::Life;
+use crate::record::{Actor, What};
+
+const ORDER: &str = "INSERT INTO purchase_order (id, user_id, amount, version, status)
+                     SELECT COUNT(*) + 1, 7, ?, 1, 'PAID' FROM purchase_order RETURNING id";
+
+/// The client takes an answer to mean that this order has this amount.
+pub async fn believe(life: &Life, order: Option<i64>, amount: i64) -> anyhow::Result<()> {
+    if let Some(order) = order {
+        life.database
+            .execute("REPLACE INTO order_copy VALUES (?, ?, 1)", &[order.into(), amount.into()])
+            .await?;
+    }
+    Ok(())
+}
+
+/// A handler behind a middleware that keeps answers by key. `between` comes between its commit and the middleware's.
+pub async fn by_hand(life: &Life, amount: i64, between: impl FnOnce()) -> anyhow::Result<Option<i64>> {
+    let stored = life.database.number("SELECT COALESCE(MAX(id), 0) FROM message_to_send", &[]).await?;
+    if stored > 0 {
+        life.tell(Actor::Shop, What::TakenForRepeat, stored);
+        return Ok(Some(stored));
+    }
+    let order = make_order(life, amount).await?;
+    between();
+    life.database
+        .execute("INSERT INTO message_to_send VALUES (?, 'the key', '201')", &[order.into()])
+        .await?;
+    life.tell(Actor::Shop, What::MarkerStored, order);
+    Ok(Some(order))
+}
+
+pub async fn make_order(life: &Life, amount: i64) -> anyhow::Result<i64> {
+    life.database.execute(ORDER, &[amount.into()]).await?;
+    let order = life.database.number("SELECT MAX(id) FROM purchase_order", &[]).await?;
+    life.tell(Actor::Shop, What::OrderCommitted, order);
+    Ok(order)
+}
+
+/// The handler with consign; `work` is done inside its transaction.
+pub async fn once(
+    life: &Life,
+    settings: OnceSettings,
+    (key, amount): (&str, i64),
+    work: impl Future<Output = ()>,
+) -> anyhow::Result<Option<i64>> {
+    let call = Call::new("client", key, Fingerprint::of("POST", "/orders", "", &amount.to_be_bytes()))?;
+    let (what, answer) = match Once::new(life.database.file()?, settings).begin(call).await? {
+        Begun::Run(mut run) => {
+            let order: i64 = sqlx::query_scalar(ORDER).bind(amount).fetch_one(&mut **run.tx()).await?;
+            work.await;
+            (
+                What::OrderCommitted,
+                Some(
+                    run.finish(Answer { status: 201, headers: Vec::new(), body: order.to_string().into() })
+                        .await?,
+                ),
+            )
+        }
+        Begun::Replayed(answer) => (What::TakenForRepeat, Some(answer)),
+        Begun::Refused(_) => (What::RequestRefused, None),
+    };
+    let order: Option<i64> = answer.map(|answer| serde_json::from_slice(&answer.body)).transpose()?;
+    life.tell(Actor::Shop, what, order);
+    Ok(order)
+}

@@ -1,0 +1,24 @@
+//! An answer is lost, and the retry comes after the provider has forgotten the key.
+
+use std::time::Duration;
+
+use consign::effects::{SecondCopy};
+
+use crate::life::Life;
+use crate::record::{Actor, What};
+use crate::scenario::payment::{Payment};
+
+/// Stands for a day: it is over before any retry.
+const KEPT: Duration = Duration::from_millis(50);
+
+pub async fn naive(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/refunds", &["hang-up", "forget"]).await?;
+payment.commit_order().await?;
+if !payment.charge("order-1").await { life.tell(Actor::Operator, What::KeyForgotten, 1); payment.charge("order-1").await; } Ok(())
+}
+
+pub async fn consign(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/refunds", &["hang-up", "forget"]).await?;
+payment.commit_request().await?;
+payment.relay(payment.options(SecondCopy::Recognised(KEPT))).await
+}

@@ -1,0 +1,34 @@
+//! A handler takes longer than the lock on its key lasts, and the client repeats its request meanwhile.
+
+use std::time::Duration;
+
+use consign::once::{OnceSettings};
+
+use crate::life::Life;
+use crate::record::{Actor, What};
+use crate::scenario::api;
+
+const LOCK: Duration = Duration::from_millis(100);
+
+pub async fn naive(life: &Life) -> anyhow::Result<()> {
+// The lock is a committed row with the moment of its end.
+let lock = "INSERT INTO points_account VALUES (0, unixepoch('subsec') * 1000 + ?)
+                ON CONFLICT DO UPDATE SET points = excluded.points WHERE points < unixepoch('subsec') * 1000";
+// The first handler is at work until the second has begun.
+let working = tokio::sync::Barrier::new(2);
+let request = async |pause| {
+tokio::time::sleep(pause).await;
+while life.database.execute(lock, &[i64::try_from(LOCK.as_millis())?.into()]).await? == 0 { tokio::time::sleep(LOCK).await; }
+if life.database.number("SELECT COUNT(*) FROM order_copy", &[]).await? > 0 { return Ok(()); }
+life.tell(Actor::Shop, What::NoMarkerSeen, None);
+working.wait().await;
+api::believe(life, Some(api::make_order(life, 100).await?), 100).await };
+tokio::try_join!(request(Duration::ZERO), request(LOCK)).map(drop)
+}
+
+pub async fn consign(life: &Life) -> anyhow::Result<()> {
+let request = async |pause| { tokio::time::sleep(pause).await;
+let work = async { tokio::time::sleep(3 * LOCK).await };
+api::believe(life, api::once(life, OnceSettings::default(), ("the key", 100), work).await?, 100).await };
+tokio::try_join!(request(Duration::ZERO), request(LOCK)).map(drop)
+}

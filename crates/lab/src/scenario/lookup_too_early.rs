@@ -1,0 +1,30 @@
+//! The connection is lost while the provider is still at work. A look-up finds nothing yet.
+
+use std::time::Duration;
+
+use consign::effects::{Condition, Lookup, SecondCopy};
+use consign_core::json::Json;
+
+use crate::life::Life;
+use crate::record::{Actor, What};
+use crate::scenario::payment::{Payment};
+
+
+pub async fn naive(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/messages", &["slow"]).await?;
+payment.commit_order().await?;
+if !payment.charge("order-1").await && consign_stub::send(payment.stub.address, "GET /charges?key=order-1", "", "").await?.body.contains("[]") {
+life.tell(Actor::Shop, What::NothingFound, 1); payment.charge("order-1").await;
+// The provider ends with this process, and is to finish its work first.
+payment.stub.charges().wait_for(|charges| *charges == 2).await?; } Ok(())
+}
+
+pub async fn consign(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/messages", &["slow"]).await?;
+payment.commit_request().await?;
+let mut options = payment.options(SecondCopy::Harmful);
+let found = Condition { statuses: vec![200..=200], values: Vec::new() };
+options.lookup = Some(Lookup { url: format!("http://{}/charges?key={{key}}", payment.stub.address).parse().expect("a url"),
+absent: Condition { values: vec![("/charges".into(), vec![Json::Array(Vec::new())])], ..found.clone() }, found, reference: Some("/charges/0".into()), event: None, settled: Duration::from_secs(6) });
+payment.relay(options).await
+}

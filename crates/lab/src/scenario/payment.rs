@@ -1,0 +1,96 @@
+//! What the windows at a provider share: an order and its charge, by hand and with consign.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign::NewEvent;
+use consign::effects::{Options, Provider, SecondCopy};
+use consign_core::route::DestinationName;
+use consign_stub::{Stub, send};
+use serde_json::json;
+
+use crate::chain::{self, CHARGE, Relaying};
+use crate::database::Transaction;
+use crate::life::{Life, Paid, insert_order};
+use crate::record::{Actor, What};
+use crate::shop;
+
+pub const KEYS_FOR_A_DAY: SecondCopy = SecondCopy::Recognised(Duration::from_hours(24));
+
+/// The one order of a window, and a provider that meets it with these quirks.
+pub struct Payment<'l> {
+    life: &'l Life,
+    pub stub: Stub,
+    path: &'static str,
+    body: String,
+}
+
+impl<'l> Payment<'l> {
+    /// `/refunds` honours keys, and `/messages` does not.
+    pub async fn at(life: &'l Life, path: &'static str, quirks: &[&str]) -> anyhow::Result<Self> {
+        Ok(Self {
+            life,
+            stub: life.place.provider().await?,
+            path,
+            body: json!({ "order": 1, "quirks": quirks }).to_string(),
+        })
+    }
+
+    pub async fn open_order(&self) -> anyhow::Result<Transaction> {
+        let mut tx = self.life.database.begin().await?;
+        insert_order(&mut tx, Paid::order(1)).await?;
+        Ok(tx)
+    }
+
+    pub async fn commit_order(&self) -> anyhow::Result<()> {
+        self.open_order().await?.commit().await?;
+        self.life.tell(Actor::Shop, What::OrderCommitted, 1);
+        Ok(())
+    }
+
+    /// Calls the provider by hand; true when it says that it has charged.
+    pub async fn charge(&self, key: &str) -> bool {
+        let answer = send(self.stub.address, &format!("POST {}", self.path), key, &self.body).await;
+        let what = match answer.as_ref().map(|answer| answer.word(1)) {
+            Ok("200") => What::Charged,
+            Ok("402") => What::Declined,
+            Ok(_) => What::Failed,
+            Err(_) => What::LineCut,
+        };
+        self.life.tell(Actor::Shop, what, 1);
+        what == What::Charged
+    }
+
+    /// The order and the request for its charge, in one transaction.
+    pub async fn open_request(&self) -> anyhow::Result<Transaction> {
+        let mut tx = self.open_order().await?;
+        shop::append_event(self.life, &mut tx, NewEvent::new(CHARGE, 1, self.body.clone())).await?;
+        Ok(tx)
+    }
+
+    pub async fn commit_request(&self) -> anyhow::Result<()> {
+        self.open_request().await?.commit().await?;
+        self.life.tell(Actor::Shop, What::EventCommitted, 1);
+        Ok(())
+    }
+
+    pub fn options(&self, second_copy: SecondCopy) -> Options {
+        let mut options = Options::new(
+            format!("http://{}{}", self.stub.address, self.path).parse().expect("a url"),
+            second_copy,
+        );
+        options.allowed = vec!["127.0.0.1".parse().expect("a network")];
+        options
+    }
+
+    /// Runs a relay until nothing is left to do for it.
+    pub async fn relay(&self, options: Options) -> anyhow::Result<()> {
+        let provider = Provider::new(DestinationName::new("provider"), options).await?;
+        chain::run(
+            self.life,
+            vec![Relaying { provider: Some(Arc::new(provider)), ..Relaying::default() }],
+            vec![],
+        )
+        .await
+    }
+}

@@ -1,0 +1,19 @@
+//! A provider without keys charges and hangs up. That looks exactly like an idle connection that was closed.
+
+use consign::effects::{SecondCopy};
+
+use crate::life::Life;
+use crate::scenario::payment::{Payment};
+
+
+pub async fn naive(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/messages", &["hang-up"]).await?;
+payment.commit_order().await?;
+if !payment.charge("order-1").await { payment.charge("order-1").await; } Ok(())
+}
+
+pub async fn consign(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/messages", &["hang-up"]).await?;
+payment.commit_request().await?;
+payment.relay(payment.options(SecondCopy::Harmful)).await
+}

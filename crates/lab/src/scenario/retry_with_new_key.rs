@@ -1,0 +1,17 @@
+//! The provider charges, and a gateway answers 503. The provider knows repeats by their key only.
+
+use crate::life::Life;
+use crate::scenario::payment::{KEYS_FOR_A_DAY, Payment};
+
+
+pub async fn naive(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/refunds", &["gateway"]).await?;
+payment.commit_order().await?;
+for attempt in 1..=3 { if payment.charge(&format!("attempt-{attempt}")).await { break; } } Ok(())
+}
+
+pub async fn consign(life: &Life) -> anyhow::Result<()> {
+let payment = Payment::at(life, "/refunds", &["gateway"]).await?;
+payment.commit_request().await?;
+payment.relay(payment.options(KEYS_FOR_A_DAY)).await
+}

@@ -1,0 +1,193 @@
+//! Effects at providers, for people: what is open, and what may be decided about it.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use consign::effects::{Meaning, Options, SecondCopy};
+use consign_config::Config;
+use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
+use consign_core::event::EventId;
+use consign_core::route::DestinationName;
+use consign_store::Outbox;
+use consign_store::effect::{DoubtRecord, OpenEffects, ResultRecord};
+use consign_store::record::Audit;
+use serde::Serialize;
+
+/// An effect that is not in order.
+#[derive(Clone, Debug, Serialize)]
+pub struct Open {
+    pub event_id: String,
+    pub destination: String,
+    /// `doubled` or `doubtful`.
+    pub kind: &'static str,
+    /// What to ask the provider for.
+    pub key: String,
+    pub references: Vec<String>,
+    /// What is known, and what happens next.
+    pub text: String,
+}
+
+impl Open {
+    /// Those that were named, the doubled first.
+    pub fn all(config: &Config, open: &OpenEffects) -> Vec<Self> {
+        let doubts = open.doubts.iter().filter_map(|record| Self::doubtful(config, record));
+        open.doubles.iter().map(Self::doubled).chain(doubts).collect()
+    }
+
+    pub fn doubled(result: &ResultRecord) -> Self {
+        let references: Vec<String> =
+            result.answer.reference.iter().chain(&result.second_reference).cloned().collect();
+        let next = if result.doubled {
+            "undo one at the provider, then run `consign effects resolve`"
+        } else {
+            "somebody has dealt with that"
+        };
+        Self {
+            event_id: result.event_id.clone(),
+            destination: result.destination.clone(),
+            kind: "doubled",
+            key: result.key.clone(),
+            text: format!("was done twice, as {}: {next}", references.join(" and ")),
+            references,
+        }
+    }
+
+    pub(crate) fn doubtful(config: &Config, record: &DoubtRecord) -> Option<Self> {
+        let doubt = record.doubt.as_ref()?;
+        let heard = doubt.heard.as_ref();
+        let next = match provider(config, &record.destination) {
+            _ if heard.is_some() => "its answer came late, and is recorded at the next attempt",
+            Some(options) if options.lookup.is_some() => "the next attempt looks it up",
+            Some(_) | None => "the next attempt sends it under the same key",
+        };
+        Some(Self {
+            event_id: record.event_id.clone(),
+            destination: record.destination.clone(),
+            kind: "doubtful",
+            key: record.key(),
+            references: heard
+                .and_then(|answer| answer.reference.clone())
+                .into_iter()
+                .chain(record.second_reference.clone())
+                .collect(),
+            text: needs_people(config, record).unwrap_or_else(|| {
+                format!(
+                    "may have been done at {} UTC; {next}, which a DEAD event gets by a requeue",
+                    doubt.at
+                )
+            }),
+        })
+    }
+}
+
+fn provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
+    config.destinations.get(&DestinationName::new(name))?.provider()
+}
+
+fn needs_people(config: &Config, record: &DoubtRecord) -> Option<String> {
+    let (options, doubt) = (provider(config, &record.destination)?, record.doubt.as_ref()?);
+    options.terms().needs_people(&doubt.destination, doubt, options.limits.deadline)
+}
+
+/// What is open in an outbox at every provider, up to `limit` of each kind there.
+pub async fn open(config: &Config, outbox: &Outbox, limit: u32) -> anyhow::Result<Vec<Open>> {
+    let mut all = Vec::new();
+    for (name, _) in config.providers() {
+        all.extend(Open::all(config, &outbox.open_effects(name.as_str(), Duration::ZERO, limit).await?));
+    }
+    Ok(all)
+}
+
+/// Those of the events that a relay would not send again, and why. The relay is the guard; this only says so beforehand.
+pub async fn withheld(
+    config: &Config,
+    outbox: &Outbox,
+    ids: &[EventId],
+) -> anyhow::Result<HashMap<EventId, String>> {
+    if !config.has_effects() {
+        return Ok(HashMap::new());
+    }
+    let records = outbox.effects(ids).await?;
+    let why = |id: &EventId| {
+        let Some(result) = records.done(id.as_str()) else {
+            return needs_people(config, records.doubts.get(id.as_str())?);
+        };
+        let options = provider(config, &result.destination)?;
+        (!options.terms().bears_copy(result.since, options.limits.deadline)).then(|| {
+            format!(
+                "was done at {}, which would do it again: write a new event if that is meant",
+                result.destination
+            )
+        })
+    };
+    Ok(ids.iter().filter_map(|id| Some((id.clone(), why(id)?))).collect())
+}
+
+/// Records that the effect of a dead event was done, under the provider's `reference`; gives the type of the follow-up event.
+pub async fn resolve(
+    config: &Config,
+    outbox: &Outbox,
+    id: &EventId,
+    (reference, follow_up): (&str, Option<String>),
+    audit: &Audit,
+) -> anyhow::Result<Option<String>> {
+    let traced =
+        outbox.trace(id).await?.context("there is no such event: `consign dead list` shows what is dead")?;
+    let event = traced.event.map_err(anyhow::Error::msg)?;
+    let destination = config.routes.resolve(&event)?.destination;
+    let options = provider(config, destination.as_str()).with_context(|| {
+        format!("it goes to {destination}, which is no provider of effects: requeue or discard it")
+    })?;
+    let follow_up = match follow_up {
+        Some(named) => {
+            let known = options
+                .answers
+                .iter()
+                .map(|rule| &rule.event)
+                .chain(options.lookup.iter().map(|lookup| &lookup.event));
+            let known: Vec<&String> = known.flatten().collect();
+            ensure!(
+                known.contains(&&named),
+                "--event {named:?} is no follow-up event of {destination}: use one of {known:?}"
+            );
+            Some(named)
+        }
+        None => success(options)?,
+    };
+    let answer = Answer {
+        reference: Some(reference.into()),
+        follow_up: follow_up.clone(),
+        ..Answer::bare(Verdict::Confirmed, LearntBy::Person)
+    };
+    let (key, harmless) = (
+        outbox.effects(std::slice::from_ref(id)).await?.key(id),
+        options.second_copy == SecondCopy::Harmless,
+    );
+    let ending = Ending { event: Arc::new(event), destination, key, answer, conclusive: true, harmless };
+    ensure!(
+        outbox.resolve_effect(ending, audit).await?,
+        "the event is {}, and only one that is DEAD can be resolved",
+        traced.status
+    );
+    Ok(follow_up)
+}
+
+/// The follow-up event that says "done".
+fn success(options: &Options) -> anyhow::Result<Option<String>> {
+    let rules = options.answers.iter().filter(|rule| {
+        rule.meaning == Meaning::Decided(Verdict::Confirmed)
+            && rule.condition.statuses.iter().any(|statuses| *statuses.start() < 300)
+    });
+    let mut events: Vec<&String> = rules.filter_map(|rule| rule.event.as_ref()).collect();
+    events.sort();
+    events.dedup();
+    match (options.lookup.as_ref().and_then(|lookup| lookup.event.as_ref()), &events[..]) {
+        (Some(event), _) | (None, &[event]) => Ok(Some(event.clone())),
+        (None, []) => Ok(None),
+        (None, _) => {
+            bail!("several follow-up events may mean that it was done: give --event with one of {events:?}")
+        }
+    }
+}

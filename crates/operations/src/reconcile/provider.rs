@@ -1,0 +1,34 @@
+//! The check that each provider has: an effect that has been in doubt for longer than the grace lacks its answer, and one that was
+//! done twice is extra. The provider's own books are compared by a declared check on `consign_effect_result`.
+
+use consign_core::route::DestinationName;
+use consign_store::reconcile::NAMED_MAX;
+
+use super::Reconciler;
+use super::outcome::{Discrepancy, Kind, Origin, Outcome};
+use crate::effects::Open;
+
+/// No consumer and no declared check has a colon in its name.
+pub fn name(destination: &DestinationName) -> String {
+    format!("effects:{destination}")
+}
+
+pub async fn check(run: &Reconciler<'_>, destination: &str) -> anyhow::Result<Outcome> {
+    let mut outcome = Outcome::default();
+    for (number, sender) in
+        run.places.senders.iter().enumerate().filter(|(_, sender)| sender.neighbour.is_none())
+    {
+        let open = sender.store.clone()?.open_effects(destination, run.options.grace, NAMED_MAX).await?;
+        outcome.counts.missing += open.doubtful;
+        outcome.counts.extra += open.doubled;
+        outcome.named.extend(Open::all(run.config, &open).into_iter().map(|one| Discrepancy {
+            kind: if one.kind == "doubled" { Kind::Extra } else { Kind::Missing },
+            key: one.key,
+            place: None,
+            detail: format!("the effect {}", one.text),
+            origin: Origin::Event(number, one.event_id),
+        }));
+    }
+    outcome.named.truncate(NAMED_MAX as usize);
+    Ok(outcome)
+}

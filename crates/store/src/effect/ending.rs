@@ -1,0 +1,178 @@
+//! What settles write of effects, in their own transaction: results, follow-up events, and what a provider did twice.
+
+use std::sync::Arc;
+
+use consign_core::effect::{Ending, Verdict};
+use consign_core::event::NewEvent;
+use consign_core::ports::StoreError;
+use consign_core::settle::{SettleBatch, Settled, Transition};
+
+use super::{EffectRecords, Table, bind_answer, name};
+use crate::append::AppendError;
+use crate::mapping::OutboxMapping;
+use crate::outbox::append::Appending;
+use crate::outbox::prepared::Prepared;
+use crate::packet;
+use crate::session::{Bind, Session, query};
+use crate::settling::micros;
+use crate::sql::{DOUBT_HEAR, EFFECT_DOUBLE, RESULT_INSERT};
+use crate::unit::UnitError;
+
+/// The answers in a batch: the place of each, and whether its settlement ends the row as it says.
+#[derive(Debug)]
+pub(crate) struct Endings(Vec<(usize, Arc<Ending>, bool)>);
+
+impl Endings {
+    pub(crate) fn of(batch: &SettleBatch) -> Self {
+        let answered = batch.settlements.iter().enumerate().filter_map(|(place, settlement)| {
+            let ending = settlement.ending()?;
+            let ends = matches!(
+                (settlement.to(), ending.answer.verdict),
+                (Transition::Sent(_), Verdict::Confirmed) | (Transition::Dead { .. }, Verdict::Rejected)
+            );
+            Some((place, Arc::clone(ending), ends))
+        });
+        Self(answered.collect())
+    }
+
+    /// After the rows were changed. A fenced relay writes neither result nor event; it only leaves word of what it heard.
+    pub(crate) async fn settled(
+        &self,
+        session: &mut Session<'_>,
+        prepared: &Prepared,
+        answers: &[Settled],
+    ) -> Result<(), UnitError> {
+        let mut ended = Vec::new();
+        for (place, ending, ends) in &self.0 {
+            if *ends && answers[*place] == Settled::Applied {
+                ended.push(&**ending);
+            } else {
+                hear(session, ending).await?;
+            }
+        }
+        ended.sort_by_key(|ending| &ending.event.id);
+        record(session, prepared, &ended).await
+    }
+}
+
+/// Keeps an answer for whoever holds the event next, and compares it with what is known.
+pub(super) async fn hear(session: &mut Session<'_>, ending: &Ending) -> Result<(), sqlx::Error> {
+    if ending.conclusive {
+        bind_answer(query(&session.own(DOUBT_HEAR)), &ending.answer)
+            .bind(&ending.event.id)
+            .execute(session)
+            .await?;
+        for table in [Table::Doubts, Table::Results] {
+            compare(session, table, ending, ending.answer.done_as()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Notes a reference that is not the recorded one.
+async fn compare(
+    session: &mut Session<'_>,
+    table: Table,
+    ending: &Ending,
+    reference: Option<&str>,
+) -> Result<(), sqlx::Error> {
+    let Some(reference) = reference.map(name).filter(|_| !ending.harmless) else { return Ok(()) };
+    let Ending { event, destination, .. } = ending;
+    let update = query(&session.own_where(EFFECT_DOUBLE, table.word()))
+        .bind(reference)
+        .bind(&event.id)
+        .bind(reference);
+    if update.execute(session).await? > 0 {
+        tracing::error!(event_id = %event.id, %destination, reference, "the provider did an effect twice: see `consign effects list`");
+    }
+    Ok(())
+}
+
+/// Records the answers to events that this transaction has ended.
+pub(super) async fn record(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    endings: &[&Ending],
+) -> Result<(), UnitError> {
+    let ids: Vec<&str> = endings.iter().map(|ending| ending.event.id.as_str()).collect();
+    let known = EffectRecords::read(session, &ids, true).await?;
+    let (mut new, mut replaced, mut cleared, mut follow_ups) =
+        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for (&ending, &id) in endings.iter().zip(&ids) {
+        if ending.conclusive || known.doubt(id).is_none() {
+            cleared.push(id);
+        }
+        if known.done(id).is_some() {
+            compare(session, Table::Results, ending, ending.answer.done_as()).await?;
+            continue;
+        }
+        let rejected = known.results.get(id).map(|result| &result.answer);
+        if !rejected
+            .is_some_and(|before| before.verdict == ending.answer.verdict && before.follow_up.is_some())
+        {
+            follow_ups.extend(ending.follow_up());
+        }
+        replaced.extend(rejected.map(|_| id));
+        new.push(ending);
+    }
+    Table::Results.delete(session, &replaced).await?;
+    insert(session, prepared, &new, &known).await?;
+    for ending in new {
+        let Some(record) = known.doubts.get(ending.event.id.as_str()) else { continue };
+        let heard = record.doubt.as_ref().and_then(|doubt| doubt.heard.as_ref()?.done_as());
+        for late in [heard, record.second_reference.as_deref()] {
+            compare(session, Table::Results, ending, late).await?;
+        }
+    }
+    Table::Doubts.delete(session, &cleared).await?;
+    append(session, prepared, follow_ups).await
+}
+
+async fn insert(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    endings: &[&Ending],
+    known: &EffectRecords,
+) -> Result<(), sqlx::Error> {
+    const REST_BYTES: usize = 300;
+    let outbox = prepared.names[OutboxMapping::TABLE].as_str();
+    for rows in
+        packet::pieces(endings, |rest| packet::rows(rest, |ending| REST_BYTES + ending.answer.body.len()))
+    {
+        let insert =
+            rows.iter().fold(query(&session.own_list(RESULT_INSERT, rows.len())), |insert, ending| {
+                let insert = insert
+                    .bind(&ending.event.id)
+                    .bind(outbox)
+                    .bind(ending.destination.as_str())
+                    .bind(&ending.key);
+                let left =
+                    known.doubt(ending.event.id.as_str()).map(|doubt| Bind::Before(micros(doubt.since)));
+                bind_answer(insert, &ending.answer).bind(left)
+            });
+        insert.execute(session).await?;
+    }
+    Ok(())
+}
+
+async fn append(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    mut events: Vec<NewEvent>,
+) -> Result<(), UnitError> {
+    for event in &mut events {
+        event.id = event.id.take().and_then(|uuid| prepared.ids.of_uuid(&uuid));
+    }
+    let alone = events.len() == 1;
+    match (Appending { prepared }).run(session, events).await {
+        Ok(_) => Ok(()),
+        Err(AppendError::Duplicate(_)) if alone => Ok(()),
+        Err(AppendError::Store(error @ (StoreError::Unavailable(_) | StoreError::Contended(_)))) => {
+            Err(error.into())
+        }
+        // As a fault of this row, so that the relay settles the others and keeps its answer.
+        Err(error) => {
+            Err(StoreError::Data(format!("the follow-up event cannot be appended: {error}")).into())
+        }
+    }
+}

@@ -1,0 +1,10 @@
+-- Purpose: how many answers and how many markers are older than they are kept.
+-- Locks: none.
+-- Index: `idx_age`.
+SELECT (
+    SELECT COUNT(*) FROM `consign_idempotency`
+    WHERE `spent` = FALSE AND `created_at` < UTC_TIMESTAMP(6) - INTERVAL ? MICROSECOND
+) AS answers, (
+    SELECT COUNT(*) FROM `consign_idempotency`
+    WHERE `spent` IN (FALSE, TRUE) AND `created_at` < UTC_TIMESTAMP(6) - INTERVAL ? MICROSECOND
+) AS markers;

@@ -1,0 +1,22 @@
+-- Purpose: effects of which a copy may have left, from before its first byte until the settle that records the result.
+-- Why: a row without `doubtful_since` is no doubt: its copy was refused, or people gave the effect a new key. The columns from
+--   `outcome` on hold an answer that came too late for its settle. Dates are in UTC, where no hour comes twice.
+CREATE TABLE IF NOT EXISTS "consign_effect_doubt" (
+    "event_id" VARCHAR(255) NOT NULL,
+    "outbox" VARCHAR(160) NOT NULL,
+    "destination" VARCHAR(64) NOT NULL,
+    "effect_key" VARCHAR(36) NULL,
+    "token" VARCHAR(32) NULL,
+    "doubtful_since" TEXT NULL,
+    "quiet_since" TEXT NULL,
+    "outcome" VARCHAR(16) NULL,
+    "learnt_by" VARCHAR(8) NULL,
+    "status" SMALLINT NULL,
+    "reference" VARCHAR(255) NULL,
+    "request_id" VARCHAR(255) NULL,
+    "body" BLOB NULL,
+    "body_cut" BOOLEAN NOT NULL DEFAULT FALSE,
+    "follow_up" VARCHAR(255) NULL,
+    "second_reference" VARCHAR(255) NULL,
+    PRIMARY KEY ("event_id")
+);

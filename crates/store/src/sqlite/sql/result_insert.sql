@@ -1,0 +1,10 @@
+-- Purpose: records what effects came to.
+-- Locks: the write lock, held by the unit.
+-- Guards: it runs in the transaction that has just ended their events: a fenced relay never gets here.
+INSERT INTO "consign_effect_result" ("event_id", "outbox", "destination", "effect_key",
+    "outcome", "learnt_by", "status", "reference", "request_id", "body", "body_cut", "follow_up",
+    "first_left_at", "answered_at") VALUES
+-- @row
+    (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, strftime('%Y-%m-%d %H:%M:%f000', 'now', ?), strftime('%Y-%m-%d %H:%M:%f000', 'now'))
+-- @end
+;

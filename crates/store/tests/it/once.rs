@@ -1,0 +1,150 @@
+//! Requests that run once. The business table judges.
+
+use std::time::Duration;
+
+use consign_core::once::{Answer, Call, Fingerprint, Refusal};
+use consign_core::ports::StoreError;
+use consign_store::once::{Begun, Forgotten, Once, OnceSettings};
+use consign_store::{Database, Schema};
+use futures_util::future::join_all;
+
+use crate::site::{Place, Site};
+
+on_every_database!(
+    of_many_clients_with_one_token_one_runs,
+    what_was_not_finished_runs_again,
+    an_old_token_never_runs_again_where_tokens_are_dated
+);
+
+const ORDER: &str = "INSERT INTO api_order VALUES (1)";
+const ORDERS: &str = "SELECT COUNT(*) FROM api_order";
+
+async fn site(place: Place) -> (Site, OnceSettings) {
+    let site = Site::empty(place).await;
+    site.run("CREATE TABLE api_order (amount INT)").await;
+    Schema::new(site.database().await).with_requests().apply().await.unwrap();
+    let mut settings = OnceSettings::default();
+    (settings.wait, settings.connections) = (Duration::from_mins(1), 6);
+    (site, settings)
+}
+
+fn call(caller: &str, token: &str, body: &str) -> Call {
+    Call::new(caller, token, Fingerprint::of("POST", "/", "application/json", body.as_bytes())).unwrap()
+}
+
+fn answer() -> Answer {
+    Answer { status: 201, headers: b"etag: 1\n".into(), body: vec![0, 255].into() }
+}
+
+/// The calls at once, each with this work. Gives their statuses in order: 200 for a replay, 500 for a failure.
+async fn statuses(site: &Site, settings: OnceSettings, calls: Vec<Call>, work: &'static str) -> Vec<u16> {
+    macro_rules! on {
+        ($database:expr) => {{
+            let once = &Once::new($database, settings);
+            let one = async |call: Call| loop {
+                break match once.begin(call.clone()).await {
+                    Ok(Begun::Run(mut run)) => match sqlx::raw_sql(work).execute(&mut **run.tx()).await {
+                        Ok(_) => run.finish(answer()).await.map_or(500, |answer| answer.status),
+                        Err(_) => 500,
+                    },
+                    Ok(Begun::Replayed(replayed)) => 200 * u16::from(replayed == answer()),
+                    Ok(Begun::Refused(refusal)) => refusal.status(),
+                    // 503: the client repeats.
+                    Err(StoreError::Unavailable(_) | StoreError::Contended(_)) => continue,
+                    Err(error) => panic!("{error}"),
+                };
+            };
+            join_all(calls.into_iter().map(one)).await
+        }};
+    }
+    let mut statuses = match site.database().await {
+        Database::MySql(server) => on!(server),
+        Database::Sqlite(file) => on!(file),
+        _ => unreachable!("there is no other"),
+    };
+    statuses.sort_unstable();
+    statuses
+}
+
+async fn of_many_clients_with_one_token_one_runs(place: Place) {
+    let (site, settings) = site(place).await;
+
+    let first = statuses(&site, settings, vec![call("ada", "k", r#"{"a":1,"b":2}"#); 32], ORDER).await;
+
+    assert_eq!(first, [&[200; 31][..], &[201]].concat());
+    let same = vec![call("ada", "k", r#"{"b":2.0, "a":1}"#), call("ada", "k", r#"{"a":1,"b":3}"#)];
+    assert_eq!(statuses(&site, settings, same, ORDER).await, [200, 422]);
+    assert_eq!(site.number(ORDERS).await, 1);
+    let others = vec![call("Ada", "k", ""), call("ada", "K", ""), call("ada", "k ", "")];
+    assert_eq!(statuses(&site, settings, others, ORDER).await, [201; 3]);
+}
+
+async fn what_was_not_finished_runs_again(place: Place) {
+    let (site, settings) = site(place).await;
+    let key = || call("ada", "k", "");
+    assert_eq!(
+        statuses(&site, settings, vec![key()], "INSERT INTO api_order VALUES (1); SELECT nothing_").await,
+        [500]
+    );
+    let mut hanging = None;
+    // SQLite has neither deadlocks nor sessions, and its writers queue.
+    if let Database::MySql(server) = site.database().await {
+        assert_eq!(
+            statuses(&site, settings, vec![key()], "ROLLBACK; INSERT INTO api_order VALUES (1)").await,
+            [500]
+        );
+        let mut hasty = settings;
+        (hasty.wait, hasty.silent_max) = (Duration::ZERO, Duration::from_mins(5));
+        let running = Once::new(server.clone(), settings).begin(key()).await.unwrap();
+        assert!(matches!(
+            Once::new(server.clone(), hasty).begin(key()).await,
+            Ok(Begun::Refused(Refusal::Running))
+        ));
+        drop(running);
+        (hasty.wait, hasty.silent_max) = (settings.wait, Duration::from_secs(3));
+        let Ok(Begun::Run(mut run)) = Once::new(server, hasty).begin(key()).await else {
+            panic!("it runs again")
+        };
+        sqlx::query(ORDER).execute(&mut **run.tx()).await.unwrap();
+        hanging = Some(run);
+    }
+
+    assert_eq!(statuses(&site, settings, vec![key(); 4], ORDER).await, [200, 200, 200, 201]);
+
+    if let Some(run) = hanging {
+        assert!(run.finish(answer()).await.is_err());
+    }
+    assert_eq!(site.number(ORDERS).await, 1);
+}
+
+async fn an_old_token_never_runs_again_where_tokens_are_dated(place: Place) {
+    let (site, mut settings) = site(place).await;
+    let old = || vec![call("ada", "017f22e2-79b0-7cc3-98c4-dc0c0c07398f", "")];
+    let once = Once::new(site.database().await, settings);
+    let age = async |days: u64| {
+        site.run(&format!(
+            "UPDATE consign_idempotency SET created_at = {}",
+            site.ago(Duration::from_hours(24 * days))
+        ))
+        .await;
+        let old = once.old().await.unwrap();
+        assert_eq!(once.forget(10).await, Ok(old));
+        old
+    };
+    assert_eq!(statuses(&site, settings, old(), ORDER).await, [201]);
+    assert_eq!(once.forget(10).await, Ok(Forgotten::default()));
+    assert_eq!(age(2).await, Forgotten { answers: 1, markers: 0 });
+    assert_eq!(statuses(&site, settings, old(), ORDER).await, [410]);
+    assert_eq!(age(32).await, Forgotten { answers: 0, markers: 1 });
+
+    settings.dated_tokens = true;
+
+    assert_eq!(statuses(&site, settings, old(), ORDER).await, [410]);
+    let [dated, undated] = [uuid::Uuid::now_v7(), uuid::Uuid::new_v4()].map(|uuid| uuid.to_string());
+    let tokens = [&*dated, &*undated, "ff7f22e2-79b0-7cc3-98c4-dc0c0c07398f"];
+    assert_eq!(
+        statuses(&site, settings, tokens.map(|token| call("ada", token, "")).into(), ORDER).await,
+        [201, 400, 400]
+    );
+    assert_eq!(site.number(ORDERS).await, 2);
+}

@@ -1,0 +1,71 @@
+"""An idempotent request: docs/reference/idempotency.md. Arguments: host, port, database, user; MYSQL_PWD has the password.
+
+Each line of input is a request: caller, key, method, target, content type and body, separated by tabs.
+"""
+import hashlib
+import json
+import os
+import re
+import sys
+from decimal import Decimal
+
+import pymysql
+
+
+def once(db, caller, token, fingerprint):
+    sql = db.cursor()
+    db.begin()
+    try:
+        try:
+            sql.execute("INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (%s, %s, %s)", (caller, token, fingerprint))
+        except pymysql.MySQLError as error:
+            if error.args[0] not in (1062, 1205, 1213):
+                raise
+            db.rollback()
+            if not sql.execute("SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = %s AND token = %s", (caller, token)):
+                return "409"
+            first, status, body = sql.fetchone()
+            return "422" if first != fingerprint else "410" if status is None else f"{status} {body.decode()} replayed"
+        sql.execute("INSERT INTO api_order (caller) VALUES (%s)", (caller,))
+        body = f'{{"id":{sql.lastrowid}}}'
+        sql.execute("UPDATE consign_idempotency SET status = %s, headers = %s, body = %s WHERE caller = %s AND token = %s",
+                    (201, "content-type: application/json\n", body, caller, token))
+        db.commit()
+        return f"201 {body}"
+    finally:
+        db.rollback()
+
+
+def canonical(value):
+    if isinstance(value, dict):
+        return "{" + ",".join(f"{canonical(key)}:{canonical(value[key])}" for key in sorted(value)) + "}"
+    if isinstance(value, list):
+        return "[" + ",".join(map(canonical, value)) + "]"
+    if isinstance(value, str):
+        return '"' + re.sub(r'["\\\x00-\x1f]', lambda it: "\\" + (it[0] if it[0] >= " " else f"u{ord(it[0]):04x}"), value) + '"'
+    if not isinstance(value, Decimal):
+        return json.dumps(value)
+    sign, written, exponent = value.as_tuple()
+    digits = "".join(map(str, written)).rstrip("0")
+    exponent += len(written) - len(digits)
+    short = f"{'-' * sign}{digits}e{exponent}"
+    return "0" if not digits else short if len(digits) + abs(exponent) > 1000 else f"{Decimal(short):f}"
+
+
+def fingerprint_of(method, target, content_type, body):
+    if re.match(r"(application/|[^;]*\+)json *(;|$)", content_type, re.IGNORECASE):
+        body = canonical(json.loads(body, parse_int=Decimal, parse_float=Decimal))
+    return hashlib.sha256(f"{method}\n{target}\n{body}".encode()).digest()
+
+
+def main():
+    host, port, database, user = sys.argv[1:]
+    db = pymysql.connect(host=host, port=int(port), database=database, user=user, password=os.environ.get("MYSQL_PWD", ""),
+                         init_command="SET SESSION wait_timeout = 60, innodb_lock_wait_timeout = 5")
+    for line in sys.stdin.buffer:
+        caller, token, *request = line.decode().rstrip("\n").split("\t")
+        print(once(db, caller, token, fingerprint_of(*request)))
+
+
+if __name__ == "__main__":
+    main()
