@@ -17,12 +17,15 @@ use measure::Figures;
                         behind it late. The latency counts from the moment COMMIT returned to the delivery. The first two seconds \
                         warm up and are not counted, except for what is lost. Uses tables, an exchange and a queue of its own \
                         (consign_bench_latency, bench_purchase_order) and removes them afterwards. Needs a MySQL store and a RabbitMQ \
-                        destination."
+                  destination. The relay is exclusive when the config says so."
 )]
 pub struct Arguments {
     /// Events per second.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
+    /// Instead: this share of what the producers reach without a relay, such as 0.5.
+    #[arg(long, conflicts_with = "rate", value_parser = share)]
+    load: Option<f64>,
     /// How long to measure.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=3600))]
     seconds: u32,
@@ -37,11 +40,16 @@ pub struct Arguments {
     json: bool,
 }
 
+fn share(text: &str) -> Result<f64, &'static str> {
+    text.parse().ok().filter(|share| (0.01..=1.0).contains(share)).ok_or("use 0.01 to 1")
+}
+
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
     let figures = measure::latency(config, arguments).await?;
-    let Figures { latency, commit, late, events, lost } = &figures;
+    let Figures { rate, latency, commit, late, events, lost } = &figures;
     let document = json!({
-        "rate": arguments.rate, "seconds": arguments.seconds, "events": events, "lost": lost,
+        "rate": rate, "exclusive": config.relay.exclusive,
+        "seconds": arguments.seconds, "events": events, "lost": lost,
         "wakeup": !arguments.no_wakeup, "connections": arguments.connections,
         "p50_ms": latency.milliseconds(0.5), "p99_ms": latency.milliseconds(0.99),
         "p999_ms": latency.milliseconds(0.999), "max_ms": latency.milliseconds(1.0),
@@ -53,6 +61,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
     }
     let mut table = Table::new(["figure", "value"]);
     for key in [
+        "rate",
         "events",
         "lost",
         "p50_ms",

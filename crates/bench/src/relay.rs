@@ -1,6 +1,7 @@
 //! `consign bench relay`: a backlog drained to the broker.
 
 mod broker;
+mod drain;
 mod measure;
 mod scratch;
 
@@ -10,6 +11,7 @@ use serde_json::json;
 
 use super::{median, median_ratio, rounded};
 
+use drain::MODES;
 use measure::Figures;
 use scratch::Scratch;
 
@@ -19,11 +21,13 @@ use scratch::Scratch;
                         store_limit is the rate of the relay's own claims and settles, one after the other, with nothing else \
                         between them. pipelined is that of its whole engine without a broker: on few cores no broker leaves it \
                         that much. attempt_log_cost is the share of it that the log of attempts takes: 0.1 is a tenth.\n\n\
-                        Uses tables, and an exchange and a queue or a topic of its own (consign_bench*) beside the configured ones \
+                        Costs per event are those of the whole server, and CPU that of all databases and brokers on this machine: \
+                  measure where nothing else runs.\n\n\
+                  Uses tables, and an exchange and a queue or a topic of its own (consign_bench*) beside the configured ones \
                         and removes them afterwards. Needs a MySQL store and a RabbitMQ or RocketMQ destination: the \
                         first in the order of their names.")]
 pub struct Arguments {
-    /// Rows to drain in all, over three rounds.
+    /// Rows to drain in all, over five rounds.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(3_000..=10_000_000))]
     rows: u32,
     /// Bytes of each payload.
@@ -48,25 +52,45 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
-    let drain = median(&figures.drain_per_second);
+    let [competing, exclusive, deleting] = figures
+        .drains
+        .each_ref()
+        .map(|drains| drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>());
+    let memory = figures.drains.iter().flatten().map(|drain| drain.peak_rss_mib).fold(0.0, f64::max);
+    let drain = median(&competing);
     let limit = median(&figures.store_limit_per_second);
     let single = median(&figures.one_by_one_per_second);
-    let document = json!({
+    let mut document = json!({
+        "exclusive_per_second": rounded(median(&exclusive)), "exclusive_delete_per_second": rounded(median(&deleting)),
         "rows": arguments.rows, "payload_bytes": arguments.payload_bytes,
         "drain_per_second": rounded(drain), "store_limit_per_second": rounded(limit),
         "one_by_one_per_second": rounded(single),
         "pipelined_per_second": rounded(median(&figures.pipelined_per_second)),
-        "ratio_to_store_limit": rounded(median_ratio(&figures.drain_per_second, &figures.store_limit_per_second)),
-        "ratio_to_pipelined": rounded(median_ratio(&figures.drain_per_second, &figures.pipelined_per_second)),
+        "ratio_to_store_limit": rounded(median_ratio(&competing, &figures.store_limit_per_second)),
+        "ratio_to_pipelined": rounded(median_ratio(&competing, &figures.pipelined_per_second)),
         "ratio_to_one_by_one": rounded(drain / single),
         "claim_ratio_with_1m_sent": rounded(figures.claim_ratio), "sent_rows": arguments.sent_rows,
-        "relay_peak_rss_mib": rounded(figures.relay_peak_rss_mib),
+        "relay_peak_rss_mib": rounded(memory),
         "attempt_log_cost":
             rounded(1.0 - median_ratio(&figures.logged_per_second, &figures.unlogged_per_second)),
-        "rounds": { "drain_per_second": figures.drain_per_second, "store_limit_per_second": figures.store_limit_per_second,
+        "rounds": { "drain_per_second": competing, "exclusive_per_second": exclusive, "exclusive_delete_per_second": deleting,
+                    "store_limit_per_second": figures.store_limit_per_second,
                     "pipelined_per_second": figures.pipelined_per_second, "one_by_one_per_second": figures.one_by_one_per_second,
                     "logged_per_second": figures.logged_per_second, "unlogged_per_second": figures.unlogged_per_second },
     });
+    let mut costs = Table::new(std::iter::once("per event").chain(MODES.map(|(name, ..)| name)));
+    for &name in figures.drains[0].iter().take(1).flat_map(|drain| drain.per_event.keys()) {
+        let each = figures.drains.each_ref().map(|drains| {
+            rounded(median(
+                &drains.iter().filter_map(|drain| drain.per_event.get(name).copied()).collect::<Vec<_>>(),
+            ))
+        });
+        document[format!("{name}_per_event")] = each[0].into();
+        for ((mode, ..), cost) in MODES.into_iter().zip(each) {
+            document["per_event"][mode][name] = cost.into();
+        }
+        costs.row(std::iter::once(name.to_owned()).chain(each.map(|cost| cost.to_string())));
+    }
     if arguments.json {
         output::print_json(&document)?;
         return Ok(());
@@ -74,6 +98,8 @@ fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
     let mut table = Table::new(["figure", "value"]);
     for key in [
         "drain_per_second",
+        "exclusive_per_second",
+        "exclusive_delete_per_second",
         "store_limit_per_second",
         "one_by_one_per_second",
         "ratio_to_store_limit",
@@ -86,6 +112,6 @@ fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
     ] {
         table.row([key, &document[key].to_string()]);
     }
-    output::print(&table)?;
+    output::print(format!("{table}\n{costs}"))?;
     Ok(())
 }

@@ -43,9 +43,21 @@ impl RelayProcess {
         Self::spawn(command, folder)
     }
 
-    fn spawn(mut command: Command, folder: tempfile::TempDir) -> anyhow::Result<Self> {
+    pub fn spawn(mut command: Command, folder: tempfile::TempDir) -> anyhow::Result<Self> {
         let child = command.stdout(Stdio::null()).spawn().context("cannot start a relay process")?;
         Ok(Self { child, _folder: folder })
+    }
+
+    pub fn id(&self) -> anyhow::Result<u32> {
+        self.child.id().context("the relay process has ended")
+    }
+
+    /// Resolves when the process ends by itself.
+    pub async fn ended(&mut self) -> anyhow::Error {
+        self.child
+            .wait()
+            .await
+            .map_or_else(Into::into, |status| anyhow::anyhow!("the relay process ended by itself: {status}"))
     }
 
     /// Fails when the process has ended by itself.
@@ -83,7 +95,7 @@ pub fn program(
 }
 
 /// Urls come by the environment: they may hold secrets.
-fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Command, tempfile::TempDir)> {
+pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Command, tempfile::TempDir)> {
     let (url, secret, time_zone) = match &config.store.database {
         Database::MySql { url, time_zone } => {
             ("${CONSIGN_BENCH_STORE_URL}".into(), url.expose(), time_zone.clone())
@@ -96,6 +108,10 @@ fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Comm
     let file = folder.path().join("consign.toml");
     std::fs::write(&file, text + sections)?;
     let mut command = Command::new(std::env::current_exe()?);
+    // Overrides of the bench's own config are no keys of the relay's.
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("CONSIGN__")) {
+        command.env_remove(name);
+    }
     command
         .args([name, "--config"])
         .arg(&file)
@@ -109,23 +125,7 @@ fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Comm
 fn relay_config(config: &Config, site: &Site, task: Task<'_>) -> String {
     let Task { table, name, key, relay: lines } = task;
     let mut text = format!("[[outbox]]\nname = \"{name}\"\ntable = \"{table}\"\n[relay]\n{lines}\n");
-    let relay = &config.relay.settings;
-    for (key, value) in [
-        ("batch_rows", u128::from(relay.batch_rows)),
-        ("batch_bytes", relay.batch_bytes as u128),
-        ("window", relay.window as u128),
-        ("window_bytes", relay.window_bytes as u128),
-        ("held_rows", relay.held_rows as u128),
-        ("held_bytes", relay.held_bytes as u128),
-        ("lease_seconds", relay.lease.as_secs().into()),
-        ("publish_deadline_seconds", relay.publish.deadline.as_secs().into()),
-        ("margin_seconds", relay.publish.margin.as_secs().into()),
-        ("poll_min_milliseconds", relay.poll_min.as_millis()),
-        ("poll_max_milliseconds", relay.poll_max.as_millis()),
-        ("settle_linger_milliseconds", relay.settle_linger.as_millis()),
-    ] {
-        let _ = writeln!(text, "{key} = {value}");
-    }
+    text += &numbers(config);
     let _ = write!(
         text,
         "[destination.{name}]\ntype = \"rabbitmq\"\nurl = \"${{CONSIGN_BENCH_BROKER_URL}}\"\nchannels = {}\n\
@@ -152,4 +152,27 @@ fn text_keys<const N: usize>(text: &mut String, keys: [(&str, Option<String>); N
             let _ = writeln!(text, "{key} = {}", toml::Value::String(value));
         }
     }
+}
+
+/// The configured numbers, as lines of `[relay]`.
+pub fn numbers(config: &Config) -> String {
+    let mut text = String::new();
+    let relay = &config.relay.settings;
+    for (key, value) in [
+        ("batch_rows", u128::from(relay.batch_rows)),
+        ("batch_bytes", relay.batch_bytes as u128),
+        ("window", relay.window as u128),
+        ("window_bytes", relay.window_bytes as u128),
+        ("held_rows", relay.held_rows as u128),
+        ("held_bytes", relay.held_bytes as u128),
+        ("lease_seconds", relay.lease.as_secs().into()),
+        ("publish_deadline_seconds", relay.publish.deadline.as_secs().into()),
+        ("margin_seconds", relay.publish.margin.as_secs().into()),
+        ("poll_min_milliseconds", relay.poll_min.as_millis()),
+        ("poll_max_milliseconds", relay.poll_max.as_millis()),
+        ("settle_linger_milliseconds", relay.settle_linger.as_millis()),
+    ] {
+        let _ = writeln!(text, "{key} = {value}");
+    }
+    text
 }

@@ -23,8 +23,12 @@ pub struct AttemptConfig {
 pub fn attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
     let words = [("all", AttemptLog::All), ("failures", AttemptLog::Failures), ("off", AttemptLog::Off)];
     let days: u64 = checker.within("relay.attempt_days", raw.attempt_days, 1..=DAYS_MAX);
+    // A row for each success would take away what the mode is for.
+    let is_cheap = raw.mode == "exclusive" && !checker.has("relay.attempt_log");
     AttemptConfig {
-        log: checker.choice("relay.attempt_log", &raw.attempt_log, &words).unwrap_or_default(),
+        log: checker
+            .choice("relay.attempt_log", if is_cheap { "failures" } else { &raw.attempt_log }, &words)
+            .unwrap_or_default(),
         retention: Duration::from_hours(days * 24),
     }
 }

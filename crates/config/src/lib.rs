@@ -254,6 +254,14 @@ impl Config {
         let attempts = attempts::attempts(checker, &relay);
         let retry = retry::policy(checker, retry);
         let relay = relay::relay(checker, relay, retry);
+        if relay.exclusive
+            && store.as_ref().is_some_and(|store| matches!(store.database, Database::Sqlite { .. }))
+        {
+            checker.refuse(
+                "relay.mode",
+                "\"exclusive\" is for MySQL and MariaDB: on SQLite write \"competing\"",
+            );
+        }
         let of_destinations = retry::of_destinations(checker, &mut destination, retry);
         let owned_names: Vec<String> = destination.keys().cloned().collect();
         let names: Vec<&str> = owned_names.iter().map(String::as_str).collect();

@@ -21,6 +21,8 @@ pub struct RelayConfig {
     pub name: String,
     /// The engine's settings, the retry policy included.
     pub settings: RelaySettings,
+    /// One relay publishes, and the others stand by.
+    pub exclusive: bool,
     /// How many partitions ordered relays share aggregates by.
     pub partitions: u16,
     /// How long a relay keeps its partitions without a word.
@@ -34,6 +36,7 @@ pub struct RelayConfig {
 enum Mode {
     Competing,
     Ordered,
+    Exclusive,
 }
 
 /// Checks `[relay]`; `retry` is its policy.
@@ -90,7 +93,14 @@ pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> Re
     let partition_lease =
         checker.seconds("relay.partition_lease_seconds", raw.partition_lease_seconds, 3..=3600);
     let wakeup = wakeup(checker, raw.wakeup.as_deref());
-    RelayConfig { name: raw.name, settings, partitions, partition_lease, wakeup }
+    RelayConfig {
+        name: raw.name,
+        exclusive: raw.mode == "exclusive",
+        settings,
+        partitions,
+        partition_lease,
+        wakeup,
+    }
 }
 
 fn wakeup(checker: &mut Checker<'_>, text: Option<&str>) -> Option<Address> {
@@ -102,12 +112,12 @@ fn wakeup(checker: &mut Checker<'_>, text: Option<&str>) -> Option<Address> {
 }
 
 fn order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
-    let modes = [("competing", Mode::Competing), ("ordered", Mode::Ordered)];
+    let modes = [("competing", Mode::Competing), ("ordered", Mode::Ordered), ("exclusive", Mode::Exclusive)];
     let heads = [("block", DeadHead::Block), ("skip", DeadHead::Skip)];
     let dead = checker.choice("relay.on_dead", &raw.on_dead, &heads).unwrap_or_default();
     match checker.choice("relay.mode", &raw.mode, &modes) {
         Some(Mode::Ordered) => Order::PerAggregate { dead },
-        Some(Mode::Competing) | None => Order::Competing,
+        Some(Mode::Competing | Mode::Exclusive) | None => Order::Competing,
     }
 }
 

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! - [`event`], [`route`]: what is published and where to. [`lease`], [`outcome`], [`settle`], [`retry`]: a row's life.
-//! - [`relay`]: the relay engine; takes inputs, gives commands.
+//! - [`relay`]: the relay engine; takes inputs, gives commands. [`owner`]: a relay that has its outbox to itself.
 //! - [`delivery`], [`operation`], [`guard`], [`inbox`]: a delivery's life. [`declared`]: consumers declared in a config.
 //! - [`consumer`]: what becomes of deliveries around the inbox. [`filter`]: hints about repeats from outside the database.
 //! - [`transaction`]: messages that go out exactly when a local transaction commits.
@@ -36,6 +36,7 @@ pub mod lease;
 pub mod once;
 pub mod operation;
 pub mod outcome;
+pub mod owner;
 pub mod ports;
 pub mod relay;
 pub mod retry;

@@ -90,7 +90,7 @@ pub use crate::{
     database::{Backend, Database},
     inbox::{Inbox, Transaction},
     ordered::OrderedOutbox,
-    outbox::Outbox,
+    outbox::{Outbox, exclusive::ExclusiveOutbox},
     schema::{PayloadColumn, Schema},
     transaction::markers::TransactionMarkers,
 };

@@ -29,7 +29,9 @@ mod bookmark;
 pub(crate) mod claim;
 mod dead;
 mod decide;
+pub(crate) mod exclusive;
 mod list;
+mod ownership;
 pub(crate) mod prepared;
 mod replay;
 mod retention;
@@ -201,7 +203,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let prepared = self.prepared().await?;
-        self.noting(settle::settle(self.store(), prepared, batch).await)
+        self.noting(settle::settle(self.store(), prepared, batch, None).await)
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {

@@ -179,6 +179,9 @@ files! {
 
 shared_files! {
     ORDERED_CHAINS = "ordered_chains";
+    OWNER_CHANGE = "owner_change";
+    OWNER_RIVALS = "owner_rivals";
+    OWNER_SELECT = "owner_select";
     PARTITION_HELD = "partition_held";
     PARTITION_LOCK = "partition_lock";
     PARTITION_INSERT = "partition_insert";

@@ -7,11 +7,14 @@ use std::path::{Path, PathBuf};
 const DIALECTS: [&str; 2] = ["crates/store/src/mysql/sql", "crates/store/src/sqlite/sql"];
 
 /// What only a server needs: relays that share, packets and triggers of others, accounts and ciphers.
-const SERVER_ONLY: [&str; 17] = [
+const SERVER_ONLY: [&str; 20] = [
     "create_consign_partition.sql",
     "create_consign_relay.sql",
     "introspect_triggers.sql",
     "ordered_chains.sql",
+    "owner_change.sql",
+    "owner_rivals.sql",
+    "owner_select.sql",
     "packet_limit.sql",
     "partition_give.sql",
     "partition_held.sql",

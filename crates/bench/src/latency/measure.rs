@@ -39,6 +39,8 @@ const START_DEADLINE: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub struct Figures {
+    /// Events a second.
+    pub rate: u32,
     /// From COMMIT's return to the delivery.
     pub latency: Spans,
     /// From the begin of a transaction to COMMIT's return.
@@ -96,19 +98,25 @@ async fn measure(config: &Config, site: &Site, arguments: &Arguments) -> anyhow:
         let text = toml::Value::String(address.to_string());
         (format!("wakeup = {text}"), Some(Notifier::new(address)?))
     };
+    let line = if config.relay.exclusive { line + "\nmode = \"exclusive\"" } else { line };
     let task = Task { table: NAME, name: NAME, key: "{event_type}", relay: &line };
-    let mut relay = RelayProcess::start(config, site, task)?;
+
     let producers = Arc::new(Producers {
         site: Site::open(config, arguments.connections + 2, "bench latency").await?,
         outbox: Outbox::new(site.database().clone(), mapping()?, "bench"),
         notifier,
     });
+    let rate = match arguments.load {
+        Some(load) => rate_at(load, &producers, arguments.connections).await?,
+        None => arguments.rate,
+    };
+    let mut relay = RelayProcess::start(config, site, task)?;
     start_up(&mut relay, site, &producers).await?;
-    let warm_up = arguments.rate * WARM_UP;
-    let events = arguments.rate.checked_mul(arguments.seconds).context("too many events")?;
+    let warm_up = rate * WARM_UP;
+    let events = rate.checked_mul(arguments.seconds).context("too many events")?;
     let all = warm_up.checked_add(events).context("too many events")?;
-    eprintln!("bench: {events} events, {} a second, after {WARM_UP} s of warming up", arguments.rate);
-    let timeline = Arc::new(Timeline::start(all, arguments.rate));
+    eprintln!("bench: {events} events, {rate} a second, after {WARM_UP} s of warming up");
+    let timeline = Arc::new(Timeline::start(all, rate));
     let consuming = tokio::spawn(consume(options(site), Arc::clone(&timeline)));
     produce(&producers, &timeline, arguments.connections, all).await?;
     await_deliveries(&mut relay, &timeline).await?;
@@ -116,12 +124,23 @@ async fn measure(config: &Config, site: &Site, arguments: &Arguments) -> anyhow:
     consuming.abort();
     relay.stop().await?;
     Ok(Figures {
+        rate,
         latency: timeline.latencies(warm_up),
         commit: timeline.commits(warm_up),
         late: timeline.lateness(warm_up),
         events,
         lost: timeline.missing(),
     })
+}
+
+/// This share of the rate that the producers reach by themselves.
+async fn rate_at(load: f64, producers: &Arc<Producers>, connections: u32) -> anyhow::Result<u32> {
+    const EVENTS: u32 = 10_000;
+    let began = Instant::now();
+    produce(producers, &Arc::new(Timeline::start(EVENTS, u32::MAX)), connections, EVENTS).await?;
+    let each = began.elapsed().div_f64(load) / EVENTS;
+    producers.site.sql(format!("TRUNCATE TABLE {NAME}; TRUNCATE TABLE {ORDERS}")).await?;
+    Ok(u32::try_from(Duration::from_secs(1).as_nanos() / each.as_nanos())?.max(1))
 }
 
 fn options(site: &Site) -> SourceOptions {

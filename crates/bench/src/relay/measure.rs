@@ -1,8 +1,7 @@
 //! The measurements: rounds in which each side drains the same number of rows, one right after the other.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::process::Stdio;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +12,7 @@ use consign::relay::RelayRuntime;
 use consign::reload::Reload;
 use consign::shutdown::shutdown;
 use consign::wakeup::Wakeup;
-use consign_config::{Config, Database};
+use consign_config::Config;
 use consign_core::lease::{Claim, ClaimRequest, Pending, Publish};
 use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::{Destination, Lane, OutboxStore, Readiness};
@@ -25,9 +24,10 @@ use consign_store::mysql::Outbox;
 use consign_store::retention::AttemptLog;
 
 use super::broker::NAME;
+use super::drain::{Drain, MODES, drain};
 use super::scratch::{Backlog, FRESH, HISTORY, OUTBOX, Scratch};
 
-const ROUNDS: u32 = 3;
+const ROUNDS: u32 = 5;
 /// Rows of one round that a row-by-row relay drains: enough to measure, few enough to wait for.
 const ONE_BY_ONE_ROWS: u32 = 300;
 /// Connecting to the broker takes at most this long.
@@ -37,8 +37,8 @@ const DEADLINE: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
 pub struct Figures {
-    /// Rows per second through a relay process to the broker, per round.
-    pub drain_per_second: Vec<f64>,
+    /// Through a relay process to the broker, for each of [`MODES`] and per round.
+    pub drains: [Vec<Drain>; MODES.len()],
     /// Rows per second of the same claims and settles in turn, without engine and broker, per round.
     pub store_limit_per_second: Vec<f64>,
     /// Rows per second of the relay's engine without a broker, per round.
@@ -51,8 +51,6 @@ pub struct Figures {
     pub one_by_one_per_second: Vec<f64>,
     /// The median cost of a claim among many SENT rows, in claims without any.
     pub claim_ratio: f64,
-    /// The most memory the relay process ever held.
-    pub relay_peak_rss_mib: f64,
 }
 
 pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32) -> anyhow::Result<Figures> {
@@ -68,10 +66,10 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
         let elapsed = pipelined(config, scratch, AttemptLog::All, &backlog).await?;
         figures.pipelined_per_second.push(f64::from(per_round) / elapsed.as_secs_f64());
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows through a relay process to the broker");
-        let backlog = scratch.fill(OUTBOX, per_round).await?;
-        let drain = drain(config, scratch, &backlog, per_round).await?;
-        figures.drain_per_second.push(drain.per_second);
-        figures.relay_peak_rss_mib = figures.relay_peak_rss_mib.max(drain.peak_rss_mib);
+        for turn in 0..MODES.len() {
+            let mode = (turn + round as usize) % MODES.len();
+            figures.drains[mode].push(drain(config, scratch, MODES[mode], per_round).await?);
+        }
         eprintln!("bench: round {round} of {ROUNDS}: {ONE_BY_ONE_ROWS} rows one by one");
         scratch.fill(OUTBOX, ONE_BY_ONE_ROWS).await?;
         figures.one_by_one_per_second.push(one_by_one(scratch).await?);
@@ -173,104 +171,38 @@ async fn pipelined(
         reload: Reload::default(),
     };
     let running = tokio::spawn(runtime.run(asked));
-    let elapsed = draining(scratch, backlog).await?;
+    let (elapsed, _) = draining(scratch, backlog).await?;
     trigger.request();
     running.await.context("the engine broke an invariant")?;
     Ok(elapsed)
 }
 
-/// From the first claim to the last settle; how long a process takes to start and to connect is no part of a rate.
+/// From the first claim to the last settle; how long a process takes to start and to connect is no part of a rate. Also
+/// how many statements it took to watch that.
 ///
 /// Looks at single rows by their ids: a search for waiting rows would pass all the entries of claimed ones that are not
 /// purged yet, every time, and take a core for itself.
-async fn draining(scratch: &Scratch, Backlog { first, last }: &Backlog) -> anyhow::Result<Duration> {
-    const LOOK_EVERY: Duration = Duration::from_millis(5);
+pub async fn draining(
+    scratch: &Scratch,
+    Backlog { first, last }: &Backlog,
+) -> anyhow::Result<(Duration, u32)> {
+    const LOOK_EVERY: Duration = Duration::from_millis(15);
+    let mut looks = 0;
     let asked = Instant::now();
-    while scratch.status(first).await? == "NEW" {
+    // An owner changes no row before its first settle.
+    let outbox = scratch.outbox(OUTBOX)?;
+    while scratch.status(first).await? == "NEW" && outbox.owner().await?.is_none() {
         ensure!(asked.elapsed() < DEADLINE, "nothing was claimed within {DEADLINE:?}");
+        looks += 2;
         tokio::time::sleep(LOOK_EVERY).await;
     }
     let started = Instant::now();
     while scratch.status(last).await? != "SENT" || !scratch.drained().await? {
         ensure!(started.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
+        looks += 1;
         tokio::time::sleep(LOOK_EVERY).await;
     }
-    Ok(started.elapsed())
-}
-
-struct Drain {
-    per_second: f64,
-    peak_rss_mib: f64,
-}
-
-/// A relay process of its own, as it is run in production, so that its memory can be read from the system.
-async fn drain(config: &Config, scratch: &Scratch, backlog: &Backlog, rows: u32) -> anyhow::Result<Drain> {
-    let folder = tempfile::tempdir()?;
-    let file = folder.path().join("consign.toml");
-    std::fs::write(&file, relay_config(config, scratch))?;
-    let Database::MySql { url, .. } = &config.store.database else { bail!("the store is MySQL") };
-    let before = scratch.sent().await?;
-    let mut command = tokio::process::Command::new(std::env::current_exe()?);
-    // Overrides of the bench's own config are no keys of the relay's.
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("CONSIGN__")) {
-        command.env_remove(name);
-    }
-    let mut child = command
-        .args(["relay", "--config"])
-        .arg(&file)
-        .env("CONSIGN_BENCH_STORE_URL", url.expose())
-        .env("CONSIGN_BENCH_BROKER_URL", scratch.broker().url())
-        .env("CONSIGN_LOG", "error")
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .context("cannot start the relay process")?;
-    let elapsed = tokio::select! {
-        elapsed = draining(scratch, backlog) => elapsed?,
-        status = child.wait() => bail!("the relay process ended by itself: {}", status?),
-    };
-    let id = child.id().context("the relay process is running")?;
-    let peak_rss_mib = peak_rss_mib(id)?;
-    tokio::process::Command::new("kill").args(["-TERM", &id.to_string()]).status().await?;
-    ensure!(child.wait().await?.success(), "the relay process did not drain");
-    let sent = scratch.sent().await? - before;
-    ensure!(sent == i64::from(rows), "the relay sent {sent} of {rows} rows");
-    Ok(Drain { per_second: f64::from(rows) / elapsed.as_secs_f64(), peak_rss_mib })
-}
-
-/// `VmHWM` of Linux's process status: the most memory the process ever held.
-fn peak_rss_mib(id: u32) -> anyhow::Result<f64> {
-    let status = std::fs::read_to_string(format!("/proc/{id}/status"))
-        .context("the peak memory is read from /proc")?;
-    let line =
-        status.lines().find(|line| line.starts_with("VmHWM:")).context("the system reports no VmHWM")?;
-    let kib: f64 = line.split_whitespace().nth(1).context("VmHWM has a number")?.parse()?;
-    Ok(kib / 1024.0)
-}
-
-/// The configured relay on the bench's table and queue. Urls come by the environment: they may hold secrets.
-fn relay_config(config: &Config, scratch: &Scratch) -> String {
-    let relay = settings(config);
-    let mut text = String::from("[store]\nurl = \"${CONSIGN_BENCH_STORE_URL}\"\n");
-    if let Database::MySql { time_zone: Some(zone), .. } = &config.store.database {
-        let _ = writeln!(text, "time_zone = {}", toml::Value::String(zone.clone()));
-    }
-    let _ = write!(text, "[[outbox]]\ntable = \"{OUTBOX}\"\n[relay]\n");
-    for (key, value) in [
-        ("batch_rows", u64::from(relay.batch_rows)),
-        ("batch_bytes", relay.batch_bytes as u64),
-        ("window", relay.window as u64),
-        ("window_bytes", relay.window_bytes as u64),
-        ("held_bytes", relay.held_bytes as u64),
-        ("lease_seconds", relay.lease.as_secs()),
-        ("publish_deadline_seconds", relay.publish.deadline.as_secs()),
-        ("margin_seconds", relay.publish.margin.as_secs()),
-    ] {
-        let _ = writeln!(text, "{key} = {value}");
-    }
-    text.push_str(&scratch.broker().sections());
-    text
+    Ok((started.elapsed(), looks))
 }
 
 /// A relay as people write it first: claim one row, publish it, await its confirm, settle it.

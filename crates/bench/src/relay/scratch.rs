@@ -76,7 +76,7 @@ impl Scratch {
         Ok(Outbox::with_keeping(self.database.clone(), mapping(table)?, "bench", keeping))
     }
 
-    fn pool(&self) -> &MySqlPool {
+    pub fn pool(&self) -> &MySqlPool {
         self.database.pool()
     }
 
@@ -137,15 +137,19 @@ impl Scratch {
         Ok(pending == 0)
     }
 
-    /// The status of one row of [`OUTBOX`].
+    /// The status of one row of [`OUTBOX`]; one that is gone was sent.
     pub async fn status(&self, event: &EventId) -> anyhow::Result<String> {
         let sql = "SELECT CAST(status AS CHAR) FROM consign_bench_outbox WHERE event_id = ?";
-        Ok(sqlx::query_scalar(sql).bind(event.as_str()).fetch_one(self.pool()).await?)
+        Ok(sqlx::query_scalar(sql)
+            .bind(event.as_str())
+            .fetch_optional(self.pool())
+            .await?
+            .unwrap_or_else(|| "SENT".into()))
     }
 
-    /// How many rows are SENT.
-    pub async fn sent(&self) -> anyhow::Result<i64> {
-        let sql = "SELECT COUNT(*) FROM consign_bench_outbox WHERE status = 'SENT'";
+    /// How many rows are not SENT.
+    pub async fn unsent(&self) -> anyhow::Result<i64> {
+        let sql = "SELECT COUNT(*) FROM consign_bench_outbox WHERE status <> 'SENT'";
         Ok(sqlx::query_scalar(sql).fetch_one(self.pool()).await?)
     }
 }

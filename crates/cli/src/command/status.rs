@@ -74,11 +74,13 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             }
             Err(error) => return Err(error.context(format!("outbox {name:?}"))),
         };
+        let owner = store.outbox(outbox)?.owner().await?;
+        notes.extend(owner_note(config, name, owner.as_deref()));
         outboxes.push(json!({
             "name": name, "new": status.new, "sending": status.sending, "sent": status.sent,
             "dead": status.dead, "discarded": status.discarded, "expired": status.expired,
             "oldest_pending_seconds": status.oldest_pending.map(|age| age.as_secs_f64()),
-            "fenced": status.fenced,
+            "fenced": status.fenced, "owner": owner,
             "untaken": status.untaken.iter().map(untaken_document).collect::<Vec<_>>(),
         }));
         effects.extend(effect_documents(config, store, outbox, &mut notes).await?);
@@ -172,6 +174,15 @@ async fn effect_documents(
         }));
     }
     Ok(documents)
+}
+
+fn owner_note(config: &Config, outbox: &str, owner: Option<&str>) -> Option<String> {
+    match owner {
+        Some(owner) => {
+            Some(format!("outbox {outbox:?}: {owner} owns it; what it is publishing counts as new"))
+        }
+        None => config.relay.exclusive.then(|| format!("outbox {outbox:?}: no relay owns it")),
+    }
 }
 
 /// What is missing, when the server ended some of the statements.

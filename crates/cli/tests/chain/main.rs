@@ -28,6 +28,7 @@ mod commands;
 mod consumer;
 mod crash;
 mod declared;
+mod exclusive;
 mod harness;
 mod held;
 mod lab;

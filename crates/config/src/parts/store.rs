@@ -83,8 +83,12 @@ impl Store {
             let (mapping, keeping) = (outbox_mapping(outbox)?, keeping(config, outbox));
             let store = Outbox::with_keeping(self.holding(outbox), mapping, &config.relay.name, keeping);
             let store = store.with_payload_max(outbox.payload_bytes_max.unwrap_or(u64::MAX));
-            let RelayConfig { settings, partitions, name, .. } = &config.relay;
-            let opened = RelayOutbox::new(store, settings.order, *partitions, name);
+            let RelayConfig { settings, partitions, name, exclusive, partition_lease, .. } = &config.relay;
+            let opened = if *exclusive {
+                RelayOutbox::exclusive(store, settings, *partition_lease, name)
+            } else {
+                RelayOutbox::new(store, settings.order, *partitions, name)
+            };
             let looking = async {
                 effects::open(config, opened.table()).await?;
                 opened.clone().looked_at().await
@@ -173,6 +177,19 @@ impl Store {
         }
         let store = self.outbox(outbox)?;
         findings.extend(store.findings().await?);
+        if let Ok(Some(owner)) = store.owner().await {
+            let text = format!("{owner} owns it in exclusive mode");
+            findings.push(if config.relay.exclusive {
+                Finding::fine("owner", &outbox.table, text)
+            } else {
+                Finding::warning(
+                    "mode-differs",
+                    &outbox.table,
+                    format!("{text}, so relays of this config stand by"),
+                    "give all its relays one mode",
+                )
+            });
+        }
         findings.extend(effects::findings(config, &store).await?);
         if let Some(settings) = order_settings(config) {
             findings.extend(store.ordered(settings).ordered_findings().await?);

@@ -5,12 +5,12 @@ use std::time::Duration;
 use consign_core::finding::{Finding, Severity};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
-use consign_core::relay::Order;
+use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::time::Draw;
 use consign_core::trouble::{Trouble, TroubleNote};
 use consign_store::order::OrderSettings;
-use consign_store::{Backend, Database, OrderedOutbox, Outbox};
+use consign_store::{Backend, Database, ExclusiveOutbox, OrderedOutbox, Outbox};
 
 use super::{Holdings, Partitioned};
 use crate::draw::SystemDraw;
@@ -22,6 +22,8 @@ pub enum RelayOutbox<D = Database> {
     Competing(Outbox<D>),
     /// In the order of its aggregates, by a relay of this name in the partitions.
     Ordered(OrderedOutbox<D>, String),
+    /// In no order, by one relay at a time.
+    Exclusive(ExclusiveOutbox<D>),
 }
 
 impl<D: Backend> RelayOutbox<D> {
@@ -31,11 +33,15 @@ impl<D: Backend> RelayOutbox<D> {
         match order {
             Order::Competing => Self::Competing(outbox),
             Order::PerAggregate { dead } => {
-                let [a, b, c, d, ..] = SystemDraw.bits();
-                let own = format!("{relay}-{a:02x}{b:02x}{c:02x}{d:02x}");
-                Self::Ordered(outbox.ordered(OrderSettings { partitions, dead }), own)
+                Self::Ordered(outbox.ordered(OrderSettings { partitions, dead }), own_name(relay))
             }
         }
+    }
+
+    /// The outbox on a server for relays of which one publishes, while the others stand by for the end of its `lease`. Sent rows take
+    /// one write where successes are not logged. [`keep`](super::keep) must run beside the relay.
+    pub fn exclusive(outbox: Outbox<D>, settings: &RelaySettings, lease: Duration, relay: &str) -> Self {
+        Self::Exclusive(outbox.exclusive(own_name(relay), lease, settings.held_max()))
     }
 
     /// The same after a look at its tables, so that a wrong schema is noticed at once.
@@ -44,6 +50,9 @@ impl<D: Backend> RelayOutbox<D> {
     /// The database cannot be reached, or the table does not fit.
     pub async fn looked_at(self) -> Result<Self, StoreError> {
         self.table().shape().await?;
+        if let Self::Exclusive(exclusive) = &self {
+            exclusive.check().await?;
+        }
         let Self::Ordered(ordered, relay) = self else { return Ok(self) };
         let wanted = ordered.settings().partitions;
         let ordered = ordered.as_shared().await?;
@@ -74,8 +83,14 @@ impl<D: Backend> RelayOutbox<D> {
         match self {
             Self::Competing(outbox) => outbox,
             Self::Ordered(ordered, _) => ordered.outbox(),
+            Self::Exclusive(exclusive) => exclusive.outbox(),
         }
     }
+}
+
+fn own_name(relay: &str) -> String {
+    let [a, b, c, d, ..] = SystemDraw.bits();
+    format!("{relay}-{a:02x}{b:02x}{c:02x}{d:02x}")
 }
 
 impl<D: Backend> OutboxStore for RelayOutbox<D> {
@@ -83,11 +98,15 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
         match self {
             Self::Competing(outbox) => outbox.claim(request).await,
             Self::Ordered(ordered, _) => ordered.claim(request).await,
+            Self::Exclusive(exclusive) => exclusive.claim(request).await,
         }
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
-        self.table().settle(batch).await
+        match self {
+            Self::Competing(_) | Self::Ordered(..) => self.table().settle(batch).await,
+            Self::Exclusive(exclusive) => exclusive.settle(batch).await,
+        }
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
@@ -106,6 +125,7 @@ impl<D: Backend> Partitioned for RelayOutbox<D> {
                 ordered.hold_partitions(relay, lease).await.map(Some)
             }
             Self::Competing(_) | Self::Ordered(..) => Ok(None),
+            Self::Exclusive(exclusive) => exclusive.hold().await.map(|()| Some(Holdings::default())),
         }
     }
 
@@ -113,6 +133,7 @@ impl<D: Backend> Partitioned for RelayOutbox<D> {
         match self {
             Self::Competing(_) => Ok(()),
             Self::Ordered(ordered, _) => ordered.release_partitions().await,
+            Self::Exclusive(exclusive) => exclusive.release().await,
         }
     }
 
@@ -120,6 +141,7 @@ impl<D: Backend> Partitioned for RelayOutbox<D> {
         match self {
             Self::Competing(outbox) => outbox.look_again(),
             Self::Ordered(ordered, _) => ordered.look_again(),
+            Self::Exclusive(exclusive) => exclusive.outbox().look_again(),
         }
     }
 }

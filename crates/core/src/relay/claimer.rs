@@ -33,8 +33,7 @@ impl<D: Draw> Relay<D> {
             && !unsettled
             && self.alone.is_none()
             && self.alone_flight.is_none()
-            && (self.held() + batch_rows <= self.settings.held_rows.max(2 * batch_rows)
-                || !stands(Safeguard::RoomBeforeClaim))
+            && (self.held() + batch_rows <= self.settings.held_max() || !stands(Safeguard::RoomBeforeClaim))
             && weight + self.settings.batch_bytes <= self.settings.held_bytes.max(self.settings.batch_bytes)
     }
 

@@ -94,6 +94,11 @@ impl Default for RelaySettings {
 }
 
 impl RelaySettings {
+    /// The most rows that a relay has in its hands.
+    pub fn held_max(&self) -> usize {
+        self.held_rows.max(2 * self.batch_rows as usize)
+    }
+
     /// The defaults for events in the order of their aggregates. Others wait for a row that is swept, so it is claimed again at
     /// once; and since rows wait for each other, more of them are held.
     pub fn ordered(dead: DeadHead) -> Self {

@@ -21,6 +21,10 @@ pub struct Decider<'a> {
 /// Something is out on its way in spite of its status.
 const MAYBE_SENT: &str = "; an earlier publish of it may have reached its consumers";
 
+/// An owner publishes rows that are still NEW.
+const MAYBE_READ: &str =
+    "; if it was due, the owner of the outbox may have read it, and publishes it all the same";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
     /// Try again.
@@ -75,7 +79,13 @@ impl Decider<'_> {
         let maybe_sent = self.maybe_sent(batch).await;
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
-            let doubt = if maybe_sent.contains(id) { MAYBE_SENT } else { "" };
+            let doubt = if maybe_sent.contains(id) {
+                MAYBE_SENT
+            } else if verb == Verb::Discard && self.config.relay.exclusive && event_id(id).is_some() {
+                MAYBE_READ
+            } else {
+                ""
+            };
             results.push(if decided.contains(id) {
                 Ok(format!("{}{doubt}", verb.meaning(id)))
             } else if let Some(why) = why_withheld(id) {

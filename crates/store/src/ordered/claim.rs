@@ -70,7 +70,7 @@ impl Claiming {
         let mut rows = self.lock(session, &plan.rows).await?;
         let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !passed.contains(id));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
-        mark(session, &self.prepared, request, &request.token().to_hex(), &ids).await?;
+        mark(session, &self.prepared, request, &ids, None).await?;
         let mut deferred = 0;
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;

@@ -171,7 +171,7 @@ impl AttemptTexts {
         }
     }
 
-    fn logs(&self, change: &Change) -> bool {
+    pub(super) fn logs(&self, change: &Change) -> bool {
         match (self.log, change) {
             (AttemptLog::Off, _)
             | (AttemptLog::Failures, Change::Sent)

@@ -19,6 +19,7 @@ use crate::session::{Bind, Query, Row, Session, query};
 use crate::settling::count;
 use crate::settling::micros;
 use crate::statement::{lists, padded};
+use crate::text::Text;
 use crate::unit::UnitError;
 
 /// From this many attempts on a row may be a suspect: it was swept twice.
@@ -51,14 +52,16 @@ async fn claim_in(
     request: &ClaimRequest,
 ) -> Result<Claimed, UnitError> {
     let limit = request.limit.saturating_add(u32::try_from(passed.len()).unwrap_or(u32::MAX));
-    let mut due = find(session, prepared, bookmark, limit).await?;
+    let found =
+        find(session, prepared, [&prepared.claim_select, &prepared.claim_select_from], bookmark, limit)
+            .await?;
+    let mut due: Vec<Due> = found
+        .into_iter()
+        .filter_map(|row| Due::read(&row, prepared).transpose())
+        .collect::<Result<_, _>>()?;
     due.retain(|row| !passed.contains(&row.id));
     due.truncate(request.limit as usize);
-    let longest = prepared.payload_bytes_max;
-    // What is not read weighs nothing.
-    let weight = |row: &Due| if row.payload_bytes > longest { 0 } else { row.payload_bytes };
-    let weights = due.iter().map(|row| (weight(row), row.suspect)).collect::<Vec<_>>();
-    let taken = cut(&weights, request.bytes_max);
+    let taken = fitting(&due, prepared, request);
     let more = taken < due.len() || (taken > 0 && due.len() as u64 >= u64::from(request.limit));
     let short = u64::from(request.limit) > due.len() as u64;
     due.truncate(taken);
@@ -67,20 +70,40 @@ async fn claim_in(
         return Ok(Claimed::default());
     }
     failpoint::pass("claim.after_select");
-    let token = request.token().to_hex();
     let ids = due.iter().map(|row| row.id.clone()).collect::<Vec<_>>();
-    mark(session, prepared, request, &token, &ids).await?;
+    mark(session, prepared, request, &ids, None).await?;
+    let claimed = give_out(session, prepared, request, due, false).await?;
+    Ok(Claimed { more, ..claimed })
+}
+
+/// How many of the due rows one request takes.
+pub(super) fn fitting(due: &[Due], prepared: &Prepared, request: &ClaimRequest) -> usize {
+    // What is not read weighs nothing.
+    let weight =
+        |row: &Due| if row.payload_bytes > prepared.payload_bytes_max { 0 } else { row.payload_bytes };
+    cut(&due.iter().map(|row| (weight(row), row.suspect)).collect::<Vec<_>>(), request.bytes_max)
+}
+
+/// Makes claims of rows, all of them as `repeats` or each as it says. Those that did not come whole must be marked.
+pub(super) async fn give_out(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    request: &ClaimRequest,
+    due: Vec<Due>,
+    repeats: bool,
+) -> Result<Claimed, UnitError> {
+    let (token, longest) = (request.token().to_hex(), prepared.payload_bytes_max);
     let unread = due.iter().filter(|row| row.stored.is_none() && row.payload_bytes <= longest);
     let unread = unread.map(|row| row.id.as_str()).collect::<Vec<_>>();
     let mut read = fetch(session, prepared, &token, &unread).await?;
-    let mut claimed = Claimed { more, ..Claimed::default() };
+    let mut claimed = Claimed::default();
     for Due { id, stored, suspect, payload_bytes, .. } in due {
         let too_long =
             (payload_bytes > longest).then(|| StoredRow::too_long(id.clone(), payload_bytes, longest));
         let Some(row) = too_long.or(stored).or_else(|| read.remove(&id)) else {
             return Err(StoreError::Mismatch(format!("row {id:?} was claimed and could not be read")).into());
         };
-        match (StoredRow { suspect, ..row }).claim(request) {
+        match (StoredRow { suspect, repeated: row.repeated || repeats, ..row }).claim(request) {
             Ok(claim) => claimed.claims.push(claim),
             Err(settlement) => claimed.malformed.push(settlement),
         }
@@ -89,11 +112,12 @@ async fn claim_in(
     Ok(claimed)
 }
 
-struct Due {
-    id: String,
+pub(super) struct Due {
+    pub(super) id: String,
     /// All of the row, unless it is long or the table lacks the index.
     stored: Option<StoredRow>,
     payload_bytes: u64,
+    swept: bool,
     suspect: bool,
     /// `None` for a date that the database cannot write as one.
     available_at: Option<String>,
@@ -101,7 +125,7 @@ struct Due {
 
 impl Due {
     /// `None` for an id that nothing can be settled under.
-    fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
+    pub(super) fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
         let attempts: i64 = row.get("attempts")?;
         let swept = row.get::<i64>("swept")? == 1;
@@ -114,33 +138,40 @@ impl Due {
             id,
             stored,
             payload_bytes: measured.unwrap_or(whole),
+            swept,
             // The claim's own attempt is counted already.
             suspect: attempts > SUSPECT_ATTEMPTS && swept,
             available_at: row.get("place")?,
         }))
     }
 
-    fn place(&self) -> Option<Place> {
+    /// Whether even an owner claims it: it is long, or a relay has died with it before.
+    pub(super) const fn needs_claim(&self) -> bool {
+        self.stored.is_none() || self.swept
+    }
+
+    pub(super) fn place(&self) -> Option<Place> {
         let available_at = self.available_at.clone()?;
         Some(Place { available_at, event_id: self.id.clone() })
     }
 }
 
 /// The due rows from the bookmark on, or all of them when that is due or there are none.
-async fn find(
+pub(super) async fn find(
     session: &mut Session<'_>,
     prepared: &Prepared,
+    texts: [&Text; 2],
     bookmark: &Bookmark,
     limit: u32,
-) -> Result<Vec<Due>, UnitError> {
+) -> Result<Vec<Row>, UnitError> {
     if let Some(place) = bookmark.start(Instant::now()) {
-        let due = select(session, prepared, Some(&place), limit).await?;
+        let due = select(session, prepared, texts, Some(&place), limit).await?;
         if !due.is_empty() || !bookmark.looks_again(Instant::now()) {
             return Ok(due);
         }
     }
     let began = Instant::now();
-    let due = select(session, prepared, None, limit).await?;
+    let due = select(session, prepared, texts, None, limit).await?;
     bookmark.looked(began, Instant::now());
     Ok(due)
 }
@@ -148,29 +179,35 @@ async fn find(
 async fn select(
     session: &mut Session<'_>,
     prepared: &Prepared,
+    [all, onwards]: [&Text; 2],
     from: Option<&Place>,
     limit: u32,
-) -> Result<Vec<Due>, UnitError> {
+) -> Result<Vec<Row>, UnitError> {
     let select = match from {
-        None => query(&prepared.claim_select),
+        None => query(all),
         Some(Place { available_at, event_id }) => {
-            let select = query(&prepared.claim_select_from).bind(available_at).bind(available_at);
+            let select = query(onwards).bind(available_at).bind(available_at);
             select.bind(prepared.ids.bind(event_id)).bind(available_at)
         }
     };
-    let rows = select.bind(limit).fetch_all(session).await?;
-    Ok(rows.iter().filter_map(|row| Due::read(row, prepared).transpose()).collect::<Result<_, _>>()?)
+    Ok(select.bind(limit).fetch_all(session).await?)
 }
 
-/// Makes rows this claim's.
+/// Makes locked rows this claim's, unless the outbox is owned under another token than `tenure`.
 pub(crate) async fn mark(
     session: &mut Session<'_>,
     prepared: &Prepared,
     request: &ClaimRequest,
-    token: &str,
     ids: &[String],
+    tenure: Option<u128>,
 ) -> Result<(), UnitError> {
-    prepared.refusals.change(&Marking { prepared, request, token }, session, ids).await
+    if let Some(ownership) = prepared.ownership.as_ref().filter(|_| !ids.is_empty()) {
+        ownership.admit(session, tenure).await?;
+    }
+    prepared
+        .refusals
+        .change(&Marking { prepared, request, token: &request.token().to_hex() }, session, ids)
+        .await
 }
 
 struct Marking<'a> {

@@ -10,6 +10,7 @@ use crate::introspection::look::{self, index_on};
 use crate::introspection::{ColumnKind, TableShape};
 use crate::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
 use crate::outbox::attempts::AttemptTexts;
+use crate::outbox::ownership::Ownership;
 use crate::refusals::Refusals;
 use crate::retention::{Keeping, OnSent};
 use crate::session::Session;
@@ -49,6 +50,8 @@ pub(crate) struct Prepared {
     pub(crate) deletes_sent: bool,
     pub(crate) log: AttemptTexts,
     pub(crate) refusals: Refusals,
+    /// `None` where no relay can own the table.
+    pub(super) ownership: Option<Ownership>,
 }
 
 impl Prepared {
@@ -87,11 +90,20 @@ impl Prepared {
         let deletes_sent = keeping.on_sent == OnSent::Delete;
         let list = |file| ListText::new(dialect, file, names, &shape);
         let whole = !careful && comes_in_order(session, mapping, &shape).await?;
+        let select = |from| {
+            Text::with_words(
+                dialect,
+                sql::CLAIM_SELECT,
+                names,
+                &shape,
+                select_words(&shape, [("whole", whole), ("from", from)]),
+            )
+        };
         Ok(Self {
             packet_bytes_max: look::packet_bytes_max(session).await?,
             payload_bytes_max: u64::MAX,
-            claim_select: claim_select(dialect, mapping, &shape, whole, false),
-            claim_select_from: claim_select(dialect, mapping, &shape, whole, true),
+            claim_select: select(false),
+            claim_select_from: select(true),
             claims_whole: whole,
             claim_mark: list(sql::CLAIM_MARK),
             claim_fetch: list(sql::CLAIM_FETCH),
@@ -106,6 +118,7 @@ impl Prepared {
             deletes_sent,
             log,
             refusals: Refusals::default(),
+            ownership: Ownership::read(session, mapping).await?,
             names: names.clone(),
             time_zone: None,
             statuses: mapping.statuses().clone(),
@@ -137,16 +150,16 @@ async fn comes_in_order(
     Ok(found.is_some_and(|name| name.eq_ignore_ascii_case("idx_pending")))
 }
 
-/// `whole` gives short rows in full at once; `from` begins at a place.
-fn claim_select(
-    dialect: Dialect,
-    mapping: &OutboxMapping,
+/// The words of `claim_select.sql`: those that are `asked` for, and those of the table.
+pub(super) fn select_words(
     shape: &TableShape,
-    whole: bool,
-    from: bool,
-) -> Text {
+    asked: [(&'static str, bool); 2],
+) -> [(&'static str, bool); 4] {
     let is_enum = words::declared(&shape.columns["status"]).is_some();
-    let is_json = shape.columns["payload"].kind == ColumnKind::Json;
-    let words = [("whole", whole), ("from", from), ("enum_status", is_enum), ("json", is_json)];
-    Text::with_words(dialect, sql::CLAIM_SELECT, mapping.names(), shape, words)
+    [
+        asked[0],
+        asked[1],
+        ("enum_status", is_enum),
+        ("json", shape.columns["payload"].kind == ColumnKind::Json),
+    ]
 }

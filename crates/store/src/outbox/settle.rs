@@ -10,6 +10,7 @@ use futures_util::FutureExt;
 
 use crate::database::{Database, Purpose};
 use crate::effect::ending::Endings;
+use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
 use crate::session::{Bind, Session, query};
 use crate::settling::{Change, Groups, Order, groups, orders};
@@ -22,6 +23,7 @@ pub(crate) async fn settle(
     database: &Database,
     prepared: Arc<Prepared>,
     batch: &SettleBatch,
+    unclaimed: Option<Arc<Unclaimed>>,
 ) -> Result<Vec<Settled>, StoreError> {
     if batch.settlements.is_empty() {
         return Ok(Vec::new());
@@ -29,10 +31,15 @@ pub(crate) async fn settle(
     let (orders, endings, repeat) = (Arc::new(orders(batch)), Endings::of(batch), batch.repeat);
     if !repeat {
         let (prepared, orders, endings) = (Arc::clone(&prepared), Arc::clone(&orders), Endings::of(batch));
+        let unclaimed = unclaimed.clone();
         let quick = database
             .transact(Purpose::Settle, move |session| {
                 async move {
-                    change_all(session, &prepared, &groups(orders.iter())).await?;
+                    let claimed = match unclaimed {
+                        Some(unclaimed) => unclaimed.settle(session, &orders).await?,
+                        None => orders.iter().collect(),
+                    };
+                    change_all(session, &prepared, &groups(claimed)).await?;
                     finish(session, &prepared, &endings, vec![Settled::Applied; orders.len()]).await
                 }
                 .boxed()
@@ -45,6 +52,12 @@ pub(crate) async fn settle(
     database
         .transact(Purpose::Settle, move |session| {
             async move {
+                if let Some(unclaimed) = unclaimed {
+                    inspect(session, &prepared, &orders).await?;
+                    if unclaimed.owns(session).await? {
+                        unclaimed.claim(session, &orders.iter().enumerate().collect::<Vec<_>>()).await?;
+                    }
+                }
                 let answers = settle_exactly(session, &prepared, &orders, repeat).await?;
                 finish(session, &prepared, &endings, answers).await
             }

@@ -22,6 +22,7 @@ mod applying;
 mod bookmark;
 mod connection;
 mod each;
+mod exclusive;
 pub mod files;
 mod findings;
 mod handlers;

@@ -3,10 +3,14 @@
 -- Index: primary key.
 -- Guards: `status` = 'NEW', and the caller compares the affected rows with the ids: a difference rolls back.
 --   The attempts stop at the column's maximum, so that no counter can make a row unclaimable.
+--   With `unclaimed` an owner has only read the rows: they must be NEW and have their checksums of then (claim_select.sql).
 UPDATE `outbox_event`
 SET `status` = 'SENDING',
     `lease_token` = ?,
     `locked_until` = NOW(6) + INTERVAL ? MICROSECOND,
     `attempts` = LEAST(COALESCE(`attempts`, 0) + 1, 2147483647)
 WHERE `event_id` IN (?)
-    AND `status` = 'NEW';
+    AND `status` = 'NEW'
+-- ? unclaimed: AND CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
+-- ? unclaimed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) IN (?)
+;

@@ -18,13 +18,17 @@
 --   it). One condition `available_at` >= ? AND (…) would be one range, with all rows due at that very time in it.
 --   `status` = 'NEW' would let MariaDB look up all waiting rows by the status alone, from the oldest one again; it is
 --   written where the status is an ENUM, which no server reads by a range.
-SELECT /*+ INDEX(due `idx_pending`) */ due.`event_id` AS event_id,
-    CAST(LEAST(COALESCE(due.`attempts`, 0) + 1, 2147483647) AS SIGNED) AS attempts,
-    due.`locked_until` IS NOT NULL AS swept -- ? !last_outcome
--- ? last_outcome: COALESCE(due.`last_outcome` = 'swept', 0) AS swept
+--   An owner asks twice: for `ids` alone, out of the index and without locks, since the rows in its hands are still NEW; then
+--   for the rows `listed`, by primary key and with a checksum of what an edit, a requeue or a settle would change.
+SELECT /*+ INDEX(due `idx_pending`) */ -- ? !listed
+-- ? listed: SELECT
+    due.`event_id` AS event_id
+    , CAST(LEAST(COALESCE(due.`attempts`, 0) + 1, 2147483647) AS SIGNED) AS attempts -- ? !ids
+    , due.`locked_until` IS NOT NULL AS swept -- ? !last_outcome !ids
+-- ? last_outcome !ids: , COALESCE(due.`last_outcome` = 'swept', 0) AS swept
     , DATE_FORMAT(due.`available_at`, '%Y-%m-%d %H:%i:%s.%f') AS place
-    , (SELECT MAX(OCTET_LENGTH(measured.`payload`)) FROM `outbox_event` AS measured -- ? !whole
-        WHERE measured.`event_id` = due.`event_id`) AS payload_bytes -- ? !whole
+    , (SELECT MAX(OCTET_LENGTH(measured.`payload`)) FROM `outbox_event` AS measured -- ? !whole !ids
+        WHERE measured.`event_id` = due.`event_id`) AS payload_bytes -- ? !whole !ids
 -- ? whole json: , IF(JSON_STORAGE_SIZE(due.`payload`) <= 4096, NULL, OCTET_LENGTH(due.`payload`)) AS payload_bytes
 -- ? whole json: , IF(JSON_STORAGE_SIZE(due.`payload`) <= 4096, due.`payload`, NULL) AS payload
 -- ? whole !json: , IF(OCTET_LENGTH(due.`payload`) <= 4096, NULL, OCTET_LENGTH(due.`payload`)) AS payload_bytes
@@ -40,6 +44,8 @@ SELECT /*+ INDEX(due `idx_pending`) */ due.`event_id` AS event_id,
 -- ? whole headers: , due.`headers` AS headers
 -- ? whole business_key: , due.`business_key` AS business_key
 -- ? whole last_outcome: , due.`last_outcome` IS NOT NULL AS repeated
+-- ? listed: , CAST(CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
+-- ? listed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) AS SIGNED) AS checksum
 FROM `outbox_event` AS due
 WHERE due.`status` = 'NEW' -- ? !from
     AND due.`available_at` <= NOW(6) -- ? !from
@@ -53,7 +59,9 @@ WHERE due.`status` = 'NEW' -- ? !from
 -- ? from:     OR (due.`available_at` > LEAST(CAST(? AS DATETIME(6)), NOW(6) - INTERVAL 10 SECOND)
 -- ? from:         AND due.`available_at` <= NOW(6)))
     AND due.`event_id` IS NOT NULL
-ORDER BY due.`available_at`, due.`event_id` -- ? !from
+-- ? listed: AND due.`event_id` IN (?)
+ORDER BY due.`available_at`, due.`event_id` -- ? !from !listed
 -- ? from: ORDER BY due.`status`, due.`available_at`, due.`event_id`
-LIMIT ?
-FOR UPDATE SKIP LOCKED;
+LIMIT ? -- ? !listed
+FOR UPDATE SKIP LOCKED -- ? !ids
+;

@@ -2,7 +2,12 @@
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
 -- Guards: `status` and `lease_token`, as in settle_sent.sql: a row that was swept, claimed again or settled stays.
+--   With `unclaimed` an owner has only read the rows: they must be NEW and have their checksums of then (claim_select.sql).
 DELETE FROM `outbox_event`
 WHERE `event_id` IN (?)
-    AND `status` = 'SENDING'
-    AND `lease_token` = ?;
+    AND `status` = 'SENDING' -- ? !unclaimed
+    AND `lease_token` = ? -- ? !unclaimed
+-- ? unclaimed: AND `status` = 'NEW'
+-- ? unclaimed: AND CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
+-- ? unclaimed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) IN (?)
+;

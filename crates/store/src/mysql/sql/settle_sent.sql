@@ -2,13 +2,19 @@
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
 -- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched.
+--   With `unclaimed` an owner has only read the rows: they must be NEW and have their checksums of then (claim_select.sql).
 UPDATE `outbox_event`
 SET `status` = 'SENT',
     `lease_token` = NULL,
     `locked_until` = NULL
+-- ? unclaimed: , `attempts` = LEAST(COALESCE(`attempts`, 0) + 1, 2147483647)
 -- ? sent_at: , `sent_at` = NOW(6)
 -- ? last_outcome: , `last_outcome` = 'confirmed'
 -- ? last_error: , `last_error` = NULL
 WHERE `event_id` IN (?)
-    AND `status` = 'SENDING'
-    AND `lease_token` = ?;
+    AND `status` = 'SENDING' -- ? !unclaimed
+    AND `lease_token` = ? -- ? !unclaimed
+-- ? unclaimed: AND `status` = 'NEW'
+-- ? unclaimed: AND CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
+-- ? unclaimed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) IN (?)
+;

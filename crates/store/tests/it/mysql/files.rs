@@ -135,6 +135,9 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("ordered_defer", (Index("PRIMARY"), 1)),
         ("blocked_select", (Any, 1)),
         // Small tables that are read by their key's beginning, with values of different types.
+        ("owner_change", (Any, 6)),
+        ("owner_rivals", (Any, 0)),
+        ("owner_select", (Any, 0)),
         ("partition_held", (Any, 3)),
         ("partition_lock", (Any, 2)),
         ("partition_insert", (Any, 3)),

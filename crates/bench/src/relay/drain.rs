@@ -1,0 +1,110 @@
+//! A backlog through a relay process of its own, as it is run in production, and what each event costs whom.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use consign_config::Config;
+use sqlx::Row;
+
+use super::measure::draining;
+use super::scratch::{OUTBOX, Scratch};
+use crate::relay_process::{RelayProcess, numbers, on_store};
+
+/// The name in the figures, `mode`, and `on_sent`.
+pub type Mode = (&'static str, &'static str, &'static str);
+
+pub const MODES: [Mode; 3] = [
+    ("competing", "competing", "keep"),
+    ("exclusive", "exclusive", "keep"),
+    ("exclusive_delete", "exclusive", "delete"),
+];
+
+/// Linux counts in hundredths of a second.
+const MICROS_PER_TICK: f64 = 10_000.0;
+
+/// Counters by name. One that cannot be read, as the CPU of a server elsewhere, is left out.
+type Counters = BTreeMap<&'static str, f64>;
+
+#[derive(Debug)]
+pub struct Drain {
+    pub per_second: f64,
+    pub peak_rss_mib: f64,
+    pub per_event: Counters,
+}
+
+pub async fn drain(
+    config: &Config,
+    scratch: &Scratch,
+    (_, mode, on_sent): Mode,
+    rows: u32,
+) -> anyhow::Result<Drain> {
+    scratch.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
+    scratch.broker().renew().await?;
+    let backlog = scratch.fill(OUTBOX, rows).await?;
+    let sections =
+        format!("[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n[relay]\nmode = \"{mode}\"\n");
+    let (mut command, folder) =
+        on_store("relay", config, &(sections + &numbers(config) + &scratch.broker().sections()))?;
+    command.env("CONSIGN_BENCH_BROKER_URL", scratch.broker().url());
+    let before = counters(scratch).await?;
+    let mut relay = RelayProcess::spawn(command, folder)?;
+    let process = Path::new("/proc").join(relay.id()?.to_string());
+    let (elapsed, looks) = tokio::select! {
+        drained = draining(scratch, &backlog) => drained?,
+        error = relay.ended() => return Err(error),
+    };
+    let mut per_event = counters(scratch).await?;
+    per_event.extend(cpu(&process).map(|(_, micros)| ("relay_cpu_us", micros)));
+    per_event.entry("statements").and_modify(|statements| *statements -= f64::from(looks));
+    for (name, count) in &mut per_event {
+        *count = (*count - before.get(name).unwrap_or(&0.0)) / f64::from(rows);
+    }
+    let peak_rss_mib = peak_rss_mib(&process).context("the peak memory is read from /proc")?;
+    relay.stop().await?;
+    let unsent = scratch.unsent().await?;
+    ensure!(unsent == 0, "the relay did not send {unsent} of {rows} rows");
+    Ok(Drain { per_second: f64::from(rows) / elapsed.as_secs_f64(), peak_rss_mib, per_event })
+}
+
+/// What the whole server and the processes of this machine have done so far.
+async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
+    let mut counters = Counters::new();
+    let mut add = |name, count| *counters.entry(name).or_default() += count;
+    for row in sqlx::raw_sql("SHOW GLOBAL STATUS").fetch_all(scratch.pool()).await? {
+        let name = match row.try_get_unchecked::<&str, _>(0)? {
+            "Com_stmt_execute" => "statements",
+            "Com_commit" => "commits",
+            "Bytes_received" | "Bytes_sent" => "database_wire_bytes",
+            "Innodb_os_log_written" => "redo_bytes",
+            _ => continue,
+        };
+        add(name, row.try_get_unchecked::<&str, _>(1)?.parse::<f64>()?);
+    }
+    // It needs a binary log, and the right REPLICATION CLIENT.
+    for row in sqlx::raw_sql("SHOW BINARY LOGS").fetch_all(scratch.pool()).await.unwrap_or_default() {
+        add("binlog_bytes", row.try_get_unchecked::<&str, _>(1)?.parse()?);
+    }
+    for (program, micros) in std::fs::read_dir("/proc")?.filter_map(|entry| cpu(&entry.ok()?.path())) {
+        match program.as_str() {
+            "mysqld" | "mariadbd" => add("database_cpu_us", micros),
+            "beam.smp" | "java" => add("broker_cpu_us", micros),
+            _ => {}
+        }
+    }
+    Ok(counters)
+}
+
+/// A process's program, and its time in user and kernel mode (`proc_pid_stat(5)`).
+fn cpu(process: &Path) -> Option<(String, f64)> {
+    let stat = std::fs::read_to_string(process.join("stat")).ok()?;
+    let (program, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;
+    let ticks: Option<f64> = fields.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<f64>().ok()).sum();
+    Some((program.into(), ticks? * MICROS_PER_TICK))
+}
+
+fn peak_rss_mib(process: &Path) -> Option<f64> {
+    let status = std::fs::read_to_string(process.join("status")).ok()?;
+    let kib: f64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
+    Some(kib / 1024.0)
+}

@@ -1,0 +1,69 @@
+//! Relays of which one publishes. The audit queue judges.
+
+use std::collections::BTreeSet;
+
+use crate::harness::{Child, World, require_failpoints};
+use crate::operations::site::drain;
+use crate::post::{SOON, run};
+
+const HELD_ROWS: usize = 40;
+
+fn exclusive() -> Vec<(&'static str, &'static str)> {
+    vec![
+        ("CONSIGN__RELAY__MODE", "exclusive"),
+        ("CONSIGN__RELAY__PARTITION_LEASE_SECONDS", "600"),
+        ("CONSIGN__RELAY__BATCH_ROWS", "20"),
+        ("CONSIGN__RELAY__HELD_ROWS", "40"),
+    ]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rolling_change_to_exclusive_mode_and_back_repeats_nothing() {
+    let world = World::migrated().await;
+    let config = world.prepare(world.config());
+    let warns = || run(&["doctor", "--json"], &config).stdout.contains("mode-differs");
+    let mut relays =
+        [Child::start("relay", &config, &exclusive()), Child::start("relay", &config, &exclusive())];
+    let competing = Child::start("relay", &config, &[]);
+    for relay in &mut relays {
+        relay.ready().await;
+    }
+    world
+        .eventually(SOON, "there is an owner", async || run(&["status"], &config).stdout.contains("owns it;"))
+        .await;
+    assert!(warns());
+    relays.sort_by_key(|relay| !relay.log().contains("owns the outbox"));
+
+    world.insert_many(2000).await;
+    for (relay, sent) in relays.into_iter().zip([200, 800]) {
+        world.eventually(SOON, "some are sent", async || world.count("SENT").await >= sent).await;
+        drain(relay).await;
+    }
+
+    world.eventually(2 * SOON, "all are sent", async || world.count("SENT").await == 2000).await;
+    drain(competing).await;
+    assert_eq!(world.audit().await.len(), 2000);
+    assert!(!warns());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_killed_owner_held_comes_again_as_repeats() {
+    require_failpoints();
+    let world = World::migrated().await;
+    let config = world.prepare(world.config());
+    world.insert_many(300).await;
+    let dying =
+        [exclusive(), vec![("CONSIGN_FAILPOINTS", "settle.after_update_before_commit=abort@3")]].concat();
+    assert!(!Child::start("relay", &config, &dying).wait(SOON).await.success());
+    assert_eq!(world.count("SENDING").await, 0);
+
+    let next = Child::start("relay", &config, &exclusive());
+    world.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
+
+    world.eventually(SOON, "all are sent", async || world.count("SENT").await == 300).await;
+    drain(next).await;
+    let (copies, mut seen) = (world.audit().await, BTreeSet::new());
+    assert!(copies.iter().all(|copy| seen.insert(&copy.event_id) || copy.is_marked_as_repeat()));
+    assert_eq!(seen.len(), 300);
+    assert!((301..=300 + HELD_ROWS).contains(&copies.len()), "{}", copies.len());
+}

@@ -1,0 +1,166 @@
+//! An outbox that one relay owns.
+
+use std::time::Duration;
+
+use consign_core::event::REPEAT;
+use consign_core::lease::{Claim, ClaimRequest, PublishLimits};
+use consign_core::outcome::Proof;
+use consign_core::ports::OutboxStore;
+use consign_core::route::{DestinationName, Route};
+use consign_core::settle::Settled::{AlreadyApplied, Applied, Fenced};
+use consign_core::settle::{SettleBatch, Settlement};
+use consign_core::time::Monotonic;
+use consign_store::ExclusiveOutbox;
+use consign_store::retention::{AttemptLog, Keeping, OnSent};
+
+use crate::mysql::server::Server;
+use crate::site::{Place, Site};
+
+on_both_servers!(
+    an_owner_writes_only_when_it_settles,
+    nobody_else_takes_rows_until_the_owner_has_left,
+    a_paused_owner_settles_nothing_and_its_rows_are_claimed_as_repeats,
+    a_row_that_was_changed_while_it_was_held_is_not_settled,
+    an_owner_claims_beside_a_relay_that_knows_no_lease,
+);
+
+const HOUR: Duration = Duration::from_hours(1);
+
+async fn site(server: Server, ids: &str) -> Site {
+    let site = Site::migrated(Place::Server(server)).await;
+    for id in ids.split(' ') {
+        site.insert(id).await;
+    }
+    site
+}
+
+async fn relay(site: &Site, on_sent: OnSent) -> ExclusiveOutbox {
+    site.outbox_keeping(Keeping { on_sent, attempts: AttemptLog::Failures, lease: HOUR }).await.exclusive(
+        "ada".into(),
+        HOUR,
+        2,
+    )
+}
+
+fn request(limit: u32) -> ClaimRequest {
+    ClaimRequest::new(limit, 1 << 20, HOUR, uuid::Uuid::new_v4().into_bytes(), Monotonic::default())
+}
+
+async fn take(relay: &ExclusiveOutbox, limit: u32) -> Vec<Claim> {
+    relay.claim(request(limit)).await.unwrap().claims
+}
+
+/// A repeat has a star.
+fn names(claims: &[Claim]) -> String {
+    let star =
+        |claim: &Claim| if claim.event().headers.iter().any(|(name, _)| name == REPEAT) { "*" } else { "" };
+    claims.iter().flat_map(|claim| [claim.event().id.as_str(), star(claim)]).collect()
+}
+
+fn sent(claim: Claim) -> Settlement {
+    let route = Route { destination: DestinationName::new("d"), key: String::new() };
+    let (_, pending) = claim
+        .start(Monotonic::default(), PublishLimits { deadline: HOUR, margin: Duration::ZERO }, route)
+        .unwrap();
+    pending.confirmed(Proof::Appended { partition: 0, offset: 0 })
+}
+
+fn all_sent(claims: Vec<Claim>) -> SettleBatch {
+    SettleBatch { settlements: claims.into_iter().map(sent).collect(), repeat: false }
+}
+
+/// Status and attempts of each row.
+async fn rows(site: &Site) -> String {
+    site.lines("SELECT CONCAT(status, attempts) FROM outbox_event ORDER BY event_id").await.join(" ")
+}
+
+async fn an_owner_writes_only_when_it_settles(server: Server) {
+    for (on_sent, after) in [(OnSent::Keep, "SENT1 DEAD1 NEW0"), (OnSent::Delete, "DEAD1 NEW0")] {
+        let site = site(server, "a b c").await;
+        let late = site.hold("INSERT INTO outbox_event (event_id, event_type, available_at) VALUES ('0', 'T', NOW(6) - INTERVAL 1 HOUR)").await;
+        let owner = relay(&site, on_sent).await;
+        let [a, b] = take(&owner, 2).await.try_into().unwrap();
+        let [c] = take(&owner, 2).await.try_into().unwrap();
+        assert_eq!(rows(&site).await, "NEW0 NEW0 NEW0");
+
+        let batch =
+            SettleBatch { settlements: vec![sent(a), b.dead("bad"), c.release(HOUR, "")], repeat: false };
+        assert_eq!(owner.settle(&batch).await.unwrap(), [Applied; 3]);
+        assert_eq!(owner.settle(&SettleBatch { repeat: true, ..batch }).await.unwrap(), [AlreadyApplied; 3]);
+
+        assert_eq!(rows(&site).await, after);
+        assert_eq!(site.lines("SELECT outcome FROM consign_attempt").await, ["dead"]);
+        late.commit().await;
+        consign_conformance::waiting::eventually(HOUR / 60, || async {
+            names(&take(&owner, 2).await) == "0"
+        })
+        .await;
+    }
+}
+
+async fn nobody_else_takes_rows_until_the_owner_has_left(server: Server) {
+    let site = site(server, "a b c").await;
+    let (owner, next, competing) =
+        (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await, site.outbox().await);
+    let held = all_sent(take(&owner, 1).await);
+
+    let (left, ()) = tokio::join!(owner.release(), async {
+        assert_eq!(names(&take(&next, 9).await) + &names(&take(&owner, 9).await), "");
+        assert!(competing.claim(request(9)).await.unwrap_err().to_string().contains("ada owns outbox_event"));
+        assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
+    });
+
+    assert_eq!((left, competing.owner().await), (Ok(()), Ok(None)));
+    assert_eq!(names(&take(&next, 9).await), "bc");
+    assert_eq!(rows(&site).await, "SENT1 NEW0 NEW0");
+}
+
+async fn a_paused_owner_settles_nothing_and_its_rows_are_claimed_as_repeats(server: Server) {
+    let site = site(server, "a b c d").await;
+    let (paused, next) = (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await);
+    let [a, b] = take(&paused, 2).await.try_into().unwrap();
+    // As in the middle of a settle.
+    let settling = site.hold("UPDATE outbox_event SET status = 'SENT' WHERE event_id IN ('a', 'b')").await;
+    site.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
+
+    assert_eq!(names(&take(&next, 4).await), "c*d*");
+
+    settling.release().await;
+    for settlement in [sent(a), b.dead("late")] {
+        assert_eq!(
+            paused.settle(&SettleBatch { settlements: vec![settlement], repeat: false }).await.unwrap(),
+            [Fenced]
+        );
+    }
+    assert_eq!(rows(&site).await, "NEW0 NEW0 SENDING1 SENDING1");
+    paused.hold().await.unwrap();
+    assert_eq!(names(&take(&paused, 4).await), "");
+    consign_conformance::waiting::eventually(HOUR / 60, || async { names(&take(&next, 1).await) == "a*" })
+        .await;
+}
+
+async fn a_row_that_was_changed_while_it_was_held_is_not_settled(server: Server) {
+    let site = site(server, "a b c d").await;
+    let owner = relay(&site, OnSent::Delete).await;
+    let held = all_sent(take(&owner, 9).await);
+    for (id, change) in
+        [("a", "status = 'DISCARDED'"), ("b", "payload = '[2]'"), ("c", "available_at = NOW(6)")]
+    {
+        site.run(&format!("UPDATE outbox_event SET {change} WHERE event_id = '{id}'")).await;
+    }
+
+    assert_eq!(owner.settle(&held).await.unwrap(), [Fenced, Fenced, Fenced, Applied]);
+
+    assert_eq!(rows(&site).await, "DISCARDED0 NEW0 NEW0");
+}
+
+async fn an_owner_claims_beside_a_relay_that_knows_no_lease(server: Server) {
+    let site = site(server, "a b").await;
+    assert_eq!(names(&site.outbox().await.claim(request(1)).await.unwrap().claims), "a");
+    let owner = relay(&site, OnSent::Keep).await;
+
+    let held = all_sent(take(&owner, 9).await);
+
+    assert_eq!(rows(&site).await, "SENDING1 SENDING1");
+    assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
+}
