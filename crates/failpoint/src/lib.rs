@@ -101,11 +101,12 @@ mod tests {
     #[test]
     fn list_names_exactly_the_points_that_the_sources_pass() {
         let mut passed = BTreeSet::new();
-        for crate_name in ["broker", "consign", "store"] {
+        for crate_name in ["broker", "consign", "operations", "store"] {
             let folder = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name(crate_name).join("src");
             collect(&folder, &mut passed);
         }
 
-        assert_eq!(passed, POINTS.into_iter().map(str::to_owned).collect());
+        let listed = [&POINTS[..], &EFFECT_POINTS, &ONCE_POINTS, &RECONCILE_POINTS].concat();
+        assert_eq!(passed, listed.into_iter().map(str::to_owned).collect());
     }
 }

@@ -13,7 +13,7 @@ fn every_mistake_of_a_pass_is_reported_with_its_place() {
          consign.toml:5: relay.batch_row: unknown key, did you mean \"batch_rows\"?\n  \
          consign.toml:6: relay.window: wrong type: string \"wide\", expected a whole number from 0 up\n  \
          consign.toml:9: route[0].evnt_type: unknown key, did you mean \"event_type\"?\n  \
-         consign.toml:11: colour: unknown key: known here are consumer, dashboard, database, destination, filter, inbox, outbox, reconcile, relay, \
+         consign.toml:11: colour: unknown key: known here are api, consumer, dashboard, database, destination, filter, inbox, outbox, reconcile, relay, \
          retry, route, setup, store, transaction"
     );
 
