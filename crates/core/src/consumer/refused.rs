@@ -107,9 +107,11 @@ where
         let suspect = Suspect::new(&failed.message, Some(&operation.key));
         let fault = self.blame().refused(suspect, begun, &reason, now);
         let last = attempt >= self.settings.attempts_max && stands(Safeguard::LastAttempt);
-        // A schema that does not fit speaks against no delivery: it waits for a migration, or for another release.
+        // A schema that does not fit speaks against no delivery: it waits for a migration, or for another release. That wait
+        // does not grow, since this process may well be the one that takes it again.
         let refused = matches!(failed.error, ProcessError::Handler(_));
-        let held = Wait { reason: ParkReason::Held, attempts: attempt, delay: HELD_FOR, in_hand: !refused };
+        let attempts = attempt - u32::from(!refused);
+        let held = Wait { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_hand: !refused };
         let wait = match fault {
             Fault::Own if last && refused => return self.give_up(failed, operation, report).await,
             // Those behind it wait for it and cannot show whose fault it is, and in the end its broker would drop it.
@@ -117,7 +119,7 @@ where
                 return self.give_up(failed, operation, report).await;
             }
             Fault::Own | Fault::Unknown if !last && refused => self.for_next_try(attempt),
-            Fault::Own => Wait { delay: self.pause(attempt), ..held },
+            Fault::Own => held,
             Fault::Unknown => {
                 self.blame().hold();
                 held
