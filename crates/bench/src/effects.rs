@@ -121,7 +121,9 @@ impl Bench<'_> {
             document["lost"] = (keyed.lost + keyed.dead + keyless.lost).into();
             document["relay_kills"] = (keyed.kills + keyless.kills).into();
         } else {
-            let cost = requests::cost(&self.outbox).await?;
+            // In a task, as handlers are: the main thread would have to be woken for every answer.
+            let outbox = self.outbox.clone();
+            let cost = tokio::spawn(async move { requests::cost(&outbox).await }).await??;
             document["effects_per_second"] = rounded(keyed.per_second).into();
             document["business_transaction_ms"] = rounded(cost.plain_ms).into();
             document["idempotent_request_ratio"] = rounded(cost.ratio).into();

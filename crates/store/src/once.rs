@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::append::AppendError;
 use crate::database::{Backend, Database, Live, Purpose};
 use crate::failure::{is_duplicate, migrated, store_error};
-use crate::session::{Bind, Row, Session, query};
+use crate::session::{Bind, Query, Row, Session, query};
 use crate::settling::{count, micros};
 use crate::sql::{
     REQUEST_ANSWER, REQUEST_COUNT, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT, TRANSACTION_NOW,
@@ -189,18 +189,18 @@ impl Requests {
         session: &mut Session<'_>,
         call: &Call,
     ) -> Result<Option<Result<Answer, Refusal>>, UnitError> {
-        let keyed = |text| query(text).bind(call.caller()).bind(call.token());
-        let mut taken = false;
-        loop {
-            if let Some(marker) = keyed(&self.select).fetch_optional(session).await.map_err(migrated)? {
-                return Ok(Some(earlier(&marker, call)?));
-            }
-            match keyed(&self.insert).bind(&call.fingerprint().0[..]).execute(session).await {
-                Ok(_) => break,
-                // Another one came between the two statements, and has committed.
-                Err(error) if is_duplicate(&error) && !taken => taken = true,
-                Err(error) => return Err(error.into()),
-            }
+        let keyed = |statement: Query| statement.bind(call.caller()).bind(call.token());
+        let insert = keyed(keyed(query(&self.insert)).bind(&call.fingerprint().0[..]));
+        let marked = match insert.execute(session).await {
+            Ok(rows) => rows == 1,
+            // Another one came between its look and its write, and has committed.
+            Err(error) if is_duplicate(&error) => false,
+            Err(error) => return Err(migrated(error)),
+        };
+        if !marked {
+            // One that was purged this very moment is as good as one that is running: the next try finds neither.
+            let marker = keyed(query(&self.select)).fetch_optional(session).await?;
+            return Ok(Some(marker.map_or(Ok(Err(Refusal::Running)), |marker| earlier(&marker, call))?));
         }
         if !self.settings.dated_tokens {
             return Ok(None);
