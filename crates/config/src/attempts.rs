@@ -21,9 +21,14 @@ pub struct AttemptConfig {
 
 /// Checks the log's keys.
 pub fn attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
-    let words = [("all", AttemptLog::All), ("failures", AttemptLog::Failures), ("off", AttemptLog::Off)];
+    let words = [
+        ("inline", AttemptLog::Inline),
+        ("all", AttemptLog::All),
+        ("failures", AttemptLog::Failures),
+        ("off", AttemptLog::Off),
+    ];
     let days: u64 = checker.within("relay.attempt_days", raw.attempt_days, 1..=DAYS_MAX);
-    // A row for each success would take away what the mode is for.
+    // A row for each success would take away what the mode is for, also where the event's own row cannot record it.
     let is_cheap = raw.mode == "exclusive" && !checker.has("relay.attempt_log");
     AttemptConfig {
         log: checker

@@ -270,7 +270,7 @@ impl Default for RawRelay {
             sweep_delay_seconds: None,
             drain_seconds: settings.drain.as_secs(),
             wakeup: None,
-            attempt_log: "all".into(),
+            attempt_log: "inline".into(),
             attempt_days: ATTEMPTS_KEPT.as_secs() / 86_400,
         }
     }

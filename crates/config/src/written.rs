@@ -32,6 +32,9 @@ const FIXED: [&str; 8] = [
     "relay.attempt_days",
 ];
 
+/// Who takes an outbox over counts by these keys what its owner may have held.
+const FIXED_FOR_OWNERS: [&str; 2] = ["relay.batch_rows", "relay.held_rows"];
+
 impl Written {
     /// The keys of `raw`.
     pub fn of(raw: &Raw) -> Self {
@@ -45,6 +48,7 @@ impl Written {
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
         let (mut changed, mut fixed) = (Vec::new(), Vec::new());
+        let owns = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"");
         for key in keys {
             let shown = |written: &Self| written.0.get(key).map_or("none", String::as_str).to_owned();
             let (before, after) = (shown(self), shown(new));
@@ -53,7 +57,7 @@ impl Written {
             }
             if is_credential(key) {
                 changed.push(key.clone());
-            } else if changeable(key) {
+            } else if changeable(key) && !(owns && FIXED_FOR_OWNERS.contains(&key.as_str())) {
                 changed.push(format!("{key} {before} -> {after}"));
             } else {
                 fixed.push(key.clone());

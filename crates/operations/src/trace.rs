@@ -89,7 +89,12 @@ impl Tracer<'_> {
             Some(Ok(route)) => route.destination.as_str(),
             Some(Err(_)) | None => "broker",
         };
-        let copies = judge::broker(&mut lines, destination, traced, &attempts);
+        let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
+        if config.relay.exclusive && traced.status == "NEW" {
+            let why = "the owner of an outbox writes to a row only when its publish has ended";
+            lines.gap("whether it is being published", Reason::Unaskable, why);
+            copies = if copies == Copies::None { Copies::Perhaps } else { copies };
+        }
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
         if let (Err(no_route), Copies::None, false) = (route, copies, config.routes.is_empty()) {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());

@@ -24,7 +24,7 @@ use crate::text::Text;
 use crate::trouble;
 
 pub(crate) mod append;
-mod attempts;
+pub(crate) mod attempts;
 mod bookmark;
 pub(crate) mod claim;
 mod dead;

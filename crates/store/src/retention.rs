@@ -19,12 +19,15 @@ pub enum OnSent {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AttemptLog {
     /// Every attempt that came to an end.
-    #[default]
     All,
-    /// Those that did not end in SENT.
+    /// Those that did not end in SENT. The event's own row records its success, where it can.
     Failures,
     /// None.
     Off,
+    /// Those that did not end in SENT, and the successes that the event's own row cannot record: on SQLite, in a table that is
+    /// not migrated, and where sent rows are deleted.
+    #[default]
+    Inline,
 }
 
 /// What an outbox keeps.

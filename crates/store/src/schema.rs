@@ -15,6 +15,8 @@ use crate::mapping::{
 };
 use crate::order::index_word;
 use crate::ordered::aggregate_index;
+use crate::outbox::attempts::INLINE_COLUMNS;
+use crate::outbox::prepared::ROOM_COLUMN;
 use crate::session::Session;
 use crate::sql::{
     ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
@@ -290,9 +292,13 @@ impl Tables {
         present.extend(index.map(str::to_owned));
         // Not added to a table with rows, see the file.
         present.insert("sequence".into());
-        let complete = index.is_none()
-            && lacking.is_empty()
-            && OUTBOX_OPTIONAL.iter().chain(&["idx_pending"]).all(|&column| present.contains(column));
+        // SQLite has no invisible columns, and does without consign's own.
+        let own = [&INLINE_COLUMNS[..], &[ROOM_COLUMN]].concat();
+        let is_there = |column: &&str| dialect == Dialect::Sqlite || shape.others.contains_key(*column);
+        present.extend(own.iter().copied().filter(is_there).map(str::to_owned));
+        let mut wanted = OUTBOX_OPTIONAL.iter().chain(&own).chain(&["idx_pending"]);
+        let complete =
+            index.is_none() && lacking.is_empty() && wanted.all(|&column| present.contains(column));
         if complete {
             return Ok(None);
         }

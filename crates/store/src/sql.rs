@@ -178,6 +178,7 @@ files! {
 }
 
 shared_files! {
+    ATTEMPT_MOVE = "attempt_move";
     ORDERED_CHAINS = "ordered_chains";
     OWNER_CHANGE = "owner_change";
     OWNER_RIVALS = "owner_rivals";

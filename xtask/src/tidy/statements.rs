@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 const DIALECTS: [&str; 2] = ["crates/store/src/mysql/sql", "crates/store/src/sqlite/sql"];
 
 /// What only a server needs: relays that share, packets and triggers of others, accounts and ciphers.
-const SERVER_ONLY: [&str; 20] = [
+const SERVER_ONLY: [&str; 21] = [
+    "attempt_move.sql",
     "create_consign_partition.sql",
     "create_consign_relay.sql",
     "introspect_triggers.sql",

@@ -16,7 +16,7 @@ const RUN: u32 = 4;
 /// A relay that was killed.
 #[derive(Debug)]
 pub struct Kill {
-    /// Its name in the log of attempts.
+    /// Its name in the rows that it sent.
     pub relay: String,
     /// Just before, by the database's clock.
     pub at: String,
@@ -107,12 +107,12 @@ impl Scratch {
     /// long it took until another relay had sent one.
     pub async fn takeover_ms(&self, kill: &Kill) -> anyhow::Result<Vec<f64>> {
         let sql = "WITH sent AS (
-                       SELECT event.aggregate_id, attempt.relay, attempt.recorded_at,
-                           attempt.recorded_at > CAST(? AS DATETIME(6)) AS later,
-                           ROW_NUMBER() OVER (PARTITION BY event.aggregate_id, attempt.recorded_at > CAST(? AS DATETIME(6))
-                                              ORDER BY attempt.attempt_id DESC) AS place
-                       FROM consign_attempt attempt JOIN consign_bench_order event ON event.event_id = attempt.event_id
-                       WHERE attempt.outcome = 'confirmed' AND attempt.relay LIKE CONCAT(SUBSTRING_INDEX(?, '-', 2), '-%'))
+                       SELECT aggregate_id, consign_sent_by AS relay, sent_at AS recorded_at,
+                           sent_at > CAST(? AS DATETIME(6)) AS later,
+                           ROW_NUMBER() OVER (PARTITION BY aggregate_id, sent_at > CAST(? AS DATETIME(6))
+                                              ORDER BY sent_at DESC) AS place
+                       FROM consign_bench_order
+                       WHERE consign_sent_by LIKE CONCAT(SUBSTRING_INDEX(?, '-', 2), '-%'))
                    SELECT CAST(TIMESTAMPDIFF(MICROSECOND, CAST(? AS DATETIME(6)), MIN(later.recorded_at)) AS DOUBLE) / 1000
                    FROM sent last JOIN sent later ON later.aggregate_id = last.aggregate_id
                    WHERE NOT last.later AND last.place = 1 AND last.relay = ? AND later.later AND later.relay <> ?

@@ -83,7 +83,9 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
             let rate = f64::from(per_round) / pipelined(config, scratch, log, &backlog).await?.as_secs_f64();
             match log {
                 AttemptLog::All => figures.logged_per_second.push(rate),
-                AttemptLog::Failures | AttemptLog::Off => figures.unlogged_per_second.push(rate),
+                AttemptLog::Failures | AttemptLog::Off | AttemptLog::Inline => {
+                    figures.unlogged_per_second.push(rate);
+                }
             }
         }
         scratch.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;

@@ -47,7 +47,8 @@ impl Shifted {
 
     /// How many attempts of this relay came to this end.
     async fn ended(&self, world: &World, outcome: &str) -> i64 {
-        let query = "SELECT COUNT(*) FROM consign_attempt WHERE relay LIKE";
+        let query = "SELECT COUNT(*) FROM (SELECT relay, outcome FROM consign_attempt
+                     UNION ALL SELECT consign_sent_by, 'confirmed' FROM outbox_event) AS ended WHERE relay LIKE";
         world.number(&format!("{query} '{}%' AND outcome = '{outcome}'", self.name)).await
     }
 
@@ -165,9 +166,8 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
         let query = format!("SELECT COUNT(*) FROM outbox_event WHERE attempts = {attempts}");
         assert_eq!(world.number(&query).await, i64::from(rows), "rows of {attempts} attempts");
     }
-    let outside = "SELECT COUNT(*) FROM consign_attempt a JOIN outbox_event e USING (event_id)
-                   WHERE a.outcome = 'confirmed'
-                     AND (a.started_at < e.created_at OR a.started_at > a.recorded_at OR a.recorded_at > NOW(6))";
+    let outside = "SELECT COUNT(*) FROM outbox_event WHERE consign_claimed_at IS NULL
+                   OR consign_claimed_at < created_at OR consign_claimed_at > sent_at OR sent_at > NOW(6)";
     assert_eq!(world.number(outside).await, 0, "attempts before their event was due, or in the future");
     for relay in [right, ahead, behind] {
         relay.end(&world).await;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::harness::{Child, World, require_failpoints};
 use crate::operations::site::drain;
-use crate::post::{SOON, run};
+use crate::post::{SOON, run, write};
 
 const HELD_ROWS: usize = 40;
 
@@ -56,6 +56,12 @@ async fn what_a_killed_owner_held_comes_again_as_repeats() {
         [exclusive(), vec![("CONSIGN_FAILPOINTS", "settle.after_update_before_commit=abort@3")]].concat();
     assert!(!Child::start("relay", &config, &dying).wait(SOON).await.success());
     assert_eq!(world.count("SENDING").await, 0);
+    world.insert("e-late", "OrderPaid", "{}").await;
+    let text =
+        std::fs::read_to_string(&config).unwrap().replacen("[relay]\n", "[relay]\nmode = 'exclusive'\n", 1);
+    let owning = write(&world, "owning.toml", &text);
+    assert!(run(&["trace", "e-late"], &owning).stdout.contains("whether it is being published"));
+    world.run("DELETE FROM outbox_event WHERE event_id = 'e-late'").await;
 
     let next = Child::start("relay", &config, &exclusive());
     world.run("UPDATE consign_partition SET lease_until = NOW(6)").await;

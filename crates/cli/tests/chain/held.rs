@@ -98,9 +98,9 @@ impl Held {
         assert_eq!(repeats(&copies), 0);
         let spent = "SELECT COUNT(*) FROM outbox_event WHERE attempts <> 1";
         assert_eq!(self.world.number(spent).await, 0, "rows that another attempt was charged to");
-        let logged = "SELECT COUNT(*) FROM consign_attempt WHERE outcome = 'confirmed'";
-        assert_eq!(self.world.number(logged).await, i64::from(self.rows), "attempts in the log");
-        assert_eq!(self.world.number("SELECT COUNT(*) FROM consign_attempt").await, i64::from(self.rows));
+        let recorded = "SELECT COUNT(consign_sent_by) FROM outbox_event";
+        assert_eq!(self.world.number(recorded).await, i64::from(self.rows), "successes in their rows");
+        assert_eq!(self.world.number("SELECT COUNT(*) FROM consign_attempt").await, 0, "other attempts");
         assert!(self.relay.is_running(), "{}", self.relay.log());
     }
 }

@@ -219,7 +219,7 @@ async fn a_backlog_larger_than_64_mebibytes_is_worked_on_with_less() {
     }
     let mut relay = Child::start("relay", &config, &[]);
 
-    let sent = "SELECT COUNT(*) FROM consign_attempt WHERE outcome = 'confirmed'";
+    let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
     let busy = async || world.number(sent).await >= SENT;
     world.eventually(2 * DEADLINE, "the relay sent its part", busy).await;
 

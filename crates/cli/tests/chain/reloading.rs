@@ -69,7 +69,10 @@ async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
 
     let dated = "SELECT COUNT(*) FROM outbox_event WHERE event_id = 'e-2' AND sent_at IS NOT NULL";
     assert_eq!(world.number(dated).await, 1);
-    assert_eq!(world.number("SELECT COUNT(*) FROM consign_attempt WHERE event_id = 'e-2'").await, 1);
+    assert_eq!(
+        world.number("SELECT COUNT(consign_sent_by) FROM outbox_event WHERE event_id = 'e-2'").await,
+        1
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

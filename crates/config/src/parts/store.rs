@@ -10,7 +10,7 @@ use consign_core::relay::Order;
 use consign_core::transaction::marker::MarkerStore;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use consign_store::order::{OrderSettings, OrderStatus};
-use consign_store::retention::Keeping;
+use consign_store::retention::{AttemptLog, Keeping};
 use consign_store::status::OutboxStatus;
 use consign_store::transaction::MarkerKeeping;
 use consign_store::{Database, Inbox, Outbox, TransactionMarkers};
@@ -231,7 +231,14 @@ fn order_settings(config: &Config) -> Option<OrderSettings> {
 
 /// What a relay keeps of an outbox.
 fn keeping(config: &Config, outbox: &OutboxConfig) -> Keeping {
-    Keeping { on_sent: outbox.on_sent, attempts: config.attempts.log, lease: config.relay.settings.lease }
+    // A success that its row records would be purged with it, before its time.
+    let is_brief = outbox.retention.is_some_and(|rows| rows < config.attempts.retention);
+    let attempts = if is_brief && config.attempts.log == AttemptLog::Inline {
+        AttemptLog::All
+    } else {
+        config.attempts.log
+    };
+    Keeping { on_sent: outbox.on_sent, attempts, lease: config.relay.settings.lease }
 }
 
 fn outbox_mapping(outbox: &OutboxConfig) -> anyhow::Result<OutboxMapping> {

@@ -26,6 +26,19 @@ fn routes_retry_policies_and_limits_may_change() {
 }
 
 #[test]
+fn how_many_rows_an_owner_holds_needs_a_restart() {
+    let written = |lines: &str| {
+        read(&changed("[[route]]\n", &format!("[relay]\n{lines}\n[[route]]\n"))).unwrap().written
+    };
+    let change = |mode: &str| {
+        written(&format!("mode = '{mode}'")).difference(&written(&format!("mode = '{mode}'\nheld_rows = 7")))
+    };
+
+    assert_eq!(change("exclusive"), Difference::NeedsRestart(vec!["relay.held_rows".into()]));
+    assert!(matches!(change("competing"), Difference::Changeable(_)));
+}
+
+#[test]
 fn everything_else_needs_a_restart_and_its_values_are_not_shown() {
     for (from, to, key) in [
         ("s3cr3t%40@db", "n3w@db", "store.url"),

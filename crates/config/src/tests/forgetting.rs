@@ -169,7 +169,7 @@ fn the_attempt_log_is_on_and_bounded_unless_written_otherwise() {
     let whole = read(WHOLE).unwrap();
     let other = read(&format!("{LEAST}[relay]\nattempt_log = \"failures\"\nattempt_days = 30\n")).unwrap();
 
-    assert_eq!((whole.attempts.log, whole.attempts.retention), (AttemptLog::All, 7 * DAY));
+    assert_eq!((whole.attempts.log, whole.attempts.retention), (AttemptLog::Inline, 7 * DAY));
     assert_eq!((other.attempts.log, other.attempts.retention), (AttemptLog::Failures, 30 * DAY));
     let wrong = mistakes(&format!("{LEAST}[relay]\nattempt_log = \"some\"\nattempt_days = 0\n"));
     assert_eq!(wrong.len(), 2, "{wrong:?}");

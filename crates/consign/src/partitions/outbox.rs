@@ -12,7 +12,7 @@ use consign_core::trouble::{Trouble, TroubleNote};
 use consign_store::order::OrderSettings;
 use consign_store::{Backend, Database, ExclusiveOutbox, OrderedOutbox, Outbox};
 
-use super::{Holdings, Partitioned};
+use super::{Holdings, PARTITIONS, Partitioned};
 use crate::draw::SystemDraw;
 
 /// An outbox as its relay claims from it.
@@ -39,8 +39,12 @@ impl<D: Backend> RelayOutbox<D> {
     }
 
     /// The outbox on a server for relays of which one publishes, while the others stand by for the end of its `lease`. Sent rows take
-    /// one write where successes are not logged. [`keep`](super::keep) must run beside the relay.
+    /// one write where successes are not logged. [`keep`](super::keep) must run beside the relay. An owner keeps no order, so
+    /// `settings` that ask for one get [`new`](Self::new).
     pub fn exclusive(outbox: Outbox<D>, settings: &RelaySettings, lease: Duration, relay: &str) -> Self {
+        if settings.order != Order::Competing {
+            return Self::new(outbox, settings.order, PARTITIONS, relay);
+        }
         Self::Exclusive(outbox.exclusive(own_name(relay), lease, settings.held_max()))
     }
 

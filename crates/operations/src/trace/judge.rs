@@ -141,9 +141,11 @@ fn standing(lines: &mut Lines<'_>, here: (Handoff, &str), traced: &TracedEvent, 
             (Evidence::Recorded, traced.sent_at.as_ref(), text.into())
         }
         "NEW" if confirmed => (Evidence::Missing, due, "it waits to be published again".into()),
-        "NEW" if traced.attempts == 0 => {
-            (Evidence::Missing, due, "no relay has taken it yet; it is due at that time".into())
-        }
+        "NEW" if traced.attempts == 0 => (
+            Evidence::Missing,
+            due,
+            "no relay has taken it yet, as far as its row tells; it is due at that time".into(),
+        ),
         "NEW" => {
             let text = format!("it waits for its next attempt, due at that time, after {tries}{because}");
             (Evidence::Missing, due, text)

@@ -87,7 +87,7 @@ impl<D: Backend> Outbox<D> {
         let shape = &prepared.shape;
         let standing =
             ListText::with_words(dialect, EVENTS_STANDING, names, shape, [(decision.standing, true)]);
-        let update = ListText::new(dialect, decision.file, names, shape);
+        let update = ListText::with_words(dialect, decision.file, names, shape, [prepared.log.moved_word()]);
         let (audit, mut ids) = (audit.clone(), ids.to_vec());
         // Rows are changed in key order, as everywhere.
         ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
@@ -96,7 +96,14 @@ impl<D: Backend> Outbox<D> {
             async move {
                 let mut decided = Vec::with_capacity(ids.len());
                 for list in lists(&ids) {
-                    let found = change(session, &prepared.ids, &standing, &update, list).await?;
+                    let found = lock(session, &prepared.ids, &standing, list).await?;
+                    if found.is_empty() {
+                        continue;
+                    }
+                    if decision.action == REPLAY.action {
+                        prepared.log.replayed(session, &found).await?;
+                    }
+                    change(session, &prepared.ids, &update, &found).await?;
                     let drafts = found.iter().map(|id| AuditDraft::new(&audit, decision.action, id.as_str()));
                     audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
                     if let Some(sequel) = &sequel {
@@ -112,24 +119,28 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// Changes those of the list that stand where the decision needs them.
-async fn change(
+/// Locks those of the list that stand where the decision needs them.
+async fn lock(
     session: &mut Session<'_>,
     names: &Ids,
     standing: &ListText,
-    update: &ListText,
     list: &[EventId],
 ) -> Result<Vec<EventId>, UnitError> {
     let select =
         query(standing.sized(list.len())).bind_all(names.bind_all(padded(list).map(EventId::as_str)));
     let rows = select.fetch_all(session).await?;
     let found = rows.iter().map(|row| Ok(EventId::stored(names.read(row, "event_id")?)));
-    let found: Vec<EventId> = found.collect::<Result<_, sqlx::Error>>()?;
-    if found.is_empty() {
-        return Ok(found);
-    }
+    Ok(found.collect::<Result<_, sqlx::Error>>()?)
+}
+
+async fn change(
+    session: &mut Session<'_>,
+    names: &Ids,
+    update: &ListText,
+    found: &[EventId],
+) -> Result<(), UnitError> {
     let statement = query(update.sized(found.len()));
-    let statement = statement.bind_all(names.bind_all(padded(&found).map(EventId::as_str)));
+    let statement = statement.bind_all(names.bind_all(padded(found).map(EventId::as_str)));
     let changed = statement.execute(session).await?;
     if changed != found.len() as u64 {
         let wanted = found.len();
@@ -137,5 +148,5 @@ async fn change(
             StoreError::Mismatch(format!("a decision changed {changed} rows instead of {wanted}")).into()
         );
     }
-    Ok(found)
+    Ok(())
 }

@@ -38,7 +38,6 @@ pub struct ExclusiveOutbox<D = Database> {
 struct Shared {
     relay: String,
     lease: Duration,
-    held_max: usize,
     origin: Instant,
     owner: Mutex<Owner>,
     table: Mutex<Option<Arc<Table>>>,
@@ -72,9 +71,8 @@ impl<D: Backend> Outbox<D> {
         let shared = Shared {
             relay,
             lease,
-            held_max,
             origin: Instant::now(),
-            owner: Mutex::default(),
+            owner: Owner::new(held_max).into(),
             table: Mutex::default(),
             turn: Turn::default().into(),
         };
@@ -141,6 +139,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
             return Ok(Claimed::default());
         }
         if self.shared.tenure().is_none() {
+            // What the last owner held may lie before the place that this relay got to in an earlier time as the owner.
+            self.outbox.shared.bookmark.forget();
             self.take_over(&table).await?;
         }
         let Some(tenure) = self.shared.tenure() else { return Ok(Claimed::default()) };
@@ -208,9 +208,10 @@ impl<D: Backend> ExclusiveOutbox<D> {
         // No transaction: a relay that is paused before its COMMIT would keep all others out.
         let changing = self.outbox.store().read(move |session| {
             async move {
-                    table.ownership.change(session, &known, named.then_some((&relay, token)), length).await
-                }
-                .boxed()
+                let to = named.then_some((relay.as_str(), token));
+                table.ownership.change(session, &known, to, length).await
+            }
+            .boxed()
         });
         let until = if changing.await? { asked.plus(length) } else { asked };
         self.shared.owner().renew(token, until);
@@ -229,8 +230,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
                         .change(session, &known, Some((&shared.relay, token)), shared.lease)
                         .await?
                 {
-                    let inherited = if known.token.is_some() { shared.held_max } else { 0 };
-                    shared.owner().begin(token, asked.plus(shared.lease), inherited);
+                    shared.owner().begin(token, asked.plus(shared.lease), known.token.is_some());
                     tracing::info!(
                         relay = shared.relay,
                         expired = known.relay,
@@ -256,7 +256,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
             )
         };
         let (dialect, names, shape) = (self.outbox.dialect(), &prepared.names, &prepared.shape);
-        let unclaimed = |file| ListText::with_words(dialect, file, names, shape, [("unclaimed", true)]);
+        let words = [("unclaimed", true), prepared.own_words[0], prepared.own_words[1]];
+        let unclaimed = |file| ListText::with_words(dialect, file, names, shape, words);
         let table = Table {
             ownership: self.outbox.noting(prepared.ownership.clone().ok_or_else(lacking))?,
             ids: [false, true].map(|from| {
@@ -280,6 +281,12 @@ impl<D: Backend> ExclusiveOutbox<D> {
             sent: unclaimed(if prepared.deletes_sent { SETTLE_DELETE } else { SETTLE_SENT }),
             prepared: Arc::clone(&prepared),
         };
+        if !prepared.claims_whole {
+            tracing::warn!(
+                relay = self.shared.relay,
+                "the owner claims all rows, since it cannot read them in one step: see docs/operations/exclusive.md"
+            );
+        }
         Ok(Arc::clone(kept.insert(Arc::new(table))))
     }
 }

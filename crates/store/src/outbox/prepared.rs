@@ -18,6 +18,9 @@ use crate::sql;
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
 
+/// The column that keeps room for what relays add to a row: `create_outbox_event.sql`.
+pub(crate) const ROOM_COLUMN: &str = "consign_room";
+
 /// The table as it is, and the statements for it.
 #[derive(Debug)]
 pub(crate) struct Prepared {
@@ -48,6 +51,8 @@ pub(crate) struct Prepared {
     pub(crate) sweep_dead: ListText,
     /// Whether a sent row is deleted.
     pub(crate) deletes_sent: bool,
+    /// The words for consign's own columns of the table.
+    pub(super) own_words: [(&'static str, bool); 2],
     pub(crate) log: AttemptTexts,
     pub(crate) refusals: Refusals,
     /// `None` where no relay can own the table.
@@ -88,7 +93,8 @@ impl Prepared {
         }
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
-        let list = |file| ListText::new(dialect, file, names, &shape);
+        let own_words = [log.word(), ("room", shape.others.contains_key(ROOM_COLUMN))];
+        let list = |file| ListText::with_words(dialect, file, names, &shape, own_words);
         let whole = !careful && comes_in_order(session, mapping, &shape).await?;
         let select = |from| {
             Text::with_words(
@@ -116,6 +122,7 @@ impl Prepared {
             sweep_return: list(sql::SWEEP_RETURN),
             sweep_dead: list(sql::SWEEP_DEAD),
             deletes_sent,
+            own_words,
             log,
             refusals: Refusals::default(),
             ownership: Ownership::read(session, mapping).await?,

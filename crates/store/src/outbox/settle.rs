@@ -117,6 +117,9 @@ async fn change_list(
         Change::Dead { reason } => (&prepared.settle_dead, None, Some(reason)),
     };
     let mut update = query(texts.sized(ids.len()));
+    if *change == Change::Sent {
+        update = prepared.log.sent(update);
+    }
     if let Some(delay) = delay {
         update = update.bind(Bind::After(delay));
     }

@@ -10,6 +10,7 @@ use crate::database::Backend;
 use crate::introspection::look::{self, own_columns};
 use crate::mapping::STATUSES;
 use crate::outbox::Outbox;
+use crate::outbox::attempts::has_inline_columns;
 use crate::outbox::claim::stored;
 use crate::outbox::prepared::Prepared;
 use crate::row::StoredRow;
@@ -45,15 +46,33 @@ impl<D: Backend> Outbox<D> {
     /// How the last attempts to publish an event ended, the newest first; `None` where they are not recorded.
     ///
     /// # Errors
-    /// The database cannot be reached.
+    /// The database cannot be reached, or the table does not fit.
     pub async fn attempts(
         &self,
         event_id: &EventId,
         limit: u32,
     ) -> Result<Option<Vec<TracedAttempt>>, StoreError> {
-        let id = event_id.clone();
-        let reading =
-            self.store().read(move |session| async move { attempts(session, &id, limit).await }.boxed());
+        let (id, prepared) = (event_id.clone(), self.prepared().await?);
+        let (dialect, shape) = (self.dialect(), &prepared.shape);
+        let words = [("followed", true), ("inline", true)];
+        let inline = has_inline_columns(dialect, shape)
+            .then(|| Text::with_words(dialect, CLAIM_FETCH, &prepared.names, shape, words));
+        let reading = self.store().read(move |session| {
+            async move {
+                let logged = attempts(session, &id, limit).await?;
+                let Some(text) = inline else { return Ok(logged) };
+                let Some(success) = success(session, &text, &prepared, &id).await? else { return Ok(logged) };
+                let mut all = logged.unwrap_or_default();
+                // Later ones are fenced settles, or follow a replay that somebody wrote by hand.
+                all.insert(
+                    all.iter().take_while(|one| one.recorded_at > success.recorded_at).count(),
+                    success,
+                );
+                all.truncate(limit as usize);
+                Ok(Some(all))
+            }
+            .boxed()
+        });
         reading.await
     }
 
@@ -131,16 +150,36 @@ async fn attempts(
     let text = session.own_where(ATTEMPT_FIND, [("started_at", columns.contains("started_at"))]);
     let rows = query(&text).bind(event_id).bind(limit).fetch_all(session).await?;
     let attempts = rows.iter().map(|row| {
-        let micros: Option<i64> = if row.has("took_micros") { row.get("took_micros")? } else { None };
         Ok(TracedAttempt {
             relay: row.get("relay")?,
             outcome: row.get("outcome")?,
             detail: row.get("detail")?,
             recorded_at: row.get("recorded_at")?,
-            took: micros.and_then(|micros| u64::try_from(micros).ok()).map(Duration::from_micros),
+            took: took(row)?,
         })
     });
     Ok(Some(attempts.collect::<Result<_, sqlx::Error>>()?))
+}
+
+/// The success that the event's own row records.
+async fn success(
+    session: &mut Session<'_>,
+    text: &Text,
+    prepared: &Prepared,
+    event_id: &EventId,
+) -> Result<Option<TracedAttempt>, UnitError> {
+    let select = query(text).bind(prepared.ids.bind(event_id.as_str()));
+    let Some(row) = select.fetch_optional(session).await? else { return Ok(None) };
+    let Some(relay) = row.get("sent_by")? else { return Ok(None) };
+    let recorded_at = row.get("sent_at")?;
+    let success =
+        TracedAttempt { relay, outcome: "confirmed".into(), detail: None, recorded_at, took: took(&row)? };
+    Ok((prepared.ids.read(&row, "event_id")? == event_id.as_str()).then_some(success))
+}
+
+fn took(row: &Row) -> Result<Option<Duration>, sqlx::Error> {
+    let micros: Option<i64> = if row.has("took_micros") { row.get("took_micros")? } else { None };
+    Ok(micros.and_then(|micros| u64::try_from(micros).ok()).map(Duration::from_micros))
 }
 
 /// What the statements of one search gave, in no order.

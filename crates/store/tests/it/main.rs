@@ -16,6 +16,22 @@ macro_rules! on_every_database {
     };
 }
 
+/// Expands behaviours that take a [`Server`](mysql::server::Server) into one test for each server.
+macro_rules! on_both_servers {
+    ($($behaviour:ident),* $(,)?) => {
+        mod mysql {
+            $(#[test] fn $behaviour() {
+                consign_conformance::waiting::run(super::$behaviour($crate::mysql::server::Server::MySql));
+            })*
+        }
+        mod mariadb {
+            $(#[test] fn $behaviour() {
+                consign_conformance::waiting::run(super::$behaviour($crate::mysql::server::Server::MariaDb));
+            })*
+        }
+    };
+}
+
 mod advice;
 mod callers;
 mod effects;

@@ -1,22 +1,6 @@
 //! MySQL and MariaDB. Every test runs on both, in a database that no other test has at the time. The servers are named by
 //! `CONSIGN_TEST_MYSQL_URL` and `CONSIGN_TEST_MARIADB_URL`, which must be allowed to create databases.
 
-/// Expands behaviours that take a [`server::Server`] into one test for each server.
-macro_rules! on_both_servers {
-    ($($behaviour:ident),* $(,)?) => {
-        mod mysql {
-            $(#[test] fn $behaviour() {
-                consign_conformance::waiting::run(super::$behaviour($crate::mysql::server::Server::MySql));
-            })*
-        }
-        mod mariadb {
-            $(#[test] fn $behaviour() {
-                consign_conformance::waiting::run(super::$behaviour($crate::mysql::server::Server::MariaDb));
-            })*
-        }
-    };
-}
-
 mod append;
 mod applying;
 mod bookmark;

@@ -244,6 +244,34 @@ async fn no_kill_around_a_request_charges_twice(site: Site) {
     assert_eq!(site.number(FOLLOW_UPS).await, 11);
 }
 
+/// An owner leaves no claim behind, so the doubt alone tells its heir of the request.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_killed_owner_charges_nobody_twice() {
+    require_failpoints();
+    let site = Site::on_mysql_and_rabbitmq().await;
+    let stub = provider(&site).await;
+    site.config_with("consign.toml", |text| text.replacen("[relay]\n", "[relay]\nmode = 'exclusive'\n", 1));
+    for (order, kind) in [(1, "keyed"), (2, "blind")] {
+        request(&site, kind, order, &[]).await;
+        let mut relay =
+            Child::start("relay", &site.config, &[("CONSIGN_FAILPOINTS", "settle.before_update=abort")]);
+        assert_eq!(relay.wait(SOON).await.code(), None);
+        assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE attempts > 0").await, 0, "a claim");
+        // The next one finds no owner and no inheritance, and dies at its own request.
+        site.run(
+            "UPDATE outbox_event SET status = 'later' WHERE status = 'NEW'; DELETE FROM consign_partition",
+        )
+        .await;
+    }
+    site.run("UPDATE outbox_event SET status = 'NEW'").await;
+
+    let relay = site.start();
+
+    assert_eq!(dead(&site).await, ["e-2"]);
+    drain(relay).await;
+    assert_eq!((charged(&stub).await, site.number(FOLLOW_UPS).await), (vec![1, 2], 1));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_story_goes_as_its_page_says() {
     let folder = tempfile::tempdir().unwrap();

@@ -202,7 +202,7 @@ async fn a_relay_purges_sent_rows_and_attempts_beyond_their_retention(site: Site
     .await;
     let forgetful =
         site.config_with("forgetful.toml", |text| format!("{text}\n[[outbox]]\nretention_days = 7\n"));
-    let everything = Child::start("run", &forgetful, &[("CONSIGN_LOG", "info,sqlx=off")]);
+    let everything = Child::start("run", &forgetful, &[("CONSIGN__RELAY__ATTEMPT_DAYS", "8")]);
 
     site.pay("e-1", 1, 7, 100).await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE event_id <> 'e-1'", 0).await;
@@ -210,6 +210,7 @@ async fn a_relay_purges_sent_rows_and_attempts_beyond_their_retention(site: Site
     site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
 
+    // Its row goes before its attempts do, so the log has its success.
     let attempt = "SELECT outcome FROM consign_attempt WHERE event_id = 'e-1' AND started_at <= recorded_at";
     assert_eq!(site.texts(attempt).await, ["confirmed"]);
     drain(everything).await;

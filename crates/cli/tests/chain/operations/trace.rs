@@ -18,6 +18,9 @@ on_both! {
     ids_are_found_as_they_are_and_aggregates_by_their_newest_events
 }
 
+/// Successes are in the log then, and outlive their rows.
+const LOGGING_ALL: &[(&str, &str)] = &[("CONSIGN__RELAY__ATTEMPT_LOG", "all")];
+
 /// Facts and gaps as `place evidence` and reasons, with the exit code.
 struct Traced {
     code: i32,
@@ -172,7 +175,7 @@ async fn an_event_that_nobody_knows_is_told_with_the_places_and_their_retention(
 }
 
 async fn a_purged_row_leaves_its_attempts_and_its_key(site: Site) {
-    let everything = site.start();
+    let everything = Child::start("run", &site.config, LOGGING_ALL);
     site.pay("e-1", 1, 7, 100).await;
     site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
@@ -196,7 +199,7 @@ async fn a_purged_row_leaves_its_attempts_and_its_key(site: Site) {
 }
 
 async fn what_is_forgotten_or_undated_is_unknown_for_that_reason(site: Site) {
-    let everything = site.start();
+    let everything = Child::start("run", &site.config, LOGGING_ALL);
     site.pay("e-1", 1, 7, 100).await;
     site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;

@@ -24,6 +24,7 @@ SELECT `event_id` AS event_id,
 -- ? followed: , DATE_FORMAT(`locked_until`, '%Y-%m-%d %H:%i:%s.%f') AS locked_until
 -- ? followed sent_at: , DATE_FORMAT(`sent_at`, '%Y-%m-%d %H:%i:%s.%f') AS sent_at
 -- ? followed last_error: , CAST(`last_error` AS CHAR) AS last_error
+-- ? followed inline: , consign_sent_by AS sent_by, TIMESTAMPDIFF(MICROSECOND, consign_claimed_at, `sent_at`) AS took_micros
 -- ? walked: , CAST(`status` AS CHAR) AS status
 -- ? walked sent_at: , TIMESTAMPDIFF(SECOND, `sent_at`, NOW(6)) AS sent_seconds
 FROM `outbox_event`

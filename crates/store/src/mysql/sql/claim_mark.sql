@@ -6,11 +6,16 @@
 --   With `unclaimed` an owner has only read the rows: they must be NEW and have their checksums of then (claim_select.sql).
 UPDATE `outbox_event`
 SET `status` = 'SENDING',
+-- ? room: consign_room = NULL,
     `lease_token` = ?,
     `locked_until` = NOW(6) + INTERVAL ? MICROSECOND,
     `attempts` = LEAST(COALESCE(`attempts`, 0) + 1, 2147483647)
 WHERE `event_id` IN (?)
     AND `status` = 'NEW'
 -- ? unclaimed: AND CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
+-- ? unclaimed business_key:     + COALESCE(CRC32(`business_key`), 0)
+-- ? unclaimed destination:     + COALESCE(CRC32(`destination`), 0)
+-- ? unclaimed route_key:     + COALESCE(CRC32(`route_key`), 0)
+-- ? unclaimed headers:     + COALESCE(CRC32(`headers`), 0)
 -- ? unclaimed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) IN (?)
 ;

@@ -45,6 +45,10 @@ SELECT /*+ INDEX(due `idx_pending`) */ -- ? !listed
 -- ? whole business_key: , due.`business_key` AS business_key
 -- ? whole last_outcome: , due.`last_outcome` IS NOT NULL AS repeated
 -- ? listed: , CAST(CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
+-- ? listed business_key:     + COALESCE(CRC32(`business_key`), 0)
+-- ? listed destination:     + COALESCE(CRC32(`destination`), 0)
+-- ? listed route_key:     + COALESCE(CRC32(`route_key`), 0)
+-- ? listed headers:     + COALESCE(CRC32(`headers`), 0)
 -- ? listed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) AS SIGNED) AS checksum
 FROM `outbox_event` AS due
 WHERE due.`status` = 'NEW' -- ? !from

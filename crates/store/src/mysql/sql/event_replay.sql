@@ -2,7 +2,8 @@
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
 -- Guards: `status`: only a sent event is published again; the caller compares the affected rows with the ids.
--- Why: `sent_at` stays: it tells when the event was sent first until the repeat is sent.
+-- Why: `sent_at` stays: it tells when the event was sent first until the repeat is sent. What else the row knew of that has `moved` to
+--   the log (attempt_move.sql).
 UPDATE `outbox_event`
 SET `status` = 'NEW',
     `attempts` = 0,
@@ -11,5 +12,6 @@ SET `status` = 'NEW',
     `locked_until` = NULL
 -- ? last_outcome: , `last_outcome` = 'replayed'
 -- ? last_error: , `last_error` = NULL
+-- ? moved: , consign_sent_by = NULL, consign_claimed_at = NULL
 WHERE `event_id` IN (?)
     AND `status` = 'SENT';

@@ -20,6 +20,10 @@ ALTER TABLE `outbox_event` ALGORITHM = DEFAULT
 -- ? !last_outcome: , ADD COLUMN `last_outcome` VARCHAR(16) NULL
 -- ? !last_error: , ADD COLUMN `last_error` VARCHAR(1024) CHARACTER SET utf8mb4 NULL
 -- ? !sent_at: , ADD COLUMN `sent_at` DATETIME(6) NULL
+-- ? !consign_sent_by: , ADD COLUMN consign_sent_by VARCHAR(128) CHARACTER SET utf8mb4 NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */
+-- ? !consign_claimed_at: , ADD COLUMN consign_claimed_at DATETIME(6) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */
+-- ? !consign_room: , ADD COLUMN consign_room VARBINARY(48) NULL DEFAULT '................................................'
+-- ? !consign_room:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? idx_pending_taken !idx_pending: , RENAME INDEX `idx_pending` TO `idx_pending_before`
 -- ? idx_aggregate_taken order_by_sequence: , RENAME INDEX `idx_aggregate` TO `idx_aggregate_before`
 -- ? idx_aggregate_taken order_by_date: , RENAME INDEX `idx_aggregate` TO `idx_aggregate_before`

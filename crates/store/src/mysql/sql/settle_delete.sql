@@ -9,5 +9,9 @@ WHERE `event_id` IN (?)
     AND `lease_token` = ? -- ? !unclaimed
 -- ? unclaimed: AND `status` = 'NEW'
 -- ? unclaimed: AND CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
+-- ? unclaimed business_key:     + COALESCE(CRC32(`business_key`), 0)
+-- ? unclaimed destination:     + COALESCE(CRC32(`destination`), 0)
+-- ? unclaimed route_key:     + COALESCE(CRC32(`route_key`), 0)
+-- ? unclaimed headers:     + COALESCE(CRC32(`headers`), 0)
 -- ? unclaimed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) IN (?)
 ;

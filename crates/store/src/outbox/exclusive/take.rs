@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::lease::ClaimRequest;
-use consign_core::owner::{Held, Taking};
+use consign_core::owner::{Held, Taken, Taking};
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
@@ -56,23 +56,12 @@ pub(super) async fn take<D: Backend>(
             .store()
             .transact(Purpose::Claim, move |session| async move { unit.run(session, &passed).await }.boxed())
     };
-    let (claimed, held) =
-        unit.table.prepared.refusals.around(once).await.inspect_err(|_| unit.bookmark.forget())?;
-    // It was paused meanwhile, and another relay may have these rows.
-    if shared.tenure() != Some(tenure) {
-        unit.bookmark.forget();
-        return Ok(Claimed::default());
-    }
-    shared.owner().took(held, claimed.more);
-    Ok(claimed)
+    let taken = unit.table.prepared.refusals.around(once).await.inspect_err(|_| unit.bookmark.forget())?;
+    Ok(shared.owner().receive(shared.now(), tenure, taken))
 }
 
 impl Unit {
-    async fn run(
-        &self,
-        session: &mut Session<'_>,
-        passed: &Passed,
-    ) -> Result<(Claimed, Vec<(String, Held)>), UnitError> {
+    async fn run(&self, session: &mut Session<'_>, passed: &Passed) -> Result<Taken, UnitError> {
         let (Self { shared, request, .. }, prepared) = (self, &*self.table.prepared);
         if self.looks_for_rivals {
             self.look_for_rivals(session).await?;

@@ -58,7 +58,8 @@ impl Unclaimed {
         sent.sort_unstable();
         let mut changed = 0;
         for list in lists(&sent) {
-            changed += self.bind(query(self.table.sent.sized(list.len())), list).execute(session).await?;
+            let statement = self.table.prepared.log.sent(query(self.table.sent.sized(list.len())));
+            changed += self.bind(statement, list).execute(session).await?;
         }
         self.claim(session, &rest).await?;
         if changed != sent.len() as u64 || !self.owns(session).await? {

@@ -140,18 +140,21 @@ async fn a_paused_owner_settles_nothing_and_its_rows_are_claimed_as_repeats(serv
 }
 
 async fn a_row_that_was_changed_while_it_was_held_is_not_settled(server: Server) {
-    let site = site(server, "a b c d").await;
+    let site = site(server, "a b c d e").await;
     let owner = relay(&site, OnSent::Delete).await;
     let held = all_sent(take(&owner, 9).await);
-    for (id, change) in
-        [("a", "status = 'DISCARDED'"), ("b", "payload = '[2]'"), ("c", "available_at = NOW(6)")]
-    {
+    for (id, change) in [
+        ("a", "status = 'DISCARDED'"),
+        ("b", "payload = '[2]'"),
+        ("c", "available_at = NOW(6)"),
+        ("d", "route_key = 'k'"),
+    ] {
         site.run(&format!("UPDATE outbox_event SET {change} WHERE event_id = '{id}'")).await;
     }
 
-    assert_eq!(owner.settle(&held).await.unwrap(), [Fenced, Fenced, Fenced, Applied]);
+    assert_eq!(owner.settle(&held).await.unwrap(), [Fenced, Fenced, Fenced, Fenced, Applied]);
 
-    assert_eq!(rows(&site).await, "DISCARDED0 NEW0 NEW0");
+    assert_eq!(rows(&site).await, "DISCARDED0 NEW0 NEW0 NEW0");
 }
 
 async fn an_owner_claims_beside_a_relay_that_knows_no_lease(server: Server) {

@@ -67,6 +67,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("attempt_page", (Index("PRIMARY"), 0)),
         ("attempt_purge", (Index("PRIMARY"), 2)),
         // The rows of the INSERT come first in the plan; the settles' own tests look at what they read.
+        ("attempt_move", (Any, 0)),
         ("attempt_settle", (Any, 0)),
         ("attempt_sweep", (Any, 0)),
         ("sent_page", (Index("idx_pending"), 0)),

@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use consign_conformance::store::request::{request, sweeping};
 use consign_conformance::store::settlement::{refused, sent, turned_away};
+use consign_core::event::EventId;
 use consign_core::ports::OutboxStore;
 use consign_core::settle::{SettleBatch, Settled};
-use consign_store::retention::{AttemptLog, Keeping, Retention};
+use consign_store::record::Audit;
+use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
+use crate::mysql::server::Server;
 use crate::site::{Place, Site};
 
 const DAY: Duration = Duration::from_hours(24);
@@ -18,6 +21,12 @@ on_every_database!(
     every_attempt_that_ended_leaves_a_row_in_its_own_transaction,
     attempts_go_from_the_oldest_on_as_far_as_they_are_old,
 );
+
+mod on_servers {
+    use super::a_row_records_its_success_where_it_can_and_the_log_where_it_cannot;
+
+    on_both_servers!(a_row_records_its_success_where_it_can_and_the_log_where_it_cannot);
+}
 
 /// Twenty sent rows, every other one sent eight days ago; one of those was replayed, one is due before it was sent.
 async fn filled(site: &Site) {
@@ -125,6 +134,43 @@ async fn every_attempt_that_ended_leaves_a_row_in_its_own_transaction(place: Pla
                    OR started_at IS NULL OR started_at > recorded_at";
         assert_eq!(site.number(odd).await, 0, "a lease of 30 s began before its attempt ended");
     }
+}
+
+async fn a_row_records_its_success_where_it_can_and_the_log_where_it_cannot(server: Server) {
+    let site = Site::migrated(Place::Server(server)).await;
+    // Gives how many attempts are told of the event, and how many rows the log has.
+    let send = async |id: &str, on_sent| {
+        let outbox = site.outbox_keeping(Keeping { on_sent, ..Keeping::default() }).await;
+        let settlements = outbox.claim(request(1)).await.unwrap().claims.into_iter().map(sent).collect();
+        assert_eq!(
+            outbox.settle(&SettleBatch { settlements, repeat: false }).await,
+            Ok(vec![Settled::Applied])
+        );
+        let told = outbox.attempts(&EventId::stored(id), 9).await.unwrap().unwrap();
+        assert!(
+            told.iter().all(|one| (&*one.outcome, &*one.relay) == ("confirmed", "relay-test")),
+            "{told:?}"
+        );
+        assert!(told.is_sorted_by(|newer, older| newer.recorded_at >= older.recorded_at), "{told:?}");
+        (told.len(), site.number("SELECT COUNT(*) FROM consign_attempt").await)
+    };
+
+    site.insert("kept").await;
+    let room = "SELECT COUNT(consign_room) FROM outbox_event";
+    assert_eq!(site.number(room).await, 1);
+    assert_eq!((send("kept", OnSent::Keep).await, site.number(room).await), ((1, 0), 0));
+    let audit = Audit { actor: "ada".into(), detail: None };
+    site.outbox().await.replay(&[EventId::stored("kept")], &audit).await.unwrap();
+    assert_eq!(send("kept", OnSent::Keep).await, (2, 1), "a replay moves the first success to the log");
+    site.insert("deleted").await;
+    assert_eq!(send("deleted", OnSent::Delete).await, (1, 2));
+
+    let with = site.rows("SELECT * FROM outbox_event").await;
+    site.run("ALTER TABLE outbox_event DROP consign_sent_by, DROP consign_claimed_at, DROP consign_room")
+        .await;
+    assert_eq!(site.rows("SELECT * FROM outbox_event").await, with, "SELECT * never saw these columns");
+    site.insert("unmigrated").await;
+    assert_eq!(send("unmigrated", OnSent::Keep).await, (1, 3));
 }
 
 async fn attempts_go_from_the_oldest_on_as_far_as_they_are_old(place: Place) {

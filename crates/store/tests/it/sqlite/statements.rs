@@ -29,7 +29,13 @@ fn plain(name: &str) -> String {
 #[tokio::test]
 async fn every_file_can_be_explained_as_it_is() {
     let full = File::contract().await;
-    Schema::new(full.database().await).with_operations().with_effects().with_requests().apply().await.unwrap();
+    Schema::new(full.database().await)
+        .with_operations()
+        .with_effects()
+        .with_requests()
+        .apply()
+        .await
+        .unwrap();
     let empty = File::empty().await;
     for name in files() {
         let text = plain(&name);

@@ -27,6 +27,8 @@ use crate::mysql::files;
 use crate::mysql::server::Server;
 use crate::site::{Held, Place, Site};
 
+mod owner;
+
 on_every_database!(
     an_event_lives_its_whole_life_under_any_kind_of_id,
     an_ordered_relay_takes_any_kind_of_id,
@@ -147,6 +149,16 @@ impl Shop {
         Self { site, form, mapping, outbox }
     }
 
+    /// Each of the events has one attempt, a success, whether its row or the log records that.
+    async fn assert_confirmed(&self, numbers: [usize; 2]) {
+        for id in events(&self.names(numbers)) {
+            let attempts = self.outbox.attempts(&id, 9).await.unwrap().unwrap();
+            let told: Vec<_> =
+                attempts.iter().map(|one| (&*one.outcome, &*one.relay, one.took.is_some())).collect();
+            assert_eq!(told, [("confirmed", "relay-test", true)], "{:?} {id}", self.form);
+        }
+    }
+
     /// Events from 1 on, all due at one time; those of `aggregates` take turns.
     async fn insert(&self, events: usize, aggregates: usize) {
         let due = self.site.ago(Duration::from_mins(1));
@@ -260,7 +272,8 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
         for (outcome, numbers) in [
             ("dead", vec![4, 5]),
             ("retry", vec![2]),
-            ("confirmed", (6..=295).collect()),
+            // On a server the rows record these themselves.
+            ("confirmed", if place == Place::File { (6..=295).collect() } else { Vec::new() }),
             ("fenced", vec![300]),
             ("swept", vec![1, 296, 297, 298, 299, 300]),
         ] {
@@ -293,6 +306,7 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
         assert_eq!(chosen, events(&shop.names([10, 11])), "{form:?}");
         assert_eq!(outbox.replay(&chosen, &audit).await, Ok(chosen.clone()), "{form:?}");
         assert_eq!(shop.status_of(11).await, "NEW", "{form:?}");
+        shop.assert_confirmed([11, 12]).await;
         let subjects =
             shop.site.lines("SELECT subject FROM consign_audit WHERE action = 'event_replay' ORDER BY id");
         assert_eq!(subjects.await, shop.names([10, 11]), "{form:?}");

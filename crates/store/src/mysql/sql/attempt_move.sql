@@ -1,0 +1,20 @@
+-- Purpose: moves the successes that rows record themselves to the log, just before a replay gives the rows another life.
+-- Locks: the new rows; the events are locked already.
+-- Index: primary key of the outbox.
+-- Why: see attempt_settle.sql. A row keeps no token of its success.
+INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome
+-- ? started: , started_at
+)
+SELECT LEFT(`event_id`, 255), -- ? !id_bytes !id_prefix
+-- ? id_prefix: SELECT LEFT(CONCAT(?, `event_id`), 255),
+-- ? id_bytes: SELECT CASE `event_id` WHEN
+-- @row WHEN
+-- ? id_bytes: ? THEN ?
+-- @end
+-- ? id_bytes: END,
+    '', consign_sent_by, `sent_at`, 'confirmed'
+-- ? started: , consign_claimed_at
+FROM `outbox_event`
+WHERE `event_id` IN (?)
+    AND consign_sent_by IS NOT NULL
+    AND `sent_at` IS NOT NULL;
