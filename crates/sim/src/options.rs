@@ -92,6 +92,7 @@ faults! {
     GoneDestinations "gone-destinations" "One of two destinations never comes back, while the other one works.",
     RefusedStatuses "refused-statuses" "The store refuses to mark some events SENT or DEAD, until somebody mends the table.",
     BrokenHandlers "broken-handlers" "What every handler needs is missing for a while, such as a column: all deliveries are refused alike.",
+    OldRelays "old-relays" "Beside owners run relays of a release that knows no lease on an outbox.",
 }
 
 /// Which faults may happen.
@@ -106,6 +107,7 @@ impl Faults {
         const OF_ENDINGS: u64 = 0x656e_6469_6e67;
         const OF_TABLES: u64 = 0x7461_626c_6573;
         const OF_HANDLERS: u64 = 0x6861_6e64_6c65;
+        const OF_RELEASES: u64 = 0x7265_6c65_6173;
         if draw.chance(3) {
             return Self::NONE;
         }
@@ -117,6 +119,7 @@ impl Faults {
         faults.0[Fault::GoneDestinations as usize] = Seeded::new(seed ^ OF_ENDINGS).chance(30);
         faults.0[Fault::RefusedStatuses as usize] = Seeded::new(seed ^ OF_TABLES).chance(5);
         faults.0[Fault::BrokenHandlers as usize] = Seeded::new(seed ^ OF_HANDLERS).chance(15);
+        faults.0[Fault::OldRelays as usize] = Seeded::new(seed ^ OF_RELEASES).chance(10);
         faults
     }
 
@@ -189,6 +192,8 @@ pub struct Options {
     pub faults: Faults,
     /// How the relays work.
     pub settings: RelaySettings,
+    /// How relays own the outbox, if any do.
+    pub owners: Option<OwnerOptions>,
     /// A guard of the store that is missing; none, unless a mutant runs.
     pub missing: Option<StoreGuard>,
     /// What consumers there are, if any.
@@ -209,18 +214,39 @@ impl Options {
         let relays = if draw.chance(8) { 3 + draw.index(3) } else { 1 + draw.index(2) };
         let stage = Stage::draw(seed);
         let (relays, rows) = if stage == Stage::Consumers { (0, 0) } else { (relays, rows) };
+        let (destinations, faults_end) = (1 + draw.index(2), millis(1_000 + draw.below(8_000)));
+        let settings = settings(&mut draw, rows > 12);
         Self {
             seed,
             relays,
             rows,
-            destinations: 1 + draw.index(2),
+            destinations,
             aggregates,
-            faults_end: millis(1_000 + draw.below(8_000)),
+            faults_end,
             faults,
-            settings: settings(&mut draw, rows > 12),
+            owners: OwnerOptions::draw(seed).filter(|_| settings.order == Order::Competing),
+            settings,
             missing: None,
             consumers: (stage != Stage::Relays).then(|| ConsumerOptions::draw(seed)),
         }
+    }
+}
+
+/// Exclusive mode.
+#[derive(Clone, Copy, Debug)]
+pub struct OwnerOptions {
+    /// The lease on the outbox.
+    pub lease: Duration,
+    /// Some processes are competing ones, as during a change of the mode.
+    pub mixed: bool,
+}
+
+impl OwnerOptions {
+    fn draw(seed: u64) -> Option<Self> {
+        const OF_OWNERS: u64 = 0x6f77_6e65_7273;
+        let mut draw = Seeded::new(seed ^ OF_OWNERS);
+        let (lease, mixed) = (millis(draw.pick(&[1_000, 1_000, 3_000, 10_000])), draw.chance(20));
+        draw.chance(40).then_some(Self { lease, mixed })
     }
 }
 

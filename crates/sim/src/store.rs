@@ -3,6 +3,7 @@
 mod claim;
 mod operate;
 mod ordered;
+mod owner;
 mod row;
 mod settle;
 mod trouble;
@@ -18,6 +19,7 @@ use crate::guard::StoreGuard;
 
 use trouble::Known;
 
+pub use owner::Claimer;
 pub use row::{Nature, Row, Status};
 
 /// Rows behind a DEAD one are looked at again after this long.
@@ -37,6 +39,8 @@ pub struct SimStore {
     age_min: Duration,
     order: Order,
     tokens: HashSet<u128>,
+    /// The token of the last owner, unless it took leave, and the end of its lease.
+    ownership: Option<(u128, Monotonic)>,
     /// How far the database's clock is ahead of the world's.
     ahead: Duration,
     /// True once the clock has jumped: the ends of leases then prove nothing.
@@ -56,6 +60,7 @@ impl SimStore {
             age_min: settings.retry.min_age_before_dead,
             order: settings.order,
             tokens: HashSet::new(),
+            ownership: None,
             ahead: AHEAD,
             jumped: false,
             missing,

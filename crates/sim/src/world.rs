@@ -3,6 +3,7 @@
 mod chaos;
 mod check;
 mod operate;
+mod owner;
 mod relay;
 pub mod situations;
 mod work;
@@ -71,6 +72,11 @@ enum Event {
         relay: usize,
         incarnation: u64,
         destination: usize,
+    },
+    /// It is time to renew the lease on the outbox.
+    Keep {
+        relay: usize,
+        incarnation: u64,
     },
     OutageEnds(usize),
     Unblock(usize),
@@ -341,11 +347,13 @@ impl World {
     }
 
     /// True when some relay has seen the row fail, and none has sent another event on the same way since. What processes saw that
-    /// have ended counts no more.
+    /// have ended, or that stand by, counts no more.
     fn fails_alone(&self, row: &Row) -> bool {
         // What relays tell each other is late by the time on the way.
         const LATE: Duration = Duration::from_millis(100);
-        let alive = || self.slots.iter().filter(|slot| slot.alive()).map(|slot| &slot.memory);
+        let (now, owner) = (self.book.now, self.store.owner(self.book.now));
+        let works = |slot: &&Slot| slot.alive() && (owner.is_none() || slot.owning.tenure(now) == owner);
+        let alive = || self.slots.iter().filter(works).map(|slot| &slot.memory);
         let known = alive().filter_map(|memory| memory.failures.get(&row.number));
         let seen = known.filter(|seen| !seen.forgotten).filter_map(|seen| seen.refused).min();
         let sent = alive().filter_map(|memory| memory.sent[row.destination]).max();
@@ -447,6 +455,7 @@ impl World {
             Event::Reconnect { relay, incarnation, destination } => {
                 self.reconnect(relay, incarnation, destination);
             }
+            Event::Keep { relay, incarnation } => self.keep(relay, incarnation),
             Event::OutageEnds(destination) if self.gone == Some(destination) => {}
             Event::OutageEnds(destination) => {
                 self.broker.destinations[destination].down = false;

@@ -1,5 +1,8 @@
 //! Claims and sweeps.
 
+use std::time::Duration;
+
+use consign_core::event::REPEAT;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::Claimed;
 use consign_core::relay::{DeadHead, Order};
@@ -13,7 +16,7 @@ use crate::trace::Actor;
 use crate::world::situations::Met;
 
 use super::row::SWEPT;
-use super::{DEAD_DELAY, Nature, Row, SimStore, Status};
+use super::{Claimer, DEAD_DELAY, Nature, Row, SimStore, Status};
 
 /// What one claim takes.
 pub(super) struct Plan {
@@ -28,6 +31,11 @@ pub(super) struct Plan {
 impl SimStore {
     /// Claims due rows under the request's token.
     pub fn claim(&mut self, book: &mut Book, request: &ClaimRequest) -> Claimed {
+        self.claim_as(book, request, Claimer::Competing)
+    }
+
+    /// The same for a relay of any kind.
+    pub fn claim_as(&mut self, book: &mut Book, request: &ClaimRequest, by: Claimer) -> Claimed {
         let now = self.clock(book.now);
         let token = request.token().bits();
         require!(book, "I5", None, self.tokens.insert(token), "a token was used for a second claim");
@@ -35,26 +43,57 @@ impl SimStore {
             return Claimed::default();
         }
         let plan = match self.order {
-            Order::Competing => self.plan_freely(book, now, request),
+            Order::Competing => self.plan_freely(book, now, request, |_| true),
             Order::PerAggregate { dead } => self.plan_in_order(book, now, request, dead),
         };
+        for &number in &plan.rows {
+            self.mark(book, number, (token, request.length), by);
+        }
+        self.give_out(book, request, plan, false)
+    }
+
+    /// Makes the row this claim's. I28: the outbox is no other relay's.
+    pub(super) fn mark(
+        &mut self,
+        book: &mut Book,
+        number: usize,
+        (token, length): (u128, Duration),
+        by: Claimer,
+    ) {
+        let (now, owner) = (self.clock(book.now), self.owner(book.now));
+        let row = &mut self.rows[number];
+        require!(book, "I28", Some(number), by.may_take(owner), "taken while the outbox is another's");
+        row.alone = row.suspect();
+        row.turn(book, Actor::Store, "claim", Status::Sending);
+        row.token = Some(token);
+        row.settled = None;
+        row.attempts += 1;
+        row.locked_until = now.plus(length);
+        row.leased_until = book.now.plus(length);
+    }
+
+    /// Makes claims of rows that are marked or read, all of them as `repeats` or each as it says.
+    pub(super) fn give_out(
+        &self,
+        book: &mut Book,
+        request: &ClaimRequest,
+        plan: Plan,
+        repeats: bool,
+    ) -> Claimed {
+        let now = self.clock(book.now);
         let mut claimed = Claimed { more: plan.more, deferred: plan.deferred, ..Claimed::default() };
         let mut halted = Vec::new();
         let flags = self.guards(StoreGuard::SweepFlags);
         for number in plan.rows {
-            let row = &mut self.rows[number];
-            row.alone = row.suspect();
-            row.turn(book, Actor::Store, "claim", Status::Sending);
-            row.token = Some(token);
-            row.settled = None;
-            row.attempts += 1;
-            row.locked_until = now.plus(request.length);
-            row.leased_until = book.now.plus(request.length);
+            let row = &self.rows[number];
             let age = now.since(row.created_at);
-            let event = row.event();
+            let mut event = row.event();
+            if repeats || !row.outcome.is_empty() {
+                event.headers.push((REPEAT.into(), "1".into()));
+            }
             if row.aggregate.is_some_and(|aggregate| halted.contains(&aggregate)) {
                 // Behind a row of the same claim that goes DEAD and blocks.
-                let claim = request.claim(event, row.attempts, age);
+                let claim = request.claim(event, row.attempts_begun(), age);
                 claimed.malformed.push(claim.release(DEAD_DELAY, "an earlier event of it is DEAD"));
             } else if row.nature == Nature::Malformed {
                 book.met.meet(Met::Malformed);
@@ -63,7 +102,7 @@ impl SimStore {
                     halted.extend(row.aggregate);
                 }
             } else {
-                let claim = request.claim(event, row.attempts, age);
+                let claim = request.claim(event, row.attempts_begun(), age);
                 claimed.claims.push(if row.alone && flags { claim.suspected() } else { claim });
             }
         }
@@ -78,9 +117,15 @@ impl SimStore {
     }
 
     /// The rows that have been due the longest, whatever they belong to.
-    fn plan_freely(&self, book: &mut Book, now: Monotonic, request: &ClaimRequest) -> Plan {
+    pub(super) fn plan_freely(
+        &self,
+        book: &mut Book,
+        now: Monotonic,
+        request: &ClaimRequest,
+        is_free: impl Fn(&Row) -> bool,
+    ) -> Plan {
         let limit = request.limit as usize;
-        let due = self.rows.iter().filter(|row| self.is_due(row, now));
+        let due = self.rows.iter().filter(|row| self.is_due(row, now) && is_free(row));
         let free = due.filter(|row| {
             book.met.meet_if(row.locked, Met::LockedRowSkipped);
             !row.locked

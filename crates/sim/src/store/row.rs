@@ -98,6 +98,10 @@ pub struct Row {
     pub settled: Option<(u128, &'static str)>,
     /// When the lease ends that its owner counts on, on the world's clock.
     pub leased_until: Monotonic,
+    /// An owner has read it and not settled it: the token of that request.
+    pub read: Option<u128>,
+    /// The token under which it was published without the mark of a repeat.
+    pub unmarked: Option<u128>,
     /// Another session has it locked.
     pub locked: bool,
     /// Copies that the broker accepted since the row was last given to the relays.
@@ -110,6 +114,8 @@ pub struct Row {
     pub was_sent: bool,
     /// It was DEAD or DISCARDED before, so that later events may have gone on without it.
     pub was_passed: bool,
+    /// Its application changed it while an owner had it.
+    pub was_edited: bool,
     /// An operator requeued it.
     pub was_requeued: bool,
     /// An operator replayed it.
@@ -139,12 +145,15 @@ impl Row {
             alone: false,
             settled: None,
             leased_until: start,
+            read: None,
+            unmarked: None,
             locked: false,
             copies_of_this_life: 0,
             copies: 0,
             publishes: 0,
             was_sent: false,
             was_passed: false,
+            was_edited: false,
             was_requeued: false,
             was_replayed: false,
             was_returned: false,
@@ -174,6 +183,12 @@ impl Row {
         self.was_sent |= to == Status::Sent;
         self.was_passed |= matches!(to, Status::Dead | Status::Discarded);
         self.status = to;
+        self.read = None;
+    }
+
+    /// Its attempts with the one under way, which an owner has not written.
+    pub fn attempts_begun(&self) -> u32 {
+        self.attempts + u32::from(self.read.is_some())
     }
 
     /// True when it is to be claimed with nothing beside it: the relay that had it last may have died of it.

@@ -27,6 +27,9 @@ impl World {
             7 if self.strikes(Fault::ClockJumps, 100) => self.jump(),
             8 if self.strikes(Fault::LockedRows, 100) => self.lock_rows(),
             9 if self.strikes(Fault::Reconfigurations, 100) => self.reconfigure(relay),
+            10..=12 if self.options.owners.is_some() && self.strikes(Fault::Operators, 30) => {
+                self.store.edit(&mut self.book);
+            }
             10 if self.strikes(Fault::Operators, 100) => self.operate(),
             11 | 13 if self.strikes(Fault::Purges, 100) => drop(self.purge()),
             12 if self.strikes(Fault::Wakeups, 100) => self.feed(relay, Input::Wakeup),
@@ -119,13 +122,16 @@ impl World {
         self.book.note(Actor::Operator, "locks rows", None, 0);
     }
 
-    /// New limits for a running relay. The lease and the order stay: they are those of the store's rows.
+    /// New limits for a running relay. The lease and the order stay: they are those of the store's rows. So do the numbers of
+    /// rows where relays own the outbox.
     fn reconfigure(&mut self, relay: usize) {
         let other = Options::draw(self.draw.number()).settings;
         let mut settings = self.slots[relay].settings.clone();
-        (settings.batch_rows, settings.batch_bytes) = (other.batch_rows, other.batch_bytes);
+        if self.options.owners.is_none() {
+            (settings.batch_rows, settings.held_rows) = (other.batch_rows, other.held_rows);
+        }
         (settings.window, settings.window_bytes) = (other.window, other.window_bytes);
-        (settings.held_rows, settings.held_bytes) = (other.held_rows, other.held_bytes);
+        (settings.batch_bytes, settings.held_bytes) = (other.batch_bytes, other.held_bytes);
         settings.publish.deadline = millis(500 + self.draw.below(2_500));
         self.book.note(Actor::Relay(relay), "gets other settings", None, 0);
         let routes = super::relay::routes(self.options.destinations);

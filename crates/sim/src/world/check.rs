@@ -33,18 +33,34 @@ impl World {
         let flying = lease.flying;
         require!(self.book, "I11", Some(number), !flying, "published twice at a time under one lease");
         (lease.flying, lease.published) = (true, true);
-        let (token, ends) = (lease.token, lease.ends);
+        let (token, ends, read) = (lease.token, lease.ends, lease.read);
         require!(self.book, "I7", Some(number), now < publish.deadline, "published with no time left");
         let in_time = publish.deadline.plus(margin) <= ends;
         require!(self.book, "I7", Some(number), in_time, "the margin of the lease is not left");
         let row = self.store.row(number);
         let held = row.status == Status::Sending && row.token == Some(token);
         let jumped = self.store.jumped();
-        require!(self.book, "I6", Some(number), held || jumped, "published by one, leased to another");
+        require!(
+            self.book,
+            "I6",
+            Some(number),
+            held || jumped || read,
+            "published by one, leased to another"
+        );
         let same = publish.event.payload.as_ref() == Some(&row.payload);
         require!(self.book, "I12", Some(number), same, "published with another payload");
         self.check_company(relay, lane, publish);
+        self.check_mark(publish, token);
         Some(token)
+    }
+
+    /// I29: only one attempt publishes an event without the mark of a repeat.
+    fn check_mark(&mut self, publish: &Publish, token: u128) {
+        if publish.event.headers.is_empty() && self.knows_repeats() {
+            let row = self.store.row_mut(number(&publish.event.id));
+            let first = *row.unmarked.get_or_insert(token) == token || row.was_edited;
+            require!(self.book, "I29", Some(row.number), first, "a repeat is not marked as one");
+        }
     }
 
     /// What else may be in flight beside a publish.
@@ -160,8 +176,7 @@ impl World {
     pub(super) fn check_settlement(&mut self, relay: usize, settlement: &Settlement) {
         let (number, token) = (number(settlement.id()), settlement.token().bits());
         let row = Some(number);
-        let lease = self.slots[relay].leases.iter().find(|lease| lease.row == number && lease.token == token);
-        let Some(lease) = lease else {
+        let Some(lease) = self.slots[relay].lease(number, token) else {
             let past_drain = self.slots[relay].drain_ends.is_some_and(|ends| self.book.now >= ends);
             require!(self.book, "I4", row, past_drain, "settled without a lease");
             return;
@@ -195,9 +210,10 @@ impl World {
                 require!(self.book, "I10", row, judged, "DEAD without a publish: {reason}");
                 let blameless = matches!(landed, Some(Landed::Refused | Landed::Blameless | Landed::Shared));
                 require!(self.book, "I10", row, !blameless, "DEAD after {landed:?}: {reason}");
-                self.slots[relay].memory.give_up(number);
+                self.slots[relay].memory.give_up(number, token);
                 // A settle that is repeated may find that people have requeued the row meanwhile.
-                let own = self.store.row(number).token == Some(token);
+                let Row { token: claim, read, .. } = *self.store.row(number);
+                let own = claim.or(read) == Some(token);
                 if own && matches!(landed, Some(Landed::Unroutable | Landed::Rejected | Landed::Unknown)) {
                     self.check_blame(relay, number);
                 }
@@ -212,7 +228,7 @@ impl World {
         let seen = self.slots[relay].memory.failures.get(&number);
         let others = seen.is_some_and(|seen| seen.tries > 1 && self.others_sent(row, seen.first));
         // What relays tell each other is dated by the table's clock, which proves nothing once it has jumped.
-        let judged = row.attempts > 1 && (others || self.store.jumped());
+        let judged = row.attempts_begun() > 1 && (others || self.store.jumped());
         require!(self.book, "I26", Some(number), judged, "DEAD while nobody succeeds on its way");
         self.book.met.meet(Met::GivenUpBesideOthers);
     }

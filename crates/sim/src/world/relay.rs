@@ -15,6 +15,7 @@ use crate::require;
 use crate::store::{Row, number};
 use crate::trace::Actor;
 
+use super::owner::Owning;
 use super::situations::Met;
 use super::work::Work;
 use super::{DESTINATIONS, Event, World};
@@ -54,6 +55,8 @@ pub(super) struct Lease {
     pub claim: Option<usize>,
     /// By the process's own clock, counted from before the claim was sent.
     pub ends: Monotonic,
+    /// An owner has only read the row.
+    pub read: bool,
     pub flying: bool,
     pub published: bool,
     pub landed: Option<Landed>,
@@ -99,9 +102,13 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    /// The process has done what it can for the row.
-    pub fn give_up(&mut self, row: usize) {
-        self.failures.get_mut(&row).into_iter().for_each(|seen| seen.forgotten = true);
+    /// The process has done what it can for the row under this token. By the time that settle goes out, the row may have failed
+    /// anew under another one, and that it remembers.
+    pub fn give_up(&mut self, row: usize, token: u128) {
+        if let Some(seen) = self.failures.get_mut(&row) {
+            seen.forgotten |= seen.token == token;
+            seen.refused = None;
+        }
     }
 
     /// New routes may have mended everything.
@@ -117,6 +124,8 @@ pub(super) struct Failures {
     /// When the first of them began.
     pub first: Monotonic,
     pub tries: u32,
+    /// Of the last of them.
+    pub token: u128,
     /// When the first began that the broker answered, once the faults had stopped: until then a judgement may be lost.
     pub refused: Option<Monotonic>,
     /// The process has forgotten them: it gave the row up, or has new routes. Should the row come again, it begins anew.
@@ -127,6 +136,7 @@ pub(super) struct Failures {
 #[derive(Debug)]
 pub(super) struct Slot {
     engine: Option<Relay<Seeded>>,
+    pub owning: Owning,
     pub settings: RelaySettings,
     /// The most rows it ever was allowed to hold.
     pub held_max: usize,
@@ -156,6 +166,7 @@ impl Slot {
     pub fn new(settings: &RelaySettings) -> Self {
         let mut slot = Self {
             engine: None,
+            owning: Owning::new(settings.held_max()),
             settings: settings.clone(),
             held_max: 0,
             timer: None,
@@ -177,7 +188,7 @@ impl Slot {
     }
 
     fn set(&mut self, settings: RelaySettings) {
-        self.held_max = self.held_max.max(settings.held_rows.max(2 * settings.batch_rows as usize));
+        self.held_max = self.held_max.max(settings.held_max());
         self.settings = settings;
     }
 
@@ -201,7 +212,7 @@ impl Slot {
         self.timer.map(|timer| timer.max(self.paused_until))
     }
 
-    fn lease(&mut self, row: usize, token: u128) -> Option<&mut Lease> {
+    pub fn lease(&mut self, row: usize, token: u128) -> Option<&mut Lease> {
         self.leases.iter_mut().find(|lease| lease.row == row && lease.token == token)
     }
 }
@@ -240,6 +251,7 @@ impl World {
             let delay = self.span(50);
             self.schedule(delay, Event::Reconnect { relay, incarnation, destination });
         }
+        self.keep(relay, incarnation);
         self.commands(relay);
     }
 
@@ -298,7 +310,7 @@ impl World {
     }
 
     /// Gives the engine an input, unless its process is dead; one that stands still gets it when it goes on.
-    pub(super) fn feed(&mut self, relay: usize, input: Input) {
+    pub(super) fn feed(&mut self, relay: usize, mut input: Input) {
         let slot = &self.slots[relay];
         if !slot.alive() || self.book.violation.is_some() {
             return;
@@ -310,6 +322,7 @@ impl World {
         if matches!(input, Input::Settled(..)) && self.dies_here(relay, Some(Met::CrashAfterSettle)) {
             return;
         }
+        self.owner_hears(relay, &mut input);
         self.learn(relay, &input);
         let now = self.book.now;
         if let Some(engine) = &mut self.slots[relay].engine {
@@ -334,7 +347,8 @@ impl World {
                 let malformed = claimed.malformed.iter().map(|settlement| (number(settlement.id()), None));
                 for (row, claim) in whole.chain(malformed) {
                     let (flying, published, landed) = (false, false, None);
-                    slot.leases.push(Lease { row, token, claim, ends, flying, published, landed });
+                    let read = slot.owning.has_read(row, token);
+                    slot.leases.push(Lease { row, token, claim, ends, read, flying, published, landed });
                     self.book.note(Actor::Relay(relay), "has claimed", Some(row), 0);
                 }
             }
@@ -403,7 +417,8 @@ impl World {
                     let open = self.slots[relay].settle_open;
                     require!(self.book, "B3", None, !open, "two settles at a time");
                     self.slots[relay].settle_open = true;
-                    self.send_to_store(relay, Work::Settle(batch));
+                    let unclaimed = self.unclaimed(relay, &batch);
+                    self.send_to_store(relay, Work::Settle(batch, unclaimed));
                 }
                 Command::Sweep(request) => self.send_to_store(relay, Work::Sweep(request)),
                 Command::ShareTrouble(notes) => {
@@ -474,6 +489,7 @@ impl World {
         require!(self.book, "L6", None, asked, "relay {relay} stopped unasked, or late");
         require!(self.book, "L6", None, engine.held() == 0, "relay {relay} stopped with rows in hand");
         self.book.met.meet_if(engine.totals().late_outcomes > 0, Met::LateOutcome);
+        self.leave(relay);
         if !self.finishing {
             let delay = self.span(2_000);
             self.schedule(delay, Event::Start(relay));

@@ -14,6 +14,7 @@ use crate::options::Fault;
 use crate::store::number;
 use crate::trace::Actor;
 
+use super::owner::Unclaimed;
 use super::situations::Met;
 use super::{Event, World};
 
@@ -21,7 +22,7 @@ use super::{Event, World};
 #[derive(Debug)]
 pub(super) enum Work {
     Claim(ClaimRequest),
-    Settle(SettleBatch),
+    Settle(SettleBatch, Unclaimed),
     Sweep(SweepRequest),
     /// With the moment from which its notes count.
     ShareTrouble(Monotonic, Vec<TroubleNote>),
@@ -31,7 +32,7 @@ impl Work {
     fn word(&self) -> &'static str {
         match self {
             Self::Claim(_) => "claim",
-            Self::Settle(_) => "settle",
+            Self::Settle(..) => "settle",
             Self::Sweep(_) => "sweep",
             Self::ShareTrouble(..) => "share",
         }
@@ -40,7 +41,7 @@ impl Work {
     fn fail(self, error: StoreError) -> Input {
         match self {
             Self::Claim(_) => Input::ClaimFailed(error),
-            Self::Settle(batch) => Input::SettleFailed(batch, error),
+            Self::Settle(batch, _) => Input::SettleFailed(batch, error),
             Self::Sweep(_) => Input::SweepFailed(error),
             Self::ShareTrouble(..) => Input::TroubleUnshared(error),
         }
@@ -70,7 +71,7 @@ impl World {
                 self.book.note(Actor::Store, failed(&work), None, 0);
                 return self.answer(relay, incarnation, work.fail(error), after);
             }
-            None => self.apply(work, alive),
+            None => self.apply(relay, incarnation, work),
         };
         let lost = self.strikes(Fault::LostCommits, 15);
         let answer = if lost { self.lose(answer) } else { answer };
@@ -84,7 +85,7 @@ impl World {
 
     /// Why the unit is rolled back, and after how long a wait.
     fn failure(&mut self, work: &Work) -> Option<(StoreError, Duration)> {
-        if let Work::Settle(batch) = work {
+        if let Work::Settle(batch, _) = work {
             if batch.settlements.iter().any(|settlement| unfit(settlement.to())) {
                 self.book.met.meet(Met::SettleNarrowed);
                 return Some((StoreError::Data("invalid byte sequence 0x00".into()), Duration::ZERO));
@@ -97,7 +98,7 @@ impl World {
         if self.strikes(Fault::Deadlocks, 15) {
             self.book.met.meet(match work {
                 Work::Claim(_) => Met::ClaimDeadlock,
-                Work::Settle(_) => Met::SettleDeadlock,
+                Work::Settle(..) => Met::SettleDeadlock,
                 Work::Sweep(_) => Met::SweepDeadlock,
                 Work::ShareTrouble(..) => Met::ShareDeadlock,
             });
@@ -112,7 +113,7 @@ impl World {
             return Some((StoreError::Unavailable("read-only".into()), Duration::ZERO));
         }
         if self.strikes(Fault::LostCommits, 10) {
-            self.book.met.meet_if(matches!(work, Work::Settle(_)), Met::SettleUnknownNotApplied);
+            self.book.met.meet_if(matches!(work, Work::Settle(..)), Met::SettleUnknownNotApplied);
             return Some((StoreError::CommitUnknown("connection lost".into()), Duration::ZERO));
         }
         None
@@ -124,15 +125,22 @@ impl World {
         word && self.faults.may(Fault::RefusedStatuses) && has_odd_table(number(settlement.id()))
     }
 
-    fn apply(&mut self, work: Work, alive: bool) -> Input {
+    fn apply(&mut self, relay: usize, incarnation: u64, work: Work) -> Input {
+        let alive = self.slots[relay].is(incarnation);
         match work {
             Work::Claim(request) => {
-                let claimed = self.store.claim(&mut self.book, &request);
-                self.book.met.meet_if(!alive && !claimed.claims.is_empty(), Met::ClaimOfTheDead);
-                Input::Claimed(claimed)
+                let answer = self.claim(relay, incarnation, &request);
+                let took = matches!(&answer, Input::Claimed(claimed) if !claimed.claims.is_empty());
+                self.book.met.meet_if(!alive && took, Met::ClaimOfTheDead);
+                answer
             }
-            Work::Settle(batch) => {
+            Work::Settle(batch, unclaimed) => {
                 self.book.met.meet_if(!alive, Met::SettleOfTheDead);
+                for (settlement, read) in batch.settlements.iter().zip(unclaimed) {
+                    if let Some(read) = read {
+                        self.store.adopt(&mut self.book, settlement, read);
+                    }
+                }
                 let answers = self.store.settle(&mut self.book, &batch);
                 Input::Settled(batch, answers)
             }

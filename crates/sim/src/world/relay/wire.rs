@@ -217,12 +217,20 @@ impl World {
             self.paused[flight.destination] = false;
         } else if matches!(landed, Landed::Unroutable | Landed::Rejected | Landed::Unknown) {
             let (row, memory) = (self.store.row(flight.row), &mut slot.memory);
-            let first = Failures { first: flight.started, tries: 0, refused: None, forgotten: false };
+            let first = Failures {
+                first: flight.started,
+                tries: 0,
+                token: flight.token,
+                refused: None,
+                forgotten: false,
+            };
             // People have requeued a row that counts anew.
-            let known =
-                memory.failures.remove(&flight.row).filter(|seen| row.attempts > 1 && !seen.forgotten);
+            let known = memory
+                .failures
+                .remove(&flight.row)
+                .filter(|seen| row.attempts_begun() > 1 && !seen.forgotten);
             let failures = memory.failures.entry(flight.row).or_insert(known.unwrap_or(first));
-            failures.tries += 1;
+            (failures.tries, failures.token) = (failures.tries + 1, flight.token);
             let counts = answers && self.healed_at.is_some_and(|healed| flight.started >= healed);
             failures.refused = failures.refused.or(Some(flight.started).filter(|_| counts));
             let alike = &mut memory.alike[flight.destination];
