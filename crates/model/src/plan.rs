@@ -7,6 +7,7 @@ use crate::check::{every_compact_state, every_state, mutant, shortest_trace};
 use crate::checkback::{self, CheckBack};
 use crate::inbox::{self, Inbox};
 use crate::lease::{self, Lease, Steps};
+use crate::owner::{self, Ownership};
 use crate::report::{ModelReport, MutantReport};
 
 /// How much is looked at.
@@ -49,6 +50,7 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     add(chain("chain-unshared-block", chain_bounds(OnDead::Block, false, unshared_faults)));
     add(chain("chain-unshared-skip", chain_bounds(OnDead::Skip, false, unshared_faults)));
     add(check_back(CHECK_BACK));
+    add(ownership(OWNER));
     reports
 }
 
@@ -82,6 +84,9 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
     for guard in checkback::Guard::ALL {
         let bounds = checkback::Bounds { faults: CHECK_BACK_UNGUARDED };
         add(mutant("check-back", format!("{guard:?}"), &CheckBack { bounds, removed: Some(guard) }));
+    }
+    for guard in owner::Guard::ALL {
+        add(mutant("owner", format!("{guard:?}"), &Ownership { faults: OWNER_TEST, removed: Some(guard) }));
     }
     reports
 }
@@ -240,6 +245,27 @@ fn check_back(faults: checkback::Faults) -> ModelReport {
     with_trace(every_state("check-back", told, &model), &model)
 }
 
+const OWNER: owner::Faults =
+    owner::Faults { crashes: 2, expiries: 3, unanswered: 1, operations: 2, takeovers: 3 };
+
+const OWNER_TEST: owner::Faults =
+    owner::Faults { crashes: 1, expiries: 1, unanswered: 1, operations: 1, takeovers: 2 };
+
+fn ownership(faults: owner::Faults) -> ModelReport {
+    let told = json!({
+        "exclusive_relays": 2,
+        "competing_relays": 1,
+        "events": 1,
+        "takeovers": faults.takeovers,
+        "crashes": faults.crashes,
+        "lease_expiries": faults.expiries,
+        "lost_commit_replies": faults.unanswered,
+        "operator_actions": faults.operations,
+    });
+    let model = Ownership { faults, removed: None };
+    with_trace(every_state("owner", told, &model), &model)
+}
+
 /// When something is broken: how that comes, by the shortest way and without symmetry.
 fn with_trace<M>(report: ModelReport, model: &M) -> ModelReport
 where
@@ -269,6 +295,13 @@ mod tests {
     #[test]
     fn the_check_back_holds_and_reaches_every_situation() {
         let report = check_back(CHECK_BACK);
+
+        assert!(report.passed(), "{report:?}");
+    }
+
+    #[test]
+    fn the_lease_on_an_outbox_holds_and_reaches_every_situation() {
+        let report = ownership(OWNER_TEST);
 
         assert!(report.passed(), "{report:?}");
     }
