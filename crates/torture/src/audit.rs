@@ -10,6 +10,8 @@ use sqlx::mysql::{MySql, MySqlPool};
 use sqlx::{AssertSqlSafe, QueryBuilder, query_scalar};
 use tokio::time::{Instant, timeout};
 
+use crate::fleet::Mode;
+
 const ANSWER: Duration = Duration::from_secs(20);
 /// How long the whole audit queue may take.
 const READING: Duration = Duration::from_mins(10);
@@ -80,9 +82,10 @@ const DOUBLED: &str =
 /// Each attempt that did not end with a confirm may have put a copy into the broker, and one attempt ended well. An attempt is
 /// a lease, which may be logged more than once: as swept and as fenced. One that was given back counts only when its
 /// message had left: nobody knows what became of it, or the broker refused it, which does not mean that no queue took it.
+/// An owner logs nothing of what it held when it died: with `?`, one further copy is explained where a repeat is marked as one.
 const UNEXPLAINED: &str = "
-SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0), 0)), 0)
-FROM (SELECT event_id, CAST(COUNT(*) AS SIGNED) AS copies FROM copy GROUP BY event_id) AS seen
+SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0) - (? AND seen.marked), 0)), 0)
+FROM (SELECT event_id, CAST(COUNT(*) AS SIGNED) AS copies, MAX(marked) AS marked FROM copy GROUP BY event_id) AS seen
 LEFT JOIN (
     SELECT event_id, CAST(COUNT(DISTINCT lease_token) AS SIGNED) AS attempts FROM consign_attempt
     WHERE outcome NOT IN ('confirmed', 'released') OR detail LIKE 'unknown: %' OR detail LIKE '%(basic.nack)%'
@@ -118,6 +121,7 @@ pub async fn audit(
     pool: &MySqlPool,
     broker_url: &str,
     queue: &str,
+    mode: Mode,
     acknowledged: &[u64],
 ) -> Result<Findings> {
     timeout(READING, read_queue(pool, broker_url, queue))
@@ -130,11 +134,12 @@ pub async fn audit(
         });
         insert.build().execute(pool).await?;
     }
-    ask(pool).await
+    ask(pool, mode).await
 }
 
-pub async fn ask(pool: &MySqlPool) -> Result<Findings> {
-    let number = async |query: &'static str| {
+pub async fn ask(pool: &MySqlPool, mode: Mode) -> Result<Findings> {
+    let unexplained = UNEXPLAINED.replace('?', &(mode == Mode::Exclusive).to_string());
+    let number = async |query: &str| {
         let query = format!("SELECT CAST(({query}) AS UNSIGNED)");
         query_scalar::<_, u64>(AssertSqlSafe(query)).fetch_one(pool).await
     };
@@ -142,7 +147,7 @@ pub async fn ask(pool: &MySqlPool) -> Result<Findings> {
         committed: number(COMMITTED).await?,
         lost: number(LOST).await?,
         doubled: number(DOUBLED).await?,
-        unexplained_duplicates: number(UNEXPLAINED).await?,
+        unexplained_duplicates: number(&unexplained).await?,
         unfinished: number(UNFINISHED).await?,
         sent_unseen: number(SENT_UNSEEN).await?,
         phantoms: number(PHANTOMS).await?,
@@ -179,16 +184,17 @@ async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<(
     loop {
         let delivery = consumer.next().await.context("the audit queue delivers up to the end mark")?;
         let properties = delivery.properties?;
+        let marked = properties.headers.get("consign-repeat").is_some();
         let event_id = properties.message_id.context("a message has no id")?;
         delivery.handle.ack()?;
         let at_end = event_id == MARK;
         if !at_end {
-            copies.push((event_id, String::from_utf8(delivery.body.to_vec())?));
+            copies.push((event_id, String::from_utf8(delivery.body.to_vec())?, marked));
         }
         if copies.len() >= ROWS_PER_INSERT || (at_end && !copies.is_empty()) {
-            let mut insert = QueryBuilder::<MySql>::new("INSERT INTO copy (event_id, body) ");
-            insert.push_values(copies.drain(..), |mut row, (event_id, body)| {
-                row.push_bind(event_id).push_bind(body);
+            let mut insert = QueryBuilder::<MySql>::new("INSERT INTO copy (event_id, body, marked) ");
+            insert.push_values(copies.drain(..), |mut row, (event_id, body, marked)| {
+                row.push_bind(event_id).push_bind(body).push_bind(marked);
             });
             insert.build().execute(pool).await?;
         }

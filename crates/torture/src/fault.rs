@@ -11,7 +11,7 @@ mod server;
 use anyhow::Result;
 use serde::Serialize;
 
-use crate::fleet::Role;
+use crate::fleet::{Mode, Role};
 use crate::servers::{MYSQL, RABBITMQ};
 use crate::stage::Stage;
 use network::Trouble;
@@ -81,10 +81,18 @@ pub struct Entry {
     pub fault: Fault,
 }
 
-/// The faults of the short version: every failpoint, and the death of each process and server.
-pub fn short() -> Vec<Entry> {
-    let is_short =
-        |entry: &&Entry| matches!(entry.fault, Fault::Point(_) | Fault::Kill(_) | Fault::KillServer(_));
+/// The faults of the short version: every failpoint, and the death of each process and server. An owner ends in each way once,
+/// since every takeover waits for a lease.
+pub fn short(mode: Mode) -> Vec<Entry> {
+    let is_short = |entry: &&Entry| match mode {
+        Mode::Competing => matches!(entry.fault, Fault::Point(_) | Fault::Kill(_) | Fault::KillServer(_)),
+        Mode::Exclusive => matches!(
+            entry.fault,
+            Fault::Point("settle.after_update_before_commit")
+                | Fault::Terminate(Role::Relay)
+                | Fault::Freeze(Role::Relay)
+        ),
+    };
     FAULTS.iter().filter(is_short).copied().collect()
 }
 
@@ -162,7 +170,7 @@ impl Fault {
     /// Does it and heals it; what was committed meanwhile need not have recovered.
     pub async fn strike(self, stage: &mut Stage) -> Result<()> {
         match self {
-            Self::Kill(role) => process::kill(stage, role),
+            Self::Kill(role) => process::kill(stage, role).await,
             Self::Storm => process::storm(stage).await,
             Self::Point(name) => process::crash(stage, name).await,
             Self::Terminate(role) => process::terminate(stage, role).await,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
+use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -30,6 +31,14 @@ impl Role {
             Self::Consumer => "consume",
         }
     }
+}
+
+/// How relays share the outbox.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, clap::ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum Mode {
+    Competing,
+    Exclusive,
 }
 
 /// Where the program and the configs are.
@@ -55,6 +64,7 @@ pub struct Fleet {
 struct Slot {
     role: Role,
     process: Child,
+    name: String,
     log: PathBuf,
 }
 
@@ -93,22 +103,28 @@ impl Fleet {
             Role::Relay => &self.paths.relay_config,
             Role::Consumer => &self.paths.consumer_config,
         };
-        let log = self.paths.folder.join(format!("{}-{}.log", role.command(), self.starts));
+        let name = format!("{}-{}", role.command(), self.starts);
+        let log = self.paths.folder.join(format!("{name}.log"));
         let output = File::create(&log).with_context(|| format!("cannot make {}", log.display()))?;
         let mut command = Command::new(&self.paths.program);
-        command.arg(role.command()).arg("--config").arg(config);
+        command.arg(role.command()).arg("--config").arg(config).env("CONSIGN__RELAY__NAME", &name);
         command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
         if let Some(point) = failpoint {
             command.env("CONSIGN_FAILPOINTS", point);
         }
         let started = command.spawn();
         let process = started.with_context(|| format!("cannot start {}", self.paths.program.display()))?;
-        Ok(Slot { role, process, log })
+        Ok(Slot { role, process, name, log })
     }
 
     /// The slots of a role.
     pub fn slots(&self, role: Role) -> Vec<usize> {
         (0..self.slots.len()).filter(|&slot| self.slots[slot].role == role).collect()
+    }
+
+    /// The slot of the relay of this name, which it has from its start.
+    pub fn slot_of(&self, relay: &str) -> Option<usize> {
+        self.slots.iter().position(|slot| relay.starts_with(&format!("{}-", slot.name)))
     }
 
     /// Processes killed by signal or at a failpoint so far.

@@ -27,6 +27,7 @@ use clap::Parser;
 use serde_json::json;
 
 use fault::{Entry, FAULTS, Place};
+use fleet::Mode;
 use place::{Impossible, Ready};
 use random::Random;
 use round::{Plan, Report};
@@ -49,12 +50,15 @@ struct Arguments {
     /// How many rounds.
     #[arg(long, default_value_t = 1)]
     rounds: u64,
-    /// Events of each round, at least 1000.
+    /// Events of each round in each mode, at least 1000.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1000..))]
     events: u64,
     /// Only these faults.
     #[arg(long)]
     only: Vec<String>,
+    /// Only this mode of the relays.
+    #[arg(long, value_enum, default_values = ["competing", "exclusive"])]
+    mode: Vec<Mode>,
     /// The short version: every failpoint, and the death of each process and server.
     #[arg(long, conflicts_with = "only")]
     short: bool,
@@ -81,7 +85,7 @@ async fn main() -> ExitCode {
 
 async fn run(arguments: &Arguments) -> Result<bool> {
     let _alone = alone(&arguments.services)?;
-    let faults = if arguments.short { fault::short() } else { chosen(&arguments.only)? };
+    let faults = chosen(&arguments.only)?;
     let seed = match arguments.seed {
         Some(seed) => seed,
         None => u64::from(getrandom::u32().map_err(|error| anyhow::anyhow!("no random bytes: {error}"))?),
@@ -89,9 +93,14 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     let mut outcome = Outcome::default();
     for round in 0..arguments.rounds {
         for place in Place::ALL {
-            let Some(plan) = plan(arguments, &faults, place, seed + round) else { continue };
+            let plans = arguments
+                .mode
+                .iter()
+                .filter_map(|&mode| plan(arguments, &faults, (place, mode), seed + round));
+            let plans: Vec<Plan> = plans.collect();
+            let Some(plan) = plans.first() else { continue };
             match Ready::prepare(place, &arguments.xtask).await? {
-                Ok(ready) => outcome.reports.push(visit(ready, &arguments.consign, &plan).await?),
+                Ok(ready) => outcome.reports.extend(visit(ready, &arguments.consign, &plans).await?),
                 Err(Impossible(why)) => {
                     eprintln!("torture: not possible here: {why}");
                     let faults: Vec<&str> = plan.faults.iter().map(|entry| entry.name).collect();
@@ -124,7 +133,8 @@ fn alone(folder: &Path) -> Result<File> {
 }
 
 /// The part of a round that takes place there.
-fn plan(arguments: &Arguments, faults: &[Entry], place: Place, seed: u64) -> Option<Plan> {
+fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Place, Mode), seed: u64) -> Option<Plan> {
+    let faults = if arguments.short { &fault::short(mode) } else { faults };
     let here = |place: Place| faults.iter().filter(move |entry| entry.fault.place() == place).copied();
     let mut random = Random::new(seed);
     // All in one order, then all in another one.
@@ -142,18 +152,26 @@ fn plan(arguments: &Arguments, faults: &[Entry], place: Place, seed: u64) -> Opt
     let others = Place::ALL.iter().filter(|&&other| other != Place::Usual && here(other).next().is_some());
     let (others, usual) = (others.count() as u64, here(Place::Usual).next().is_some());
     let events = match place {
+        Place::Usual if arguments.short && mode == Mode::Exclusive => arguments.events / 5,
         Place::Usual => arguments.events - arguments.events / 10 * others,
         Place::Cluster | Place::SmallDisk if usual => arguments.events / 10,
         Place::Cluster | Place::SmallDisk => arguments.events / others,
     };
     let together = if arguments.short { 4 } else { 1 };
-    Some(Plan { events, faults: chosen, place, together, seed })
+    Some(Plan { events, faults: chosen, place, mode, together, seed })
 }
 
-/// One part of a round, in a place that is left as it was found.
-async fn visit(ready: Ready, program: &Path, plan: &Plan) -> Result<Report> {
+/// The parts of a round in one place, which is left as it was found.
+async fn visit(ready: Ready, program: &Path, plans: &[Plan]) -> Result<Vec<Report>> {
+    let parts = async {
+        let mut reports = Vec::new();
+        for plan in plans {
+            reports.push(round::run(&ready.scenery, program, plan).await?);
+        }
+        Ok(reports)
+    };
     let outcome = tokio::select! {
-        outcome = round::run(&ready.scenery, program, plan) => outcome,
+        outcome = parts => outcome,
         interrupt = tokio::signal::ctrl_c() => match interrupt {
             Ok(()) => Err(anyhow::anyhow!("interrupted")),
             Err(error) => Err(error).context("cannot listen for ctrl-c"),
@@ -232,6 +250,7 @@ mod tests {
         let report = |exits: &[&str]| Report {
             seed: 1,
             place: Place::Usual,
+            mode: Mode::Competing,
             kills: 0,
             faults: BTreeMap::new(),
             recovery_seconds: BTreeMap::new(),

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::audit::{self, Findings};
 use crate::fault::{Entry, Place};
+use crate::fleet::Mode;
 use crate::random::Random;
 use crate::stage::{Scenery, Stage};
 
@@ -23,6 +24,7 @@ pub struct Plan {
     /// In the order in which they strike.
     pub faults: Vec<Entry>,
     pub place: Place,
+    pub mode: Mode,
     /// Faults strike one after another; after so many of them everything must have recovered.
     pub together: usize,
     pub seed: u64,
@@ -33,6 +35,7 @@ pub struct Plan {
 pub struct Report {
     pub seed: u64,
     pub place: Place,
+    pub mode: Mode,
     pub kills: u64,
     /// How often each fault struck.
     pub faults: BTreeMap<&'static str, u64>,
@@ -58,8 +61,13 @@ impl Report {
 pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Report> {
     let started = Instant::now();
     let (events, seed) = (plan.events, plan.seed);
-    let mut stage = Stage::set(scenery, program, events, Random::new(seed)).await?;
-    eprintln!("torture: {:?}, seed {seed}, {events} events, {} faults", plan.place, plan.faults.len());
+    let mut stage = Stage::set(scenery, program, plan.mode, events, Random::new(seed)).await?;
+    eprintln!(
+        "torture: {:?}, {:?}, seed {seed}, {events} events, {} faults",
+        plan.place,
+        plan.mode,
+        plan.faults.len()
+    );
     let torment = torment(&mut stage, plan).await;
     let (faults, recovery_seconds) = match torment {
         Ok(done) => done,
@@ -76,6 +84,7 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
     let report = Report {
         seed,
         place: plan.place,
+        mode: plan.mode,
         kills,
         faults,
         recovery_seconds,
@@ -140,7 +149,7 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
     stage.recovered().await?;
     stage.fleet.stop()?;
     let queue = format!("{}-audit", stage.name);
-    audit::audit(&stage.pool, &stage.broker_url, &queue, &acknowledged).await
+    audit::audit(&stage.pool, &stage.broker_url, &queue, stage.mode, &acknowledged).await
 }
 
 /// Keeps what a failed round left, to be looked at.

@@ -8,11 +8,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use consign_conformance::proxy::Proxy;
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlPoolOptions};
-use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_as};
+use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_as, query_scalar};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::fleet::{Fleet, Paths};
+use crate::fleet::{Fleet, Mode, Paths};
 use crate::load::Load;
 use crate::random::Random;
 use crate::servers::{MYSQL, Servers};
@@ -36,7 +36,8 @@ CREATE TABLE effect (
     id BIGINT PRIMARY KEY AUTO_INCREMENT, number BIGINT UNSIGNED NOT NULL, user_id BIGINT NOT NULL,
     amount BIGINT NOT NULL, KEY idx_number (number));
 CREATE TABLE copy (
-    id BIGINT PRIMARY KEY AUTO_INCREMENT, event_id VARCHAR(64) NOT NULL, body JSON NOT NULL, KEY idx_event (event_id));";
+    id BIGINT PRIMARY KEY AUTO_INCREMENT, event_id VARCHAR(64) NOT NULL, body JSON NOT NULL,
+    marked BOOL NOT NULL DEFAULT FALSE, KEY idx_event (event_id));";
 
 /// Events from a number on, up to another one, that are not yet sent and applied: how many by the status of their row. SENT
 /// is one that no consumer has applied.
@@ -48,6 +49,8 @@ LEFT JOIN consumed_operation
 WHERE ledger.number >= ? AND ledger.number < ?
     AND (outbox_event.status IS NULL OR outbox_event.status <> 'SENT' OR consumed_operation.business_key IS NULL)
 GROUP BY outbox_event.status";
+
+const OWNER: &str = "SELECT CAST(relay AS BINARY) FROM consign_partition WHERE partition_count = 0";
 
 /// The proxies between the processes and the servers.
 pub struct Network {
@@ -86,6 +89,7 @@ pub struct Stage {
     pub name: String,
     pub pool: MySqlPool,
     pub scenery: Scenery,
+    pub mode: Mode,
     pub broker_url: String,
     pub network: Network,
     pub fleet: Fleet,
@@ -104,7 +108,13 @@ pub struct Stage {
 
 impl Stage {
     /// Builds everything and starts the processes. `broker` is the server to use.
-    pub async fn set(scenery: &Scenery, program: &Path, events: u64, mut random: Random) -> Result<Self> {
+    pub async fn set(
+        scenery: &Scenery,
+        program: &Path,
+        mode: Mode,
+        events: u64,
+        mut random: Random,
+    ) -> Result<Self> {
         let name = format!("torture_{:012x}", fresh_name()?);
         let store_url = scenery.store.url(MYSQL).await?;
         let [relays, consumers] = scenery.nodes;
@@ -128,7 +138,8 @@ impl Stage {
         let folder = tempfile::tempdir()?;
         let config = |file: &str, store: SocketAddr, broker: SocketAddr| {
             let path = folder.path().join(file);
-            let text = config(&name, &through(&store_url, store), &through(&broker_url, broker), clustered);
+            let text =
+                config(&name, &through(&store_url, store), &through(&broker_url, broker), clustered, mode);
             std::fs::write(&path, text).map(|()| path)
         };
         let paths = Paths {
@@ -154,6 +165,7 @@ impl Stage {
             name,
             pool,
             scenery: scenery.clone(),
+            mode,
             broker_url,
             network,
             fleet,
@@ -196,6 +208,13 @@ impl Stage {
     pub async fn declaration_is_durable(&self) {
         const SETTLED: Duration = Duration::from_secs(10);
         sleep(SETTLED.saturating_sub(self.declared.elapsed())).await;
+    }
+
+    /// The slot of the relay that owns the outbox, or owned it last.
+    pub async fn owner(&self) -> Option<usize> {
+        let owner = query_scalar::<_, Option<Vec<u8>>>(OWNER).fetch_optional(&self.pool);
+        let name = timeout(ANSWER, owner).await.ok()?.ok()???;
+        self.fleet.slot_of(&String::from_utf8_lossy(&name))
     }
 
     /// How many events may still be granted.
@@ -254,7 +273,8 @@ fn through(url: &str, proxy: SocketAddr) -> String {
     format!("{}{proxy}{}", &url[..from], &url[to..])
 }
 
-fn config(name: &str, store: &str, broker: &str, clustered: bool) -> String {
+fn config(name: &str, store: &str, broker: &str, clustered: bool, mode: Mode) -> String {
+    let mode = if mode == Mode::Exclusive { "exclusive" } else { "competing" };
     // A classic queue is gone as long as its node is.
     let audit = if clustered { "quorum" } else { "classic" };
     let (server, _) = store.rsplit_once('/').expect("the database url ends with a database");
@@ -263,6 +283,8 @@ fn config(name: &str, store: &str, broker: &str, clustered: bool) -> String {
 url = "{server}/{name}"
 
 [relay]
+mode = "{mode}"
+partition_lease_seconds = 3
 batch_rows = 200
 lease_seconds = 2
 publish_deadline_seconds = 1

@@ -34,6 +34,10 @@ INSERT INTO effect (number, user_id, amount) VALUES (1, 1, 10), (2, 2, 10), (3, 
 
 /// What the audit says after `damage` was done to what went well.
 async fn findings(damage: &str) -> Findings {
+    findings_in(Mode::Competing, damage).await
+}
+
+async fn findings_in(mode: Mode, damage: &str) -> Findings {
     let url = std::env::var("CONSIGN_TEST_MYSQL_URL").expect(
         "CONSIGN_TEST_MYSQL_URL is not set: start the servers with `cargo xtask services up` and export their urls",
     );
@@ -46,7 +50,7 @@ async fn findings(damage: &str) -> Findings {
     run(&mut connection, format!("CREATE DATABASE {name}; USE {name}; {TABLES} {PRODUCT} {WELL} {damage}"))
         .await;
     let pool = MySqlPool::connect_lazy_with(server.database(&name));
-    let findings = ask(&pool).await;
+    let findings = ask(&pool, mode).await;
     pool.close().await;
     run(&mut connection, format!("DROP DATABASE {name}")).await;
     connection.close().await.expect("the connection ends");
@@ -74,6 +78,15 @@ async fn a_copy_of_an_attempt_whose_message_had_left_is_explained() {
 
         assert!(found.is_clean(), "{detail}: {found:?}");
     }
+}
+
+#[tokio::test]
+async fn one_copy_that_no_log_tells_of_is_explained_where_owners_marked_a_repeat() {
+    let copies = "INSERT INTO copy (event_id, body, marked) VALUES
+        ('e-1', '{\"n\": 1}', TRUE), ('e-1', '{\"n\": 1}', TRUE), ('e-2', '{\"n\": 2}', FALSE)";
+
+    assert_eq!(findings_in(Mode::Exclusive, copies).await.unexplained_duplicates, 2);
+    assert_eq!(findings(copies).await.unexplained_duplicates, 3);
 }
 
 #[tokio::test]

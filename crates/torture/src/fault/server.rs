@@ -9,6 +9,7 @@ use serde_json::Value;
 use sqlx::{AssertSqlSafe, Row, query, raw_sql};
 use tokio::time::sleep;
 
+use crate::fleet::Mode;
 use crate::servers::{CLUSTER, MYSQL, RABBITMQ, Servers};
 use crate::stage::Stage;
 
@@ -19,7 +20,7 @@ const ELECTION: Duration = Duration::from_secs(8);
 /// How long the disk stays full.
 const FULL: Duration = Duration::from_secs(6);
 /// How many rows somebody else locks.
-const LOCKED_ROWS: &str = "SELECT event_id FROM outbox_event WHERE status = 'SENDING' LIMIT 200 FOR UPDATE";
+const LOCKED_ROWS: &str = "SELECT event_id FROM outbox_event WHERE status = ? LIMIT 200 FOR UPDATE";
 
 /// Who has power over a server.
 fn of<'a>(stage: &'a Stage, name: &str) -> &'a Servers {
@@ -66,7 +67,8 @@ pub async fn read_only(stage: &mut Stage) -> Result<()> {
 
 pub async fn locked_rows(stage: &mut Stage) -> Result<()> {
     let mut tx = stage.pool.begin().await?;
-    query(LOCKED_ROWS).fetch_all(&mut *tx).await?;
+    let in_flight = if stage.mode == Mode::Exclusive { "NEW" } else { "SENDING" };
+    query(LOCKED_ROWS).bind(in_flight).fetch_all(&mut *tx).await?;
     sleep(SPELL).await;
     Ok(tx.rollback().await?)
 }
