@@ -17,7 +17,7 @@ use measure::Figures;
                         behind it late. The latency counts from the moment COMMIT returned to the delivery. The first two seconds \
                         warm up and are not counted, except for what is lost. Uses tables, an exchange and a queue of its own \
                         (consign_bench_latency, bench_purchase_order) and removes them afterwards. Needs a MySQL store and a RabbitMQ \
-                  destination. The relay is exclusive when the config says so."
+                        destination."
 )]
 pub struct Arguments {
     /// Events per second.
@@ -26,6 +26,9 @@ pub struct Arguments {
     /// Instead: this share of what the producers reach without a relay, such as 0.5.
     #[arg(long, conflicts_with = "rate", value_parser = share)]
     load: Option<f64>,
+    /// The relay's mode [default: exclusive with --load or where the config says so, else competing].
+    #[arg(long, value_parser = ["competing", "exclusive"])]
+    mode: Option<String>,
     /// How long to measure.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=3600))]
     seconds: u32,
@@ -40,6 +43,12 @@ pub struct Arguments {
     json: bool,
 }
 
+impl Arguments {
+    fn is_exclusive(&self, config: &Config) -> bool {
+        self.mode.as_ref().map_or(self.load.is_some() || config.relay.exclusive, |mode| mode == "exclusive")
+    }
+}
+
 fn share(text: &str) -> Result<f64, &'static str> {
     text.parse().ok().filter(|share| (0.01..=1.0).contains(share)).ok_or("use 0.01 to 1")
 }
@@ -48,7 +57,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
     let figures = measure::latency(config, arguments).await?;
     let Figures { rate, latency, commit, late, events, lost } = &figures;
     let document = json!({
-        "rate": rate, "exclusive": config.relay.exclusive,
+        "rate": rate, "exclusive": arguments.is_exclusive(config),
         "seconds": arguments.seconds, "events": events, "lost": lost,
         "wakeup": !arguments.no_wakeup, "connections": arguments.connections,
         "p50_ms": latency.milliseconds(0.5), "p99_ms": latency.milliseconds(0.99),
@@ -61,6 +70,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
     }
     let mut table = Table::new(["figure", "value"]);
     for key in [
+        "exclusive",
         "rate",
         "events",
         "lost",

@@ -29,6 +29,8 @@ pub struct Arguments {
 enum What {
     /// How fast a relay drains a backlog, against the store alone and against a relay that goes row by row.
     Relay(relay::Arguments),
+    /// How fast relays drain all shards of the config, and how fast many drain one, against one relay on one database.
+    Shards(relay::shards::Arguments),
     /// How long an event takes from its commit to the consumer, at a fixed rate.
     Latency(latency::Arguments),
     /// How fast consumers apply deliveries in batches, against one transaction per delivery on one connection.
@@ -59,6 +61,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
     match arguments.what {
         What::Relay(arguments) => relay::run(&config, &arguments).await?,
+        What::Shards(arguments) => Box::pin(relay::shards::run(&config, &arguments)).await?,
         What::Latency(arguments) => latency::run(&config, &arguments).await?,
         What::Consume(arguments) => consume::run(&config, &arguments).await?,
         What::Order(arguments) => order::run(&config, &arguments).await?,

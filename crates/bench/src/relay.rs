@@ -4,6 +4,7 @@ mod broker;
 mod drain;
 mod measure;
 mod scratch;
+pub mod shards;
 
 use consign_config::Config;
 use consign_output::{self as output, Table};
@@ -11,7 +12,7 @@ use serde_json::json;
 
 use super::{median, median_ratio, rounded};
 
-use drain::MODES;
+use drain::{MODES, cost};
 use measure::Figures;
 use scratch::Scratch;
 
@@ -20,10 +21,10 @@ use scratch::Scratch;
 #[command(after_help = "Example:\n  consign bench relay --rows 100000 --config consign.toml --json\n\n\
                         store_limit is the rate of the relay's own claims and settles, one after the other, with nothing else \
                         between them. pipelined is that of its whole engine without a broker: on few cores no broker leaves it \
-                        that much. attempt_log_cost is the share of it that the log of attempts takes: 0.1 is a tenth.\n\n\
+                        that much. attempt_log_cost is the share of it that attempt_log = \"all\" takes: 0.1 is a tenth.\n\n\
                         Costs per event are those of the whole server, and CPU that of all databases and brokers on this machine: \
-                  measure where nothing else runs.\n\n\
-                  Uses tables, and an exchange and a queue or a topic of its own (consign_bench*) beside the configured ones \
+                        measure where nothing else runs.\n\n\
+                        Uses tables, and an exchange and a queue or a topic of its own (consign_bench*) beside the configured ones \
                         and removes them afterwards. Needs a MySQL store and a RabbitMQ or RocketMQ destination: the \
                         first in the order of their names.")]
 pub struct Arguments {
@@ -80,11 +81,7 @@ fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
     });
     let mut costs = Table::new(std::iter::once("per event").chain(MODES.map(|(name, ..)| name)));
     for &name in figures.drains[0].iter().take(1).flat_map(|drain| drain.per_event.keys()) {
-        let each = figures.drains.each_ref().map(|drains| {
-            rounded(median(
-                &drains.iter().filter_map(|drain| drain.per_event.get(name).copied()).collect::<Vec<_>>(),
-            ))
-        });
+        let each = figures.drains.each_ref().map(|drains| cost(drains, name));
         document[format!("{name}_per_event")] = each[0].into();
         for ((mode, ..), cost) in MODES.into_iter().zip(each) {
             document["per_event"][mode][name] = cost.into();

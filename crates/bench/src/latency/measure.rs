@@ -98,7 +98,7 @@ async fn measure(config: &Config, site: &Site, arguments: &Arguments) -> anyhow:
         let text = toml::Value::String(address.to_string());
         (format!("wakeup = {text}"), Some(Notifier::new(address)?))
     };
-    let line = if config.relay.exclusive { line + "\nmode = \"exclusive\"" } else { line };
+    let line = if arguments.is_exclusive(config) { line + "\nmode = \"exclusive\"" } else { line };
     let task = Task { table: NAME, name: NAME, key: "{event_type}", relay: &line };
 
     let producers = Arc::new(Producers {

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use consign_config::Config;
+use futures_util::FutureExt;
+use futures_util::future::{select_all, try_join_all};
 use sqlx::Row;
 
 use super::measure::draining;
 use super::scratch::{OUTBOX, Scratch};
 use crate::relay_process::{RelayProcess, numbers, on_store};
+use crate::{median, rounded};
 
 /// The name in the figures, `mode`, and `on_sent`.
 pub type Mode = (&'static str, &'static str, &'static str);
@@ -33,38 +35,60 @@ pub struct Drain {
     pub per_event: Counters,
 }
 
-pub async fn drain(
-    config: &Config,
-    scratch: &Scratch,
-    (_, mode, on_sent): Mode,
-    rows: u32,
-) -> anyhow::Result<Drain> {
-    scratch.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
-    scratch.broker().renew().await?;
-    let backlog = scratch.fill(OUTBOX, rows).await?;
-    let sections =
-        format!("[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n[relay]\nmode = \"{mode}\"\n");
-    let (mut command, folder) =
-        on_store("relay", config, &(sections + &numbers(config) + &scratch.broker().sections()))?;
-    command.env("CONSIGN_BENCH_BROKER_URL", scratch.broker().url());
-    let before = counters(scratch).await?;
-    let mut relay = RelayProcess::spawn(command, folder)?;
-    let process = Path::new("/proc").join(relay.id()?.to_string());
-    let (elapsed, looks) = tokio::select! {
-        drained = draining(scratch, &backlog) => drained?,
-        error = relay.ended() => return Err(error),
+/// Drains `rows` from each of the shards, with so many `relays` on each. Counters of a server are those of the first one.
+pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> anyhow::Result<Drain> {
+    let first = shards.first().context("there is no database to drain")?;
+    first.broker().renew().await?;
+    let mut backlogs = Vec::new();
+    for scratch in shards {
+        scratch.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
+        backlogs.push(scratch.fill(OUTBOX, rows).await?);
+    }
+    let before = counters(first).await?;
+    let each = shards.iter().flat_map(|scratch| (0..relays).map(move |_| start(scratch, mode)));
+    let mut relays = each.collect::<anyhow::Result<Vec<_>>>()?;
+    let watches = shards.iter().zip(&backlogs).map(|(scratch, backlog)| draining(scratch, backlog));
+    let drained = tokio::select! {
+        drained = try_join_all(watches) => drained?,
+        (error, ..) = select_all(relays.iter_mut().map(|relay| relay.ended().boxed())) => return Err(error),
     };
-    let mut per_event = counters(scratch).await?;
-    per_event.extend(cpu(&process).map(|(_, micros)| ("relay_cpu_us", micros)));
+    let (mut per_event, mut peak_rss_mib) = (counters(first).await?, 0.0);
+    for relay in &relays {
+        let process = Path::new("/proc").join(relay.id()?.to_string());
+        let ((_, micros), peak) =
+            cpu(&process).zip(peak_mib(&process)).context("/proc does not tell of the relay")?;
+        *per_event.entry("relay_cpu_us").or_default() += micros;
+        peak_rss_mib = peak.max(peak_rss_mib);
+    }
+    try_join_all(relays.into_iter().map(RelayProcess::stop)).await?;
+    let mut events = 0.0;
+    for scratch in shards {
+        let unsent = scratch.unsent().await?;
+        ensure!(unsent == 0, "the relay did not send {unsent} of {rows} rows");
+        events += f64::from(rows);
+    }
+    let (_, looks) = drained[0];
     per_event.entry("statements").and_modify(|statements| *statements -= f64::from(looks));
     for (name, count) in &mut per_event {
-        *count = (*count - before.get(name).unwrap_or(&0.0)) / f64::from(rows);
+        *count = (*count - before.get(name).unwrap_or(&0.0)) / events;
     }
-    let peak_rss_mib = peak_rss_mib(&process).context("the peak memory is read from /proc")?;
-    relay.stop().await?;
-    let unsent = scratch.unsent().await?;
-    ensure!(unsent == 0, "the relay did not send {unsent} of {rows} rows");
-    Ok(Drain { per_second: f64::from(rows) / elapsed.as_secs_f64(), peak_rss_mib, per_event })
+    let longest = drained.into_iter().map(|(elapsed, _)| elapsed).max().unwrap_or_default();
+    Ok(Drain { per_second: events / longest.as_secs_f64(), peak_rss_mib, per_event })
+}
+
+fn start(scratch: &Scratch, (_, mode, on_sent): Mode) -> anyhow::Result<RelayProcess> {
+    let sections =
+        format!("[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n[relay]\nmode = \"{mode}\"\n");
+    let sections = sections + &numbers(&scratch.config) + &scratch.broker().sections();
+    let (mut command, folder) = on_store("relay", &scratch.config, &sections)?;
+    command.env("CONSIGN_BENCH_BROKER_URL", scratch.broker().url());
+    RelayProcess::spawn(command, folder)
+}
+
+/// The median of one counter over the rounds.
+pub fn cost(drains: &[Drain], name: &str) -> f64 {
+    let costs = drains.iter().filter_map(|drain| drain.per_event.get(name).copied());
+    rounded(median(&costs.collect::<Vec<_>>()))
 }
 
 /// What the whole server and the processes of this machine have done so far.
@@ -103,7 +127,7 @@ fn cpu(process: &Path) -> Option<(String, f64)> {
     Some((program.into(), ticks? * MICROS_PER_TICK))
 }
 
-fn peak_rss_mib(process: &Path) -> Option<f64> {
+fn peak_mib(process: &Path) -> Option<f64> {
     let status = std::fs::read_to_string(process.join("status")).ok()?;
     let kib: f64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
     Some(kib / 1024.0)

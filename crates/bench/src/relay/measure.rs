@@ -27,7 +27,7 @@ use super::broker::NAME;
 use super::drain::{Drain, MODES, drain};
 use super::scratch::{Backlog, FRESH, HISTORY, OUTBOX, Scratch};
 
-const ROUNDS: u32 = 5;
+pub const ROUNDS: u32 = 5;
 /// Rows of one round that a row-by-row relay drains: enough to measure, few enough to wait for.
 const ONE_BY_ONE_ROWS: u32 = 300;
 /// Connecting to the broker takes at most this long.
@@ -63,12 +63,12 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
         scratch.fill(OUTBOX, per_round).await?;
         figures.store_limit_per_second.push(store_limit(config, scratch).await?);
         let backlog = scratch.fill(OUTBOX, per_round).await?;
-        let elapsed = pipelined(config, scratch, AttemptLog::All, &backlog).await?;
+        let elapsed = pipelined(config, scratch, AttemptLog::default(), &backlog).await?;
         figures.pipelined_per_second.push(f64::from(per_round) / elapsed.as_secs_f64());
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows through a relay process to the broker");
         for turn in 0..MODES.len() {
             let mode = (turn + round as usize) % MODES.len();
-            figures.drains[mode].push(drain(config, scratch, MODES[mode], per_round).await?);
+            figures.drains[mode].push(drain(std::slice::from_ref(scratch), 1, MODES[mode], per_round).await?);
         }
         eprintln!("bench: round {round} of {ROUNDS}: {ONE_BY_ONE_ROWS} rows one by one");
         scratch.fill(OUTBOX, ONE_BY_ONE_ROWS).await?;

@@ -29,6 +29,8 @@ pub struct Backlog {
 
 /// What the bench made, to be removed again.
 pub struct Scratch {
+    /// Its `[store]` has the tables.
+    pub config: Config,
     database: Database,
     broker: Broker,
     payload_bytes: u32,
@@ -38,7 +40,7 @@ impl Scratch {
     /// Creates the tables and what is published to; leftovers of an interrupted bench are replaced.
     pub async fn create(config: &Config, payload_bytes: u32) -> anyhow::Result<Self> {
         let database = site::open_database(config, config.store.connections, "bench relay").await?;
-        let scratch = Self { database, broker: Broker::of(config)?, payload_bytes };
+        let scratch = Self { config: config.clone(), database, broker: Broker::of(config)?, payload_bytes };
         scratch.remove().await?;
         scratch.create_tables().await?;
         scratch.broker.create().await?;

@@ -1,0 +1,111 @@
+//! `consign bench shards`: the same backlog in one database and spread over all, and with one relay and many.
+
+use consign_config::Config;
+use consign_output::{self as output, Table};
+use serde_json::json;
+
+use super::drain::{Drain, MODES, Mode, cost, drain};
+use super::measure::ROUNDS;
+use super::scratch::Scratch;
+use crate::{median, median_ratio, rounded};
+
+const PAYLOAD_BYTES: u32 = 200;
+const COSTS: [&str; 3] = ["database_cpu_us", "broker_cpu_us", "relay_cpu_us"];
+
+/// What `consign bench shards` is asked to do.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Example:\n  consign bench shards --rows 40000 --relays 4 --config consign.toml --json\n\n\
+                        The shards are the database of [store] and those of the outboxes with a url. Each ratio is to one \
+                        relay on one database in the same mode and round. CPU is that of all databases, brokers and relays on \
+                        this machine, for each event. Uses the tables and the queue of `bench relay`, in every shard."
+)]
+pub struct Arguments {
+    /// Rows of each drain, in all shards together.
+    #[arg(long, default_value_t = 40_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
+    rows: u32,
+    /// How many relays share one database, where several do.
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(2..=64))]
+    relays: u32,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+/// One way to drain, and what it came to in each round.
+struct Layout {
+    mode: Mode,
+    shards: usize,
+    relays: u32,
+    drains: Vec<Drain>,
+}
+
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
+    let mut shards = Vec::new();
+    let layouts = tokio::select! {
+        layouts = measure(config, &mut shards, arguments) => layouts,
+        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
+    };
+    for scratch in &shards {
+        scratch.remove().await?;
+    }
+    print(arguments, &layouts?)
+}
+
+async fn measure(
+    config: &Config,
+    shards: &mut Vec<Scratch>,
+    arguments: &Arguments,
+) -> anyhow::Result<Vec<Layout>> {
+    let elsewhere = config.outboxes.iter().filter_map(|outbox| outbox.database.as_ref());
+    for database in std::iter::once(&config.store.database).chain(elsewhere) {
+        if shards.iter().all(|scratch| scratch.config.store.database != *database) {
+            let mut own = Config { outboxes: Vec::new(), ..config.clone() };
+            own.store.database = database.clone();
+            shards.push(Scratch::create(&own, PAYLOAD_BYTES).await?);
+        }
+    }
+    let mut layouts = Vec::new();
+    for mode in &MODES[..2] {
+        let spread = (shards.len() > 1).then_some((shards.len(), 1));
+        for (shards, relays) in [(1, 1), (1, arguments.relays)].into_iter().chain(spread) {
+            layouts.push(Layout { mode: *mode, shards, relays, drains: Vec::new() });
+        }
+    }
+    for round in 1..=ROUNDS {
+        eprintln!(
+            "bench: round {round} of {ROUNDS}: {} rows in each of {} ways",
+            arguments.rows,
+            layouts.len()
+        );
+        for layout in &mut layouts {
+            let rows = arguments.rows / u32::try_from(layout.shards)?;
+            layout.drains.push(drain(&shards[..layout.shards], layout.relays, layout.mode, rows).await?);
+        }
+    }
+    Ok(layouts)
+}
+
+fn print(arguments: &Arguments, layouts: &[Layout]) -> anyhow::Result<()> {
+    let rates = |layout: &Layout| layout.drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>();
+    let keys = [&["mode", "shards", "relays_each", "per_second", "ratio"][..], &COSTS].concat();
+    let (mut table, mut lines) = (Table::new(keys.iter().copied()), Vec::new());
+    for layout in layouts {
+        let single = layouts.iter().find(|other| other.mode == layout.mode).unwrap_or(layout);
+        let mut line = json!({
+            "mode": layout.mode.0, "shards": layout.shards, "relays_each": layout.relays,
+            "per_second": rounded(median(&rates(layout))), "ratio": rounded(median_ratio(&rates(layout), &rates(single))),
+        });
+        for name in COSTS {
+            line[name] = cost(&layout.drains, name).into();
+        }
+        table.row(
+            keys.iter().map(|&key| line[key].as_str().map_or_else(|| line[key].to_string(), str::to_owned)),
+        );
+        lines.push(line);
+    }
+    if arguments.json {
+        return Ok(output::print_json(&json!({ "rows": arguments.rows, "layouts": lines }))?);
+    }
+    Ok(output::print(&table)?)
+}
