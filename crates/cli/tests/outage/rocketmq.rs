@@ -26,6 +26,13 @@ fn hurry(config: &mut Table) {
     config.extend(times);
 }
 
+/// Where no test waits for a deadline: a broker that has just started on a busy machine would miss short ones.
+fn patient(config: &mut Table) {
+    hurry(config);
+    config["relay"]["lease_seconds"] = 40.into();
+    config["relay"]["publish_deadline_seconds"] = 15.into();
+}
+
 /// A relay and consumers.
 fn start(config: &Path) -> [Child; 2] {
     ["relay", "consume"].map(|command| Child::start(command, config, &[]))
@@ -47,7 +54,7 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     const WAITING: u32 = 3_000;
     const KILLED: u32 = WAITING + 50;
     const ORDERS: u32 = KILLED + 25;
-    let scene = Scene::over_rocketmq(hurry).await;
+    let scene = Scene::over_rocketmq(patient).await;
     let (site, world) = (&scene.place, &scene.place.world);
     let [mut relay, mut consumers] = busy(site, WAITING).await;
 
@@ -59,7 +66,7 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
         world.purchase(order).await.unwrap();
     }
     scene.control_aside(&["up", ROCKETMQ]).await;
-    world.eventually_finished(DEADLINE, KILLED).await;
+    world.eventually_finished(2 * DEADLINE, KILLED).await;
     scene.control_aside(&["down", ROCKETMQ]).await;
     scene.control_aside(&["up", ROCKETMQ]).await;
     for order in KILLED + 1..=ORDERS {

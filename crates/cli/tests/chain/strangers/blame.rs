@@ -79,7 +79,9 @@ async fn an_event_that_fails_alone_is_told_until_it_is_put_aside() {
     world.eventually(SOON, "it is told", async || doctor().contains("[event-unjudged]")).await;
     assert!(doctor().contains("`consign dead discard outbox:EVENT_ID`"), "{}", doctor());
 
-    must(&["dead", "discard", "outbox:e-1"], &config);
+    // The relay tries the event again and again, and may have it at this very moment.
+    let discarded = async || run(&["dead", "discard", "outbox:e-1"], &config).code == 0;
+    world.eventually(SOON, "it is discarded", discarded).await;
 
     assert!(!doctor().contains("event-unjudged"), "{}", doctor());
 }
