@@ -66,7 +66,7 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
         world.purchase(order).await.unwrap();
     }
     scene.control_aside(&["up", ROCKETMQ]).await;
-    world.eventually_finished(2 * DEADLINE, KILLED).await;
+    world.eventually_finished(DEADLINE, KILLED).await;
     scene.control_aside(&["down", ROCKETMQ]).await;
     scene.control_aside(&["up", ROCKETMQ]).await;
     for order in KILLED + 1..=ORDERS {
