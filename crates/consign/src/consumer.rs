@@ -211,6 +211,7 @@ where
             let idle = self.working.is_empty() && self.lanes.idle();
             let wanted = !full && one_at.is_none_or(|moment| idle && moment <= Instant::now());
             let limit = if one_at.is_some() { 1 } else { self.worker.settings.batch };
+            // Not biased: some parked delivery may be due all the time, and wait for one that is still in the queue.
             tokio::select! {
                 Some(finished) = self.working.next(), if !self.working.is_empty() => self.finished(finished),
                 delivery = source.next(), if !ended && (wanted || !full && source.holds_up_others()) => match delivery {

@@ -97,7 +97,9 @@ impl<D: Draw> Relay<D> {
     fn spare(&mut self, now: Monotonic, settlement: Settlement) -> Settlement {
         let skips = self.settings.order == Order::PerAggregate { dead: DeadHead::Skip };
         let why = match settlement.to() {
-            Transition::Dead { reason } if !skips && !self.unreadable.is_at_fault(now, self.sent_at) => {
+            Transition::Dead { reason }
+                if !skips && !self.unreadable.is_at_fault(settlement.id(), now, self.sent_at) =>
+            {
                 reason.clone()
             }
             Transition::Dead { .. }

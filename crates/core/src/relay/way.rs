@@ -111,6 +111,10 @@ impl Way {
     /// An event failed in a way that speaks against it, unless the way is to blame.
     pub(super) fn failed(&mut self, now: Monotonic, flight: &Flight, why: &str) -> Blame {
         let event = &flight.pending.event;
+        // An owner may hold a row twice. The end of the older try would date its trouble back, behind successes of others.
+        if self.failed.get(&event.id).is_some_and(|failed| flight.started < failed.last) {
+            return Blame::Nobody;
+        }
         if self.failed.len() >= FAILED_MAX {
             self.failed.clear();
         }

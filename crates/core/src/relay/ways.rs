@@ -37,6 +37,13 @@ pub(super) struct Ways {
     pausing: bool,
 }
 
+/// True also when a success came right behind the first failure. A relay dates it back by the time that its question took, so
+/// to the one that waits for a success it may have come before.
+fn may_seem_open(trouble: &Trouble) -> bool {
+    const CLOSE: Duration = Duration::from_millis(100);
+    trouble.succeeded.is_none_or(|ago| ago + CLOSE > trouble.since)
+}
+
 impl Ways {
     pub(super) fn new(now: Monotonic) -> Self {
         Self {
@@ -167,7 +174,7 @@ impl Ways {
         self.asked_at = Some(now);
         let (asked_at, heard) = &self.heard;
         for way in self.known.values().flat_map(BTreeMap::values).filter(|_| !heard.is_empty()) {
-            let open = heard.get(&way.scope).filter(|trouble| trouble.is_open());
+            let open = heard.get(&way.scope).filter(|trouble| may_seem_open(trouble));
             if let (Some(trouble), Some(success)) = (open, way.succeeded_at)
                 && success >= asked_at.minus(trouble.since)
             {
