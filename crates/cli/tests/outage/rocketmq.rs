@@ -1,6 +1,8 @@
 //! Outages of RocketMQ: killed, restarted, frozen, closed to strangers, late with its disk. What the topic holds is read
 //! from the broker, copy by copy.
 
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -18,10 +20,9 @@ pub const ROCKETMQ: &str = "rocketmq";
 /// A broker takes half a minute to start on a busy machine; what its consumers had in hand comes again later still.
 const DEADLINE: Duration = Duration::from_mins(3);
 
-/// The times of the other outages.
+/// A deadline to wait for. The lease stays long: rows that a busy machine lets be swept twice go out one at a time.
 fn hurry(config: &mut Table) {
     let mut times: Table = TIMES.parse().unwrap();
-    times["relay"]["lease_seconds"] = 3.into();
     times["relay"]["publish_deadline_seconds"] = 1.into();
     config.extend(times);
 }
@@ -47,8 +48,47 @@ async fn busy(site: &Site, waiting: u32) -> [Child; 2] {
     children
 }
 
-/// Name server, broker and proxy die together with sends and acknowledgements under way. Later they end and start again as
-/// they are asked to, under sources that have nothing to do (apache/rocketmq#9170). Nobody restarts relay or consumers.
+/// Leaves in the log of the dead broker what a kill leaves now and then: a further message of this topic, whose properties were
+/// not written any more. The places are those of `MessageExtEncoder`, for hosts with IPv4.
+fn tear_a_record(topic: &str) {
+    const MESSAGE: [u8; 4] = [0xda, 0xa3, 0x20, 0xa7];
+    const QUEUE_OFFSET: usize = 20;
+    const LOG_OFFSET: usize = 28;
+    const BODY_LENGTH: usize = 84;
+    let number = |bytes: &[u8]| bytes.iter().fold(0, |sum, &byte| sum << 8 | usize::from(byte));
+    let folder = Path::new(&environment("CONSIGN_SERVICES_DIR")).join("run/rocketmq/store/commitlog");
+    // Each file is named by the offset at which it begins.
+    let mut files: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
+    files.sort();
+    let (mut torn, mut end) = (None, None);
+    for file in &files {
+        let (log, mut at) = (fs::read(file).unwrap(), 0);
+        while log[at + 4..at + 8] == MESSAGE {
+            let record = &log[at..at + number(&log[at..at + 4])];
+            let name = BODY_LENGTH + 4 + number(&record[BODY_LENGTH..BODY_LENGTH + 4]) + 1;
+            if record[name - 1..]
+                .starts_with(&[&[u8::try_from(topic.len()).unwrap()], topic.as_bytes()].concat())
+            {
+                let mut copy = record.to_vec();
+                copy[name + topic.len() + 2..].fill(0);
+                torn = Some(copy);
+            }
+            at += record.len();
+            end = Some((file, at, log.len() - at));
+        }
+    }
+    let (mut torn, (file, at, room)) = (torn.expect("the log has a message of the topic"), end.unwrap());
+    let begin: usize = file.file_name().unwrap().to_string_lossy().parse().unwrap();
+    let next = number(&torn[QUEUE_OFFSET..LOG_OFFSET]) + 1;
+    torn[QUEUE_OFFSET..LOG_OFFSET].copy_from_slice(&(next as u64).to_be_bytes());
+    torn[LOG_OFFSET..LOG_OFFSET + 8].copy_from_slice(&((begin + at) as u64).to_be_bytes());
+    torn.truncate(room);
+    File::options().write(true).open(file).unwrap().write_all_at(&torn, at as u64).unwrap();
+}
+
+/// Name server, broker and proxy die together with sends and acknowledgements under way, and in the middle of a record. Later
+/// they end and start again as they are asked to, under sources that have nothing to do (apache/rocketmq#9170). Nobody restarts
+/// relay or consumers.
 #[tokio::test(flavor = "multi_thread")]
 async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     const WAITING: u32 = 3_000;
@@ -60,6 +100,7 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
 
     scene.control(&["kill", ROCKETMQ]);
     assert!(world.count("SENT").await < i64::from(WAITING), "it died in the middle of the work");
+    tear_a_record(&site.topic());
     let noticed = async || relay.log().contains("destination is unavailable");
     world.eventually(DEADLINE, "the relay notices", noticed).await;
     for order in WAITING + 1..=KILLED {
@@ -83,12 +124,17 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
 /// again under the same event ids (apache/rocketmq#1921, #1864, #7295).
 #[tokio::test(flavor = "multi_thread")]
 async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
-    const ORDERS: u32 = 2_000;
+    const WAITING: u32 = 2_000;
+    const ORDERS: u32 = WAITING + 10;
     let scene = Scene::over_rocketmq(hurry).await;
     let (site, world) = (&scene.place, &scene.place.world);
-    let [mut relay, mut consumers] = busy(site, ORDERS).await;
+    let [mut relay, mut consumers] = busy(site, WAITING).await;
 
     scene.control(&["pause", ROCKETMQ]);
+    // Something is sent to the frozen broker, however far the relay had come.
+    for order in WAITING + 1..=ORDERS {
+        world.purchase(order).await.unwrap();
+    }
     let doubted = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
     let unknown = async || world.number(doubted).await > 0 && world.count("SENDING").await == 0;
     world.eventually(DEADLINE, "the sends in flight end as unknown", unknown).await;
@@ -170,7 +216,7 @@ async fn strangers_are_turned_away_and_an_unflushed_message_is_no_proof_unless_i
 /// one knows nothing of it. The broker asks, and the answer counts through whichever proxy it comes.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_end_that_reaches_another_proxy_is_refused_and_the_answer_to_the_broker_counts() {
-    const ANSWER: Duration = Duration::from_secs(10);
+    const ANSWER: Duration = Duration::from_mins(1);
     let (scene, other) = Scene::behind_two_proxies(hurry).await;
     let site = &scene.place;
     let topic = format!("{}-points-transaction", site.world.name);

@@ -29,6 +29,7 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRunt
             "set enablePopBufferMerge=true at the broker",
         ));
     }
+    findings.extend(torn_record(&subject, settings));
     if settings.flag("autoCreateSubscriptionGroup") != Some(false) {
         findings.push(Finding::warning(
             "group-auto-create",
@@ -40,6 +41,31 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRunt
         ));
     }
     findings
+}
+
+/// A recovery checks the body of a record and not its properties, which are written last and hold the message id. Told to check
+/// all of it, it cuts the log at the first record without that checksum (`checkMessageAndReturnSize` of `CommitLog`): hence two
+/// steps.
+fn torn_record(subject: &str, settings: &BrokerSettings) -> Option<Finding> {
+    let is_on = |name| settings.flag(name) == Some(true);
+    let fix = match (is_on("enabledAppendPropCRC"), is_on("forceVerifyPropCRC")) {
+        (true, true) => return None,
+        (false, _) => {
+            "set enabledAppendPropCRC=true and for now forceVerifyPropCRC=false at the broker, then restart it; doctor then names \
+             the second step"
+        }
+        (true, false) => {
+            "wait until the broker has deleted all that it stored without enabledAppendPropCRC (fileReservedTime), or its \
+             next start cuts the log there; then set forceVerifyPropCRC=true"
+        }
+    };
+    Some(Finding::warning(
+        "torn-record",
+        subject,
+        "a broker that dies while it writes a message may keep it without its id and headers; the relay sends it again, and a \
+         consumer whose business key is the message id applies both",
+        fix,
+    ))
 }
 
 /// What a disk that fills up does to messages.
@@ -172,7 +198,8 @@ mod tests {
 
     use super::*;
 
-    const CLOSED: &str = "autoCreateSubscriptionGroup=false\nenablePopBufferMerge=true\n";
+    const CLOSED: &str = "autoCreateSubscriptionGroup=false\nenablePopBufferMerge=true\n\
+                          enabledAppendPropCRC=true\nforceVerifyPropCRC=true\n";
 
     const CURRENT: Option<ServerVersion> = Some(ServerVersion { major: 5, minor: 3, patch: 3 });
     const SAFE: &str = "flushDiskType=SYNC_FLUSH\nbrokerRole=SYNC_MASTER\ninSyncReplicas=2\n";
@@ -246,6 +273,26 @@ mod tests {
         }
     }
 
+    /// Whoever has the checksum verified before it is written loses the log at the next start.
+    #[test]
+    fn records_that_may_be_torn_are_a_warning_whose_fix_has_them_summed_before_they_are_checked() {
+        let fixes = |lines: &str| {
+            let settings = BrokerSettings::from_lines(lines);
+            torn_record("a", &settings).map(|finding| finding.fix).unwrap_or_default()
+        };
+
+        for lines in ["", "forceVerifyPropCRC=true"] {
+            let fix = fixes(lines);
+            assert!(
+                fix.contains("enabledAppendPropCRC=true") && fix.contains("forceVerifyPropCRC=false"),
+                "{fix}"
+            );
+            assert!(!fix.contains("forceVerifyPropCRC=true"), "{fix}");
+        }
+        assert!(fixes("enabledAppendPropCRC=true").contains("forceVerifyPropCRC=true"));
+        assert_eq!(fixes(CLOSED), "");
+    }
+
     /// Tests of ours failed on a disk that was 94 % full, each in its own words.
     #[test]
     fn a_disk_that_fills_up_is_a_warning_before_it_is_an_error() {
@@ -274,7 +321,7 @@ mod tests {
         #[test]
         fn deliveries_kept_in_rocksdb_are_not_lost_with_a_consumer() {
             let rocksdb =
-                format!("{SAFE}autoCreateSubscriptionGroup=false\npopConsumerKVServiceEnable=true\n");
+                format!("{SAFE}{CLOSED}enablePopBufferMerge=false\npopConsumerKVServiceEnable=true\n");
 
             assert_eq!(problems(&rocksdb, CURRENT), []);
         }
@@ -283,7 +330,7 @@ mod tests {
         /// apache/rocketmq#6540). A group that its first consumer creates is not ordered (apache/rocketmq#8154).
         #[test]
         fn groups_created_by_accident_are_a_warning_and_topics_are_none() {
-            let settings = format!("{SAFE}enablePopBufferMerge=true\n");
+            let settings = format!("{SAFE}{}", CLOSED.replace("autoCreateSubscriptionGroup=false", ""));
             let open = format!("{settings}autoCreateTopicEnable=true\nautoCreateSubscriptionGroup=true");
 
             assert_eq!(problems(&open, CURRENT), [("group-auto-create", Severity::Warning)]);
