@@ -21,8 +21,8 @@ use tokio::time::{Instant, sleep_until};
 use super::health::Health;
 use super::{Dashboard, HOME, real, store_of};
 
-/// How long a question rests at least, and how many times as long as its answer took: asking costs a hundredth of a connection at
-/// most.
+/// How long a question rests at least, and how many times as long as its answers take: asking costs about a hundredth of a
+/// connection at most.
 const REST: (Duration, u32) = (Duration::from_secs(5), 100);
 /// The same while something is not ready, which does not last, and which a deployment waits for.
 const REST_UNREADY: (Duration, u32) = (Duration::from_secs(1), 1);
@@ -36,6 +36,19 @@ struct Question {
     /// One for each number of the answer, in its order.
     gauges: Vec<Arc<Gauge>>,
     due: Instant,
+    pace: Pace,
+}
+
+/// How long the answer before took.
+#[derive(Default)]
+struct Pace(Duration);
+
+impl Pace {
+    /// The rest after an answer. The quicker of the last two counts: one stall of 2 s would leave a gauge stale for 200.
+    fn rest(&mut self, took: Duration, (least, times): (Duration, u32)) -> Duration {
+        let before = std::mem::replace(&mut self.0, took);
+        least.max(took.min(before) * times)
+    }
 }
 
 enum Ask {
@@ -182,7 +195,7 @@ async fn sample(place: &str, mut questions: Vec<Question>, dashboard: &Dashboard
 
 impl Question {
     fn new(ask: Ask, gauges: Vec<Arc<Gauge>>) -> Self {
-        Self { ask, gauges, due: Instant::now() }
+        Self { ask, gauges, due: Instant::now(), pace: Pace::default() }
     }
 
     /// Asks, and rests. A number that is not in the answer is unknown. False when the place does not answer at all.
@@ -192,10 +205,10 @@ impl Question {
         if matches!(answer, Err(Silence::Away)) {
             return false;
         }
-        let (least, times) = if self.ask.is_ready(&answer, health) { REST } else { REST_UNREADY };
+        let rest = if self.ask.is_ready(&answer, health) { REST } else { REST_UNREADY };
         let numbers = answer.unwrap_or_default().into_iter().chain(std::iter::repeat(None));
         self.gauges.iter().zip(numbers).for_each(|(gauge, number)| gauge.set(number));
-        self.due = Instant::now() + least.max(asked.elapsed() * times);
+        self.due = Instant::now() + self.pace.rest(asked.elapsed(), rest);
         true
     }
 
@@ -274,4 +287,19 @@ impl Ask {
 #[expect(clippy::unnecessary_wraps, reason = "gauges take numbers that may be unknown")]
 const fn number(count: u64) -> Option<f64> {
     Some(real(count))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_question_rests_long_while_its_answers_are_slow_but_not_for_one_stall() {
+        let mut pace = Pace::default();
+
+        let rests = [10, 2_000, 10, 2_000, 3_000, 3_000, 10]
+            .map(|millis| pace.rest(Duration::from_millis(millis), REST).as_secs());
+
+        assert_eq!(rests, [5, 5, 5, 5, 200, 300, 5]);
+    }
 }
