@@ -54,6 +54,52 @@ pub struct Rendering<'a> {
     placeholders: usize,
 }
 
+/// A statement that lacks only the lengths of its lists. It is read once, however many lengths are needed.
+#[derive(Debug, Default)]
+pub(crate) struct Draft {
+    text: String,
+    /// Each with its place in the text.
+    repeats: Vec<(usize, Repeat)>,
+}
+
+#[derive(Debug)]
+enum Repeat {
+    Placeholder,
+    Row { section: Draft, joiner: String },
+}
+
+impl Draft {
+    /// The statement for so many rows, and so many placeholders in each list.
+    pub(crate) fn sized(&self, rows: usize, placeholders: usize) -> String {
+        let mut out = self.filled(rows, placeholders);
+        out.truncate(out.trim_end().trim_end_matches(';').len());
+        out
+    }
+
+    fn filled(&self, rows: usize, placeholders: usize) -> String {
+        let (mut out, mut from) = (String::new(), 0);
+        for (at, repeat) in &self.repeats {
+            out.push_str(&self.text[from..*at]);
+            from = *at;
+            out.push_str(&match repeat {
+                Repeat::Placeholder => joined("?", ", ", placeholders),
+                Repeat::Row { section, joiner } => joined(&section.filled(rows, placeholders), joiner, rows),
+            });
+        }
+        out + &self.text[from..]
+    }
+
+    fn repeat(&mut self, repeat: Repeat) {
+        self.repeats.push((self.text.len(), repeat));
+    }
+}
+
+fn joined(item: &str, joiner: &str, times: usize) -> String {
+    let mut all = [item, joiner].concat().repeat(times);
+    all.truncate(all.len().saturating_sub(joiner.len()));
+    all
+}
+
 impl<'a> Rendering<'a> {
     /// A rendering that changes no name, for tables of consign's own. `quote` surrounds identifiers.
     pub fn new(quote: char) -> Self {
@@ -96,27 +142,31 @@ impl<'a> Rendering<'a> {
     }
 
     pub fn render(&self, text: &str) -> String {
-        let mut out = String::with_capacity(text.len());
-        let mut row: Option<(String, &str)> = None;
+        self.draft(text).sized(self.rows, self.placeholders)
+    }
+
+    /// Renders all but the lengths.
+    pub(crate) fn draft(&self, text: &str) -> Draft {
+        let mut out = Draft::default();
+        let mut row: Option<(Draft, &str)> = None;
         for line in text.lines() {
             let trimmed = line.trim();
             if let Some(joiner) = trimmed.strip_prefix("-- @row") {
-                row = Some((String::new(), if joiner.is_empty() { "," } else { joiner }));
+                row = Some((Draft::default(), if joiner.is_empty() { "," } else { joiner }));
             } else if trimmed == "-- @end" {
                 let (section, joiner) = row.take().unwrap_or_default();
                 // Nothing is joined when none of its lines is taken.
-                if !section.is_empty() {
-                    out.push_str(&vec![section.as_str(); self.rows].join(joiner));
+                if !section.text.is_empty() {
+                    out.repeat(Repeat::Row { section, joiner: joiner.to_owned() });
                 }
             } else {
                 self.line(line, row.as_mut().map_or(&mut out, |(section, _)| section));
             }
         }
-        out.truncate(out.trim_end().trim_end_matches(';').len());
         out
     }
 
-    fn line(&self, line: &str, out: &mut String) {
+    fn line(&self, line: &str, out: &mut Draft) {
         let trimmed = line.trim_start();
         if let Some((condition, rest)) = directive(trimmed, "-- ?") {
             if self.holds(condition) {
@@ -146,7 +196,7 @@ impl<'a> Rendering<'a> {
     }
 
     /// Copies one line, replacing quoted identifiers. Files keep strings and comments within a line.
-    fn tokens(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut String) {
+    fn tokens(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
         let mut rest = line;
         while let Some(next) = rest.chars().next() {
             let length = if next == self.quote || next == '\'' {
@@ -158,23 +208,26 @@ impl<'a> Rendering<'a> {
             } else if rest.starts_with("IN (?)") {
                 "IN (?)".len()
             } else {
-                next.len_utf8()
+                // Up to where one of the above may begin.
+                let begins =
+                    |&byte: &u8| matches!(byte, b'\'' | b'-' | b'/' | b'I') || char::from(byte) == self.quote;
+                rest.as_bytes()[1..].iter().position(begins).map_or(rest.len(), |at| at + 1)
             };
             let (token, after) = rest.split_at(length);
             rest = after;
             if next == self.quote {
-                self.identifier(token, item, out);
+                self.identifier(token, item, &mut out.text);
             } else if next == '\'' {
-                self.text(token, out);
+                self.text(token, &mut out.text);
             } else if token == "IN (?)" {
-                out.push_str("IN (");
-                out.push_str(&vec!["?"; self.placeholders].join(", "));
-                out.push(')');
+                out.text.push_str("IN (");
+                out.repeat(Repeat::Placeholder);
+                out.text.push(')');
             } else if !token.starts_with("--") {
-                out.push_str(token);
+                out.text.push_str(token);
             }
         }
-        out.push('\n');
+        out.text.push('\n');
     }
 
     fn identifier(&self, token: &str, item: Option<(&str, &Identifier)>, out: &mut String) {
@@ -298,6 +351,15 @@ mod tests {
             one_line(&sql),
             "INSERT `t` (k , `a` , `b` ) VALUES (? , ? , ? ) ,(? , ? , ? ) AND k IN (?, ?, ?)"
         );
+    }
+
+    #[test]
+    fn one_draft_gives_every_length_also_of_a_list_in_a_row() {
+        let draft = Rendering::new('`').draft("SELECT 1\n-- @row OR\n k IN (?)\n-- @end\n;\n");
+
+        assert_eq!(one_line(&draft.sized(2, 2)), "SELECT 1 k IN (?, ?) OR k IN (?, ?)");
+        assert_eq!(one_line(&draft.sized(1, 1)), "SELECT 1 k IN (?)");
+        assert_eq!(one_line(&draft.sized(0, 1)), "SELECT 1");
     }
 
     #[test]

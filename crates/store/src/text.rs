@@ -102,7 +102,8 @@ impl ListText {
 
     /// The same as `rendering` has it.
     pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        let text = |size| Text::rendered(dialect, &rendering.clone().placeholders(size).rows(size), file);
+        let draft = rendering.draft(dialect.wording(file));
+        let text = |size| Text::written(dialect, draft.sized(size, size));
         Self(powers(LIST_MAX).map(text).collect())
     }
 
@@ -119,7 +120,8 @@ pub(crate) struct RowsText(Vec<Text>);
 impl RowsText {
     /// Renders `file` as `rendering` has it.
     pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        let text = |size| Text::rendered(dialect, &rendering.clone().rows(size), file);
+        let draft = rendering.draft(dialect.wording(file));
+        let text = |size| Text::written(dialect, draft.sized(size, 1));
         Self(powers(ROWS_MAX).map(text).collect())
     }
 

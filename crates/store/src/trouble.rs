@@ -121,20 +121,13 @@ async fn all_waiting(
 ) -> Result<Option<Vec<(String, u64)>>, UnitError> {
     /// As in the file.
     const LIMIT: u64 = 10_000;
-    let mut all = Vec::new();
-    for sending in [false, true] {
-        let words = [("sending", sending)];
-        let text = Text::with_words(session.dialect(), OUTBOX_WAITING, mapping.names(), shape, words);
-        let types = match waiting_types(session, text).await {
-            Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => return Ok(None),
-            types => types?,
-        };
-        if types.iter().map(|(_, waiting)| waiting).sum::<u64>() >= LIMIT {
-            return Ok(None);
-        }
-        all.extend(types);
+    let words = [("sending", true)];
+    let text = Text::with_words(session.dialect(), OUTBOX_WAITING, mapping.names(), shape, words);
+    match waiting_types(session, text).await {
+        Ok(types) => Ok((types.iter().map(|(_, waiting)| waiting).sum::<u64>() < LIMIT).then_some(types)),
+        Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(None),
+        Err(error) => Err(error),
     }
-    Ok(Some(all))
 }
 
 fn finding(trouble: &Trouble) -> Finding {

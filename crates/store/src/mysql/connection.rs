@@ -265,7 +265,7 @@ impl Database {
 
     /// A connection outside the pools, ready for use, for work that may take long.
     pub(crate) async fn dedicated(&self) -> Result<MySqlConnection, StoreError> {
-        let limit = CLEANUP_LIMIT;
+        let limit = self.general.options().get_acquire_timeout();
         let connect = async {
             let mut connection = self.options.connect().await?;
             prepare_session(&mut connection).await?;
