@@ -93,6 +93,7 @@ faults! {
     RefusedStatuses "refused-statuses" "The store refuses to mark some events SENT or DEAD, until somebody mends the table.",
     BrokenHandlers "broken-handlers" "What every handler needs is missing for a while, such as a column: all deliveries are refused alike.",
     OldRelays "old-relays" "Beside owners run relays of a release that knows no lease on an outbox.",
+    EarlySweeps "early-sweeps" "In ordered mode the database's clock jumps by a lease right before a sweep, which takes rows from living relays.",
 }
 
 /// Which faults may happen.
@@ -108,6 +109,7 @@ impl Faults {
         const OF_TABLES: u64 = 0x7461_626c_6573;
         const OF_HANDLERS: u64 = 0x6861_6e64_6c65;
         const OF_RELEASES: u64 = 0x7265_6c65_6173;
+        const OF_SWEEPS: u64 = 0x7377_6565_7073;
         if draw.chance(3) {
             return Self::NONE;
         }
@@ -120,6 +122,7 @@ impl Faults {
         faults.0[Fault::RefusedStatuses as usize] = Seeded::new(seed ^ OF_TABLES).chance(5);
         faults.0[Fault::BrokenHandlers as usize] = Seeded::new(seed ^ OF_HANDLERS).chance(15);
         faults.0[Fault::OldRelays as usize] = Seeded::new(seed ^ OF_RELEASES).chance(10);
+        faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
         faults
     }
 

@@ -255,6 +255,30 @@ impl World {
             self.step();
         }
         self.heal();
+        loop {
+            self.work_off();
+            let open: Vec<bool> = self.store.rows().iter().map(|row| !row.ended()).collect();
+            self.stop_relays();
+            if !self.sound() || !self.has_freed(&open) {
+                break;
+            }
+            self.finishing = false;
+            (0..self.slots.len()).for_each(|relay| self.start(relay));
+        }
+        if self.sound() {
+            self.check_at_the_end();
+        }
+        self.settle_consumers();
+    }
+
+    /// True when a relay that drained has ended one of the `open` rows, and another waits behind it: a further relay must take that.
+    fn has_freed(&self, open: &[bool]) -> bool {
+        let mut waiting = (0..open.len()).filter(|&number| !self.store.ended(number));
+        waiting.any(|number| self.store.before(number).any(|row| row.ended() && open[row.number]))
+    }
+
+    /// Runs until nothing more can become of any row or delivery.
+    fn work_off(&mut self) {
         let bound = self.book.now.plus(LIVENESS_BOUND);
         while self.sound() && !self.drained() {
             if self.book.now >= bound {
@@ -267,7 +291,6 @@ impl World {
             }
             self.step();
         }
-        self.finish();
     }
 
     /// What it came to, also when something in it panicked.
@@ -375,8 +398,8 @@ impl World {
         there.filter(|success| success.row != row.number).any(|success| success.at >= since)
     }
 
-    /// Drains every relay and gives the last account.
-    fn finish(&mut self) {
+    /// Drains every relay.
+    fn stop_relays(&mut self) {
         let bound = self.book.now.plus(self.options.settings.drain).plus(Duration::from_mins(1));
         self.finishing = true;
         for relay in 0..self.slots.len() {
@@ -389,10 +412,6 @@ impl World {
             require!(self.book, "L6", None, now < bound, "a relay does not stop");
             self.step();
         }
-        if self.sound() {
-            self.check_at_the_end();
-        }
-        self.settle_consumers();
     }
 
     /// What relays published last is consumed, and the consumers give their account.

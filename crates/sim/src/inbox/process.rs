@@ -226,12 +226,10 @@ impl Consumers {
         }
     }
 
-    /// What waits in the database comes before what waits in the queue, but for a consumer that pauses: nobody knows where the
-    /// delivery is that ends its pause.
+    /// Chance chooses between the database and the queue, as the `select!` of the shipped consumer does.
     fn next(&mut self, process: usize) -> Option<(Delivery<AnyReceiptHere>, Option<Wait>)> {
         let here = &mut self.processes[process];
-        let pauses = here.worker.as_ref().is_some_and(|worker| worker.wants_one_at().is_some());
-        let queue_first = pauses && self.shared.state().draw.chance(50);
+        let queue_first = !here.ready.is_empty() && self.shared.state().draw.chance(50);
         let from_queue = || Some((AnyReceipt::from_broker(next_delivery(&self.shared, process)?), None));
         if let Some(delivery) = queue_first.then(from_queue).flatten() {
             return Some(delivery);

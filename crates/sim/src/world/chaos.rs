@@ -1,6 +1,8 @@
 //! What goes wrong with whole processes, connections, destinations and clocks.
 
-use consign_core::relay::Input;
+use std::time::Duration;
+
+use consign_core::relay::{Input, Order};
 
 use crate::options::{Fault, Options, millis};
 use crate::trace::Actor;
@@ -103,6 +105,18 @@ impl World {
 
     fn jump(&mut self) {
         let (forwards, span) = (self.draw.chance(60), self.span(10_000));
+        self.jump_by(forwards, span);
+    }
+
+    /// So a relay loses the head of a chain whose lease lasts by its own clock. Jumps at any moment do that too seldom. Worlds
+    /// without chains are spared, since a jump excuses them from I26 and I29.
+    pub(super) fn jump_before_a_sweep(&mut self) {
+        if self.options.settings.order != Order::Competing && self.strikes(Fault::EarlySweeps, 60) {
+            self.jump_by(true, self.options.settings.lease);
+        }
+    }
+
+    fn jump_by(&mut self, forwards: bool, span: Duration) {
         self.store.jump(forwards, span);
         let what = if forwards { "clock jumps forwards" } else { "clock jumps backwards" };
         self.book.note(Actor::Store, what, None, span.as_secs());

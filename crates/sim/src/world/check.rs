@@ -182,6 +182,7 @@ impl World {
             return;
         };
         let (landed, published) = (lease.landed, lease.published);
+        let repeated = std::mem::replace(&mut lease.settled, true);
         let malformed = self.store.row(number).nature == Nature::Malformed;
         match settlement.to() {
             Transition::Sent(_) => {
@@ -211,10 +212,14 @@ impl World {
                 let blameless = matches!(landed, Some(Landed::Refused | Landed::Blameless | Landed::Shared));
                 require!(self.book, "I10", row, !blameless, "DEAD after {landed:?}: {reason}");
                 self.slots[relay].memory.give_up(number, token);
-                // A settle that is repeated may find that people have requeued the row meanwhile.
+                // People may have requeued the row meanwhile. A verdict is judged when it first goes out: by the time it is
+                // repeated, the row may have failed anew under another token.
                 let Row { token: claim, read, .. } = *self.store.row(number);
                 let own = claim.or(read) == Some(token);
-                if own && matches!(landed, Some(Landed::Unroutable | Landed::Rejected | Landed::Unknown)) {
+                if own
+                    && !repeated
+                    && matches!(landed, Some(Landed::Unroutable | Landed::Rejected | Landed::Unknown))
+                {
                     self.check_blame(relay, number);
                 }
             }

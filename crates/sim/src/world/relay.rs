@@ -48,6 +48,7 @@ pub(super) struct Flight {
 
 /// A row that a process holds a lease on, as far as it can know.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states of one thing")]
 pub(super) struct Lease {
     pub row: usize,
     pub token: u128,
@@ -60,6 +61,8 @@ pub(super) struct Lease {
     pub flying: bool,
     pub published: bool,
     pub landed: Option<Landed>,
+    /// A settlement under it has gone out.
+    pub settled: bool,
 }
 
 /// How the last publish of a lease ended.
@@ -348,7 +351,9 @@ impl World {
                 for (row, claim) in whole.chain(malformed) {
                     let (flying, published, landed) = (false, false, None);
                     let read = slot.owning.has_read(row, token);
-                    slot.leases.push(Lease { row, token, claim, ends, read, flying, published, landed });
+                    let lease =
+                        Lease { row, token, claim, ends, read, flying, published, landed, settled: false };
+                    slot.leases.push(lease);
                     self.book.note(Actor::Relay(relay), "has claimed", Some(row), 0);
                 }
             }

@@ -145,6 +145,7 @@ impl World {
                 Input::Settled(batch, answers)
             }
             Work::Sweep(request) => {
+                self.jump_before_a_sweep();
                 self.check_sweep();
                 Input::Swept(self.store.sweep(&mut self.book, request))
             }

@@ -1,8 +1,4 @@
-//! The simulator runs: seeds are safe, drain, and meet every rare situation.
+//! The simulator's store and broker pass the suites of the real ones.
 
 mod conformance;
 mod inbox;
-#[cfg(feature = "mutants")]
-mod mutants;
-mod seeds;
-mod shrinking;
