@@ -147,6 +147,18 @@ impl Fleet {
         Ok(())
     }
 
+    /// Waits until the process in the slot says that it runs; whether it did before the deadline.
+    pub async fn came_up(&self, slot: usize, deadline: Duration) -> Result<bool> {
+        let end = Instant::now() + deadline;
+        while !String::from_utf8_lossy(&std::fs::read(&self.slots[slot].log)?).contains(" running ") {
+            if Instant::now() >= end {
+                return Ok(false);
+            }
+            sleep(LOOK_EVERY).await;
+        }
+        Ok(true)
+    }
+
     /// Sends a signal to one process.
     pub fn signal(&self, slot: usize, signal: Signal) -> Result<()> {
         Ok(kill_process(Pid::from_child(&self.slots[slot].process), signal)?)

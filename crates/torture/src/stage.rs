@@ -217,9 +217,9 @@ impl Stage {
         self.fleet.slot_of(&String::from_utf8_lossy(&name))
     }
 
-    /// How many events may still be granted.
+    /// How many events of the round are still to be granted.
     pub fn spare(&self) -> u64 {
-        self.events - self.load.granted()
+        self.events.saturating_sub(self.load.granted())
     }
 
     /// Keeps configs and logs beyond the end of this run, to be looked at.

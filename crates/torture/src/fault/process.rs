@@ -11,7 +11,8 @@ use crate::stage::Stage;
 
 /// How long a process may take to reach its failpoint, or to drain.
 const EFFECT_LIMIT: Duration = Duration::from_mins(1);
-/// Events that are written for a failpoint, again and again until it is reached.
+/// Events that are written for a failpoint, again and again until it is reached, also beyond those of the round: how long
+/// that takes is a matter of luck and of the machine.
 const FOOD: u64 = 10;
 /// Longer than the leases of two seconds on rows, and of three on the outbox.
 const FROZEN: Duration = Duration::from_millis(3500);
@@ -105,13 +106,15 @@ async fn feed(stage: &mut Stage, slot: usize, limit: Duration) -> Result<bool> {
         if stage.fleet.aborted(slot, MEAL).await? {
             return Ok(true);
         }
-        stage.load.grant(FOOD.min(stage.spare()), MEAL);
+        stage.load.grant(FOOD, MEAL);
     }
     Ok(false)
 }
 
 pub async fn terminate(stage: &mut Stage, role: Role) -> Result<()> {
     let slot = victim(stage, role).await;
+    // A process that has only just started has nothing in hand, and the signal kills it.
+    ensure!(stage.fleet.came_up(slot, EFFECT_LIMIT).await?, "it does not run after {EFFECT_LIMIT:?}");
     stage.fleet.signal(slot, Signal::TERM)?;
     let status = stage.fleet.ended(slot, EFFECT_LIMIT).await?;
     let status = status.ok_or_else(|| anyhow::anyhow!("it still runs {EFFECT_LIMIT:?} after SIGTERM"))?;
