@@ -42,7 +42,7 @@ usage: cargo xtask <command>
         `up` and `fetch` without a name mean what the tests need: mysql mariadb rabbitmq rabbitmq4
 
   test [--only STEP]... [--keep] [-- ARG...]
-        services, then the steps fmt, tidy, deny, clippy, test, sim, torture; ARGs go to `cargo test`;
+        services, then the steps fmt, tidy, deny, clippy, features, test, sim, torture; ARGs go to `cargo test`;
         --keep leaves running the servers that this run started
   model [--ci | --full] [--json] [--trace GUARD]
         looks at every state of the protocol models, and takes each of their guards away once

@@ -12,22 +12,13 @@ use crate::workspace;
 /// Seeds of one run.
 const SEEDS: u64 = 100_000;
 
-/// Runs the simulator's tests in its profile, over seeds that move with the commit.
+/// Runs the simulator in its profile, over seeds that move with the commit.
 pub fn run() -> Result<()> {
     let seeds = seeds(&commit())?;
     println!("seeds {seeds:?}, by the commit; one alone: consign sim --replay SEED");
     let mut cargo = workspace::cargo();
-    cargo.args([
-        "test",
-        "-p",
-        "consign-sim",
-        "--profile",
-        "sim",
-        "--features",
-        "mutants",
-        "--",
-        "--nocapture",
-    ]);
+    cargo.args(["test", "-p", "consign-sim", "--test", "runs", "--profile", "sim", "--features", "mutants"]);
+    cargo.args(["--", "--nocapture"]);
     cargo.env("CONSIGN_SIM_SEEDS", format!("{}..{}", seeds.start, seeds.end));
     let status = cargo.status().context("cannot run the simulator")?;
     if !status.success() {

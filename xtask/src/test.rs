@@ -1,39 +1,43 @@
 //! `cargo xtask test`: brings up the servers, runs every check that CI runs, and sums up.
 
 mod alerts;
+mod build;
 mod languages;
 mod programs;
+mod scratch;
 mod servers;
+mod summary;
 
 use std::process::{Command, ExitCode};
 use std::thread;
-use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use rustix::process::nice;
 
 use crate::services;
 use crate::services::catalog::Service;
 use crate::services::site::{FLUSH, Site};
 use crate::{dependencies, simulate, tidy, torture, workspace};
-use programs::{Environment, Finished};
+pub use build::{Build, FEATURES};
+use programs::{Environment, Program};
 pub use programs::{LAUNCH, launch};
+use scratch::Scratch;
 use servers::Servers;
-
-/// The end-to-end tests crash the program at named points and play its collector, which only these features allow.
-pub const FEATURES: &str = "consign-cli/failpoints,consign-cli/otel";
+use summary::Summary;
 
 /// What applications choose of the library, each choice compiled by itself. Together, features hide what one of them lacks.
 const CHOICES: [&str; 7] =
     ["mysql,http,api", "mysql", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
 
 /// The names of the steps on the command line.
-const STEPS: &str = "fmt tidy deny clippy test browser sim torture";
+const STEPS: &str = "fmt tidy deny clippy features test browser sim torture";
 /// A tenth of a busy core, so that tests keep their pace. At 19, the least there is, a thread of RocketMQ that never rests
 /// (`services/rocketmq.rs`) would get as much of what tests leave.
 const GIVING_WAY: i32 = 10;
 /// Events of the torture that is a step.
 const TORTURE_EVENTS: &str = "10000";
+/// What it breaks. It takes them over from the tests that break servers, also where the other tests use those of the environment.
+const TORTURED: [Service; 2] = [Service::Mysql, Service::Rabbitmq4];
 
 /// The steps, in their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +46,7 @@ enum Step {
     Tidy,
     Deny,
     Clippy,
+    Features,
     Test,
     /// A part of the tests that needs no server.
     Browser,
@@ -50,11 +55,12 @@ enum Step {
 }
 
 impl Step {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
         Self::Clippy,
+        Self::Features,
         Self::Test,
         Self::Browser,
         Self::Simulate,
@@ -67,6 +73,7 @@ impl Step {
             Self::Tidy => "tidy",
             Self::Deny => "deny",
             Self::Clippy => "clippy",
+            Self::Features => "features",
             Self::Test => "test",
             Self::Browser => "browser",
             Self::Simulate => "sim",
@@ -120,6 +127,11 @@ impl Options {
         if knows { &["--features", FEATURES] } else { &[] }
     }
 
+    /// Who chooses tests, or steps that need not all of them, pays for no more than these.
+    fn build(&self) -> Build {
+        if self.for_cargo_test.is_empty() && self.includes(Step::Test) { Build::Linted } else { Build::Plain }
+    }
+
     /// Without `--only` every step; who chooses tests gets these alone.
     fn includes(&self, step: Step) -> bool {
         let every = self.only.is_empty() && (step == Step::Test || self.for_cargo_test.is_empty());
@@ -132,8 +144,9 @@ type Check = (Step, fn() -> Result<()>);
 
 /// Quick, so that who forgot them hears of it at once.
 const EARLY: [Check; 2] = [(Step::Format, format), (Step::Tidy, tidy::check)];
-/// They need no server and whole cores: they fill the time in which tests wait.
-const ASIDE: [Check; 2] = [(Step::Clippy, clippy), (Step::Simulate, simulate::run)];
+/// They need no server and whole cores: they fill the time in which tests wait. Each has a thread, since each compiles one crate
+/// after the other.
+const ASIDE: [Check; 2] = [(Step::Simulate, simulate::run), (Step::Features, features)];
 
 /// Runs `cargo xtask test`.
 pub fn run(words: &[&str]) -> Result<ExitCode> {
@@ -149,51 +162,70 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         });
         summary.warnings = unchecked;
     }
-    let aside: Vec<Check> = chosen(ASIDE).collect();
-    let mut servers = Servers::default();
-    if options.includes(Step::Test) {
-        let mut site = Site::from_environment()?;
-        site.flushes = false;
-        let apart = site.apart();
-        if options.for_cargo_test.is_empty() {
-            let mut untested = None;
-            summary.time("alerts", || {
-                untested = alerts::test(&site)?;
-                Ok(())
-            });
-            summary.warnings.extend(untested);
-        }
-        tests(&options, (&site, &apart), &aside, &mut servers, &mut summary);
-        services::down(&apart, &Service::ALL)?;
-        if !options.keep_servers {
-            services::down(&site, &servers.started)?;
-        }
-    } else {
-        for check in aside {
-            summary.check(check);
-        }
-        if options.includes(Step::Browser) {
-            summary.check((Step::Browser, browser));
-        }
+    if options.includes(Step::Clippy) && options.build() == Build::Plain {
+        summary.check((Step::Clippy, clippy));
     }
-    // It has servers of this checkout for itself, also where the tests used others.
-    if options.includes(Step::Torture) && !servers.lack_mysql {
-        summary.check((Step::Torture, torture));
+    if options.includes(Step::Browser) && !options.includes(Step::Test) {
+        summary.check((Step::Browser, browser));
+    }
+    let mut servers = Servers::default();
+    if options.includes(Step::Test) || options.includes(Step::Torture) {
+        on_servers(&options, chosen(ASIDE).collect(), &mut servers, &mut summary)?;
+    } else {
+        chosen(ASIDE).for_each(|check| summary.check(check));
     }
     summary.print(&servers);
     Ok(if summary.has_failure() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// Starts the servers while the tests are compiled, then runs these, and the checks `aside` beside them.
-fn tests(
+/// The tests, then the torture, and the checks `aside` beside both.
+fn on_servers(
     options: &Options,
-    (site, apart): (&Site, &Site),
-    aside: &[Check],
+    aside: Vec<Check>,
     servers: &mut Servers,
     summary: &mut Summary,
-) {
+) -> Result<()> {
+    let mut site = Site::from_environment()?;
+    site.flushes = false;
+    let apart = site.apart();
+    let programs = options.includes(Step::Test).then(|| prepare(options, &site, servers, summary));
+    let mut beside: Vec<_> = aside.into_iter().map(|check| (check, Summary::default())).collect();
+    thread::scope(|scope| {
+        for (check, summary) in &mut beside {
+            scope.spawn(|| {
+                // This thread gives way, and so does all that it starts.
+                let _ = nice(GIVING_WAY);
+                summary.check(*check);
+            });
+        }
+        if let Some(programs) = programs {
+            test(programs, (&site, &apart), servers, summary);
+        }
+        // Servers take their time to end, and the torture need not wait for that.
+        let started = if options.keep_servers { &[] } else { &servers.started[..] };
+        let ending = scope.spawn(|| services::down(&site, started));
+        if options.includes(Step::Torture) && !servers.lack_mysql {
+            summary.check((Step::Torture, || torture(options.build(), &apart)));
+        }
+        services::down(&apart, &Service::ALL)?;
+        ending.join().expect("ending a server reports errors, it never panics")
+    })?;
+    summary.rows.extend(beside.into_iter().flat_map(|(_, beside)| beside.rows));
+    Ok(())
+}
+
+/// Starts the servers while the tests are compiled, runs the doc tests, and gives the other programs.
+fn prepare(options: &Options, site: &Site, servers: &mut Servers, summary: &mut Summary) -> Vec<Program> {
+    if options.for_cargo_test.is_empty() {
+        let mut untested = None;
+        summary.time("alerts", || {
+            untested = alerts::test(site)?;
+            Ok(())
+        });
+        summary.warnings.extend(untested);
+    }
     let cargo_test = || {
-        let mut cargo = workspace::cargo();
+        let mut cargo = options.build().cargo();
         cargo.args(["test", "--no-fail-fast"]).args(options.scope()).args(options.features());
         cargo
     };
@@ -207,7 +239,13 @@ fn tests(
                 beside.time("chromium", chromium);
             }
         });
-        summary.time("build", || succeeds(cargo_test().arg("--no-run").args(&options.for_cargo_test)));
+        match options.build() {
+            Build::Plain => {
+                summary
+                    .time("build", || succeeds(cargo_test().arg("--no-run").args(&options.for_cargo_test)));
+            }
+            Build::Linted => build_and_lint(options, summary),
+        }
     });
     let mut programs = Vec::new();
     summary.time("doc tests", || {
@@ -216,28 +254,49 @@ fn tests(
         programs = programs::listed(cargo, &options.for_cargo_test, &site.folder)?;
         Ok(())
     });
-    if aside.iter().any(|(step, _)| *step == Step::Simulate) {
+    if options.includes(Step::Simulate) {
         // That step runs the same tests, in its own profile.
-        programs.retain(|program| !program.name.starts_with("consign-sim "));
+        programs.retain(|program| program.name != "consign-sim runs");
     }
-    thread::scope(|scope| {
-        scope.spawn(|| {
-            // This thread gives way, and so does all that it starts.
-            let _ = nice(GIVING_WAY);
-            for &check in aside {
-                beside.check(check);
-            }
-        });
-        let mut finished = Vec::new();
-        let environment =
-            Environment { usual: servers.variables.clone(), apart: servers.variables_apart(apart) };
-        summary.time(Step::Test.name(), || {
-            finished = programs::run(programs, &environment, &site.folder.join("tests"), &programs::print)?;
+    summary.rows.append(&mut beside.rows);
+    programs
+}
+
+fn test(programs: Vec<Program>, (site, apart): (&Site, &Site), servers: &Servers, summary: &mut Summary) {
+    let scratch = Scratch::new();
+    let mut environment =
+        Environment { usual: servers.variables.clone(), apart: servers.variables_apart(apart) };
+    for variables in [&mut environment.usual, &mut environment.apart] {
+        variables.extend(scratch.as_ref().map(Scratch::variable));
+    }
+    // An idle RocketMQ takes a tenth of a core. What does not end now is told of at the end of the run.
+    let spare = || {
+        let others: Vec<_> = Service::ALL.into_iter().filter(|other| !TORTURED.contains(other)).collect();
+        let _ = services::down(apart, &others);
+    };
+    let mut finished = Vec::new();
+    summary.time(Step::Test.name(), || {
+        let logs = site.folder.join("tests");
+        finished = programs::run(programs, &environment, &logs, &programs::print, &spare)?;
+        Ok(())
+    });
+    summary.programs = finished;
+}
+
+/// The build is the step `clippy` too.
+fn build_and_lint(options: &Options, summary: &mut Summary) {
+    let mut warnings = None;
+    summary.time("build", || {
+        warnings = Some(build::linted()?);
+        Ok(())
+    });
+    if options.includes(Step::Clippy) {
+        summary.time(Step::Clippy.name(), || {
+            let warnings = warnings.context("the build failed")?;
+            ensure!(warnings == 0, "the build gave {warnings} warnings; `--only clippy` shows them again");
             Ok(())
         });
-        summary.programs = finished;
-    });
-    summary.rows.append(&mut beside.rows);
+    }
 }
 
 fn format() -> Result<()> {
@@ -246,7 +305,10 @@ fn format() -> Result<()> {
 
 fn clippy() -> Result<()> {
     let arguments = ["clippy", "--workspace", "--all-targets", "--features", FEATURES];
-    succeeds(workspace::cargo().args(arguments).args(["--", "-D", "warnings"]))?;
+    succeeds(workspace::cargo().args(arguments).args(["--", "-D", "warnings"]))
+}
+
+fn features() -> Result<()> {
     CHOICES.into_iter().try_for_each(compiles_alone)
 }
 
@@ -273,8 +335,8 @@ fn browser() -> Result<()> {
     succeeds(workspace::cargo().args(arguments))
 }
 
-fn torture() -> Result<()> {
-    let mut torture = torture::command()?;
+fn torture(build: Build, site: &Site) -> Result<()> {
+    let mut torture = torture::command(build, site)?;
     succeeds(torture.args(["--short", "--events", TORTURE_EVENTS]).env(FLUSH, "never"))
 }
 
@@ -284,60 +346,6 @@ fn succeeds(command: &mut Command) -> Result<()> {
         bail!("{status}");
     }
     Ok(())
-}
-
-/// How each step went.
-#[derive(Debug, Default)]
-struct Summary {
-    rows: Vec<(&'static str, Duration, Option<String>)>,
-    programs: Vec<Finished>,
-    /// What could not be checked.
-    warnings: Vec<String>,
-}
-
-impl Summary {
-    fn check(&mut self, (step, check): Check) {
-        eprintln!("\n== {} ==", step.name());
-        self.time(step.name(), check);
-    }
-
-    fn time(&mut self, name: &'static str, work: impl FnOnce() -> Result<()>) {
-        let started = Instant::now();
-        let outcome = work();
-        self.rows.push((name, started.elapsed(), outcome.err().map(|error| format!("{error:#}"))));
-    }
-
-    fn has_failure(&self) -> bool {
-        let of_step = self.rows.iter().any(|(_, _, failure)| failure.is_some());
-        of_step || self.programs.iter().any(|program| program.failure.is_some())
-    }
-
-    fn print(&mut self, servers: &Servers) {
-        let verdict = |failure: &Option<String>| match failure {
-            Some(reason) => format!("FAILED: {reason}"),
-            None => "ok".into(),
-        };
-        println!("\n== summary ==");
-        self.programs.sort_by_key(|program| std::cmp::Reverse(program.took));
-        // One that ran no test has nothing to tell, unless it failed.
-        let telling = self.programs.iter().filter(|program| program.passed > 0 || program.failure.is_some());
-        for Finished { name, passed, took, failure } in telling {
-            println!("{name:<34} {:>7.1} s  {passed:>5} passed  {}", took.as_secs_f64(), verdict(failure));
-        }
-        for (name, took, failure) in &self.rows {
-            println!("{name:<34} {:>7.1} s  {}", took.as_secs_f64(), verdict(failure));
-        }
-        if !servers.used.is_empty() {
-            println!("servers:  {}", servers.used.join(", "));
-        }
-        for warning in servers.warnings.iter().chain(&self.warnings) {
-            println!("WARNING:  {warning}");
-        }
-        println!(
-            "{}",
-            if self.has_failure() { "xtask test: FAILED" } else { "xtask test: all steps passed" }
-        );
-    }
 }
 
 #[cfg(test)]
@@ -385,18 +393,17 @@ mod tests {
     }
 
     #[test]
+    fn clippy_compiles_the_tests_only_when_all_of_them_run() {
+        let build = |words: &[&str]| Options::parse(words).unwrap().build();
+
+        assert_eq!([build(&[]), build(&["--only", "test"])], [Build::Linted; 2]);
+        assert_eq!([build(&["--", "claim"]), build(&["--only", "clippy"])], [Build::Plain; 2]);
+    }
+
+    #[test]
     fn unknown_step_is_refused_with_the_known_ones() {
         let error = Options::parse(&["--only", "lint"]).unwrap_err().to_string();
 
         assert!(error.contains("`lint`") && error.contains("clippy"), "{error}");
-    }
-
-    #[test]
-    fn failure_of_one_step_fails_the_run_though_later_steps_pass() {
-        let mut summary = Summary::default();
-        summary.time("first", || bail!("broken"));
-        summary.time("second", || Ok(()));
-
-        assert!(summary.has_failure());
     }
 }

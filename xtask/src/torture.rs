@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::services::site::Site;
-use crate::test::FEATURES;
+use crate::test::{Build, FEATURES};
 use crate::workspace;
 
 /// Runs `cargo xtask torture`. `--list` prints the fault catalogue. On success this process becomes the torture itself, which then gets the signals of the
@@ -20,23 +20,22 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         faults::list(&workspace::root(), words.contains(&"--json"))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let mut command = command()?;
+    let mut command = command(Build::Plain, &Site::from_environment()?)?;
     Err(command.args(words).exec()).context("cannot start the torture")
 }
 
 /// Builds both programs, and gives the command that starts the torture, without arguments of its own.
-pub fn command() -> Result<Command> {
-    let mut build = workspace::cargo();
-    build.args(["build", "--workspace", "--bin", "consign", "--bin", "consign-torture"]);
+pub fn command(build: Build, site: &Site) -> Result<Command> {
+    let mut build = build.cargo();
+    build.args(["build", "--profile", "test", "--workspace", "--bin", "consign", "--bin", "consign-torture"]);
     // With a test among them, cargo gives packages the features that tests want, and the builds of `cargo test` serve.
     build.args(["--test", "chain"]);
     let status = build.args(["--features", FEATURES]).status().context("cannot run cargo")?;
     ensure!(status.success(), "cargo build failed: {status}");
     let programs = target_folder()?.join("debug");
-    let site = Site::from_environment()?;
     let mut command = Command::new(programs.join("consign-torture"));
     command.arg("--consign").arg(programs.join("consign"));
-    command.arg("--xtask").arg(std::env::current_exe().context("cannot tell where this runner is")?);
+    command.arg("--xtask").arg(workspace::runner());
     // For the runner that the torture calls: the same servers, wherever it is called from.
     command.envs(site.variables());
     Ok(command)

@@ -14,6 +14,12 @@ pub fn root() -> PathBuf {
     })
 }
 
+/// The file of this runner, also after a build has replaced it, which the kernel notes behind its name.
+pub fn runner() -> PathBuf {
+    let file = std::env::current_exe().unwrap_or_else(|_| root().join("target/debug/xtask"));
+    file.to_str().and_then(|name| name.strip_suffix(" (deleted)")).map_or(file.clone(), PathBuf::from)
+}
+
 /// A cargo command that runs in the workspace root, with the cargo that started this runner.
 pub fn cargo() -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));

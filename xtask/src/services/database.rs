@@ -152,6 +152,8 @@ fn mysql_service(command: &mut Command, site: &Site, service: Service) {
             // A thread that spins for a lock takes the core from the one that has it.
             "--innodb-sync-spin-loops=0",
             "--loose-innodb-log-writer-threads=0",
+            // Tests fill a packet, whatever its size. One writes an event that is too large for RabbitMQ, which takes 16 MiB.
+            "--max-allowed-packet=18M",
             // Tests look at sessions, locks and rows that were read, and at none of these.
             "--performance-schema-instrument=memory/%=OFF",
             "--performance-schema-consumer-statements-digest=OFF",

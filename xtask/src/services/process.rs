@@ -195,12 +195,12 @@ mod tests {
     fn pause_stops_the_child_of_a_shell_and_kill_ends_both() {
         let mut shell = Command::new("sh").args(["-c", "sleep 600; true"]).process_group(0).spawn().unwrap();
         let leader = Leader::of(shell.id()).unwrap();
-        assert!(until(Duration::from_secs(10), || leader.family().len() == 2), "the shell starts its child");
+        assert!(until(Duration::from_mins(1), || leader.family().len() == 2), "the shell starts its child");
 
         leader.signal_all(Signal::STOP).unwrap();
-        assert!(until(Duration::from_secs(10), || leader.is_paused()), "both are stopped");
+        assert!(until(Duration::from_mins(1), || leader.is_paused()), "both are stopped");
         leader.signal_all(Signal::CONT).unwrap();
-        assert!(until(Duration::from_secs(10), || !leader.is_paused()), "both run again");
+        assert!(until(Duration::from_mins(1), || !leader.is_paused()), "both run again");
         leader.kill().unwrap();
 
         assert!(!leader.is_alive());

@@ -109,7 +109,8 @@ fn command(site: &Site, service: Service, program: &Program, name: &str) -> Resu
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
             "+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}",
         )
-        .env("RABBITMQ_CTL_ERL_ARGS", "+sbwt none");
+        // On a busy machine each turn of a spinning scheduler waits for a core: a call took half a minute.
+        .env("RABBITMQ_CTL_ERL_ARGS", "+S 1 +SDcpu 1 +SDio 1 +sbwt none +sbwtdcpu none +sbwtdio none");
     Ok(command)
 }
 

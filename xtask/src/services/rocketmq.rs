@@ -32,8 +32,9 @@ const JAVA_OPTIONS: &[&str] = &[
     "--add-opens=java.base/java.util=ALL-UNNAMED",
 ];
 
-/// For a server that tests start for a few messages: quick code is not worth its compilation.
-const BRIEF_OPTIONS: &[&str] = &["-XX:TieredStopAtLevel=1"];
+/// For a server that tests start for a few messages: quick code is not worth its compilation, nor its classes their verification.
+const BRIEF_OPTIONS: &[&str] =
+    &["-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"];
 
 /// A broker of 5.5.0 takes no message while more than this part of its disk is used, whatever it is configured with
 /// (`getDiskSpaceWarningLevelRatio` of `DefaultMessageStore`): tests would fail one by one, each in its own words.
@@ -142,11 +143,15 @@ pub fn further_proxy(site: &Site, service: Service, program: &Program) -> Result
     Ok(command)
 }
 
-/// Puts the one thread behind all others that never rests once a transaction has ended (`TransactionalOpBatchService` of
-/// 5.5.0: its next turn is always in the past), so that it does not take a core from the tests.
-pub fn calm(broker: i32) -> Result<()> {
+/// Keeps a broker from taking the cores of the tests while it has nothing to do.
+pub fn calm(site: &Site, broker: i32) -> Result<()> {
+    // It never rests once a transaction has ended (`TransactionalOpBatchService` of 5.5.0: its next turn is always in the past).
     // The kernel keeps fifteen characters of a thread's name.
     const SPINNING: &str = "TransactionalOp";
+    // They look for work every few milliseconds. So does `ReputMessageService`, but what it has not seen cannot be read.
+    const POLLING: [&str; 6] =
+        ["BrokerFastFail", "GroupTransfer", "Pop", "ScheduleMessage", "Timer", "TransactionFlus"];
+    const LATE_NANOSECONDS: &str = "20000000";
     for thread in fs::read_dir(format!("/proc/{broker}/task"))? {
         let thread = thread?;
         // A thread may end meanwhile.
@@ -154,6 +159,12 @@ pub fn calm(broker: i32) -> Result<()> {
         if name.trim_end() == SPINNING {
             let reniced = Command::new("renice").args(["-n", "19", "-p"]).arg(thread.file_name()).output()?;
             ensure!(reniced.status.success(), "renice: {}", String::from_utf8_lossy(&reniced.stderr));
+        } else if !site.flushes && POLLING.iter().any(|polling| name.starts_with(polling)) {
+            // Only root may let the kernel wake another's thread late; for others the tests take a little longer.
+            let _ = fs::write(
+                Path::new("/proc").join(thread.file_name()).join("timerslack_ns"),
+                LATE_NANOSECONDS,
+            );
         }
     }
     Ok(())
@@ -175,9 +186,10 @@ fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
         lines + &format!("{key}={value}\n")
     });
     // Files are small, so that a start maps and a recovery reads little. Transactions are checked every second, so
-    // that tests see a check soon. Without the merge buffer, consumers that die lose messages; `doctor` says so. What waited
-    // for 200 ms would be refused as shipped, and a machine that builds is slower than that. The flush of the timer wheel
-    // takes a fifth of a core of an idle broker when it comes every second, as shipped.
+    // that tests see a check soon. Without the merge buffer, consumers that die lose messages, and without the checksums a broker
+    // that dies keeps a torn one; `doctor` says so. What waited for 200 ms would be refused as shipped, and a machine that builds is
+    // slower than that. The flush of the timer wheel takes a fifth of a core of an idle broker when it comes every second, as shipped.
+    // `TransactionMetricsFlushService` spins through its first interval.
     format!(
         "brokerClusterName=DefaultCluster\n\
          brokerName=broker-a\n\
@@ -202,14 +214,17 @@ fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
          transactionCheckInterval=1000\n\
          transactionCheckMax=5\n\
          transactionOpBatchInterval=200\n\
+         transactionMetricFlushInterval=1000\n\
          timerWheelEnable=true\n\
          timerPrecisionMs=100\n\
-         timerFlushIntervalMs=60000\n\
+         timerFlushIntervalMs=600000\n\
          sendMessageThreadPoolNums=2\n\
          waitTimeMillsInSendQueue=10000\n\
          registerNameServerPeriod=10000\n\
          enableControllerMode=false\n\
          enablePopBufferMerge=true\n\
+         enabledAppendPropCRC=true\n\
+         forceVerifyPropCRC=true\n\
          {accounts}",
         port = ports.broker,
         name_server = ports.name_server,

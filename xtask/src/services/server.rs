@@ -95,7 +95,7 @@ pub fn up(site: &Site, service: Service) -> Result<Raised> {
         join_cluster(site, service, first, &program)?;
     }
     if let (Some(leader), Some(_)) = (leader(site, service), service.rocketmq_ports(site.port_base)) {
-        rocketmq::calm(leader.pid)?;
+        rocketmq::calm(site, leader.pid)?;
     }
     say(&format!(
         "{}: up on 127.0.0.1:{} (initialised in {:.1} s, started in {:.1} s)",
@@ -334,6 +334,8 @@ fn end(site: &Site, service: Service) -> Result<()> {
         match service {
             // It waits for its clients after SIGTERM, but not after SIGINT.
             Service::Postgres => leader.ask(Signal::INT),
+            // It keeps nothing, and takes half a minute to end by itself.
+            _ if service.fronts().is_some() => leader.ask(Signal::KILL),
             // Two processes beside each other.
             _ if service.is_rocketmq() => leader.signal_all(Signal::TERM)?,
             _ => leader.ask(Signal::TERM),

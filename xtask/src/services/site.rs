@@ -135,6 +135,8 @@ impl Site {
         let mut command = Command::new(program.as_ref());
         command.env_clear();
         command.env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("LC_ALL", "C.UTF-8").env("HOME", &data);
+        // A MySQL that starts deletes the temporary tables it finds there, and a MariaDB that loses one crashes.
+        command.env("TMPDIR", &data);
         command.current_dir(data).stdin(Stdio::null());
         if let Some(account) = &self.account {
             // Supplementary groups are dropped along with the user id.

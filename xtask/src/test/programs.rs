@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
+use crate::workspace;
+
 /// The word that makes this runner the launcher through which cargo starts test programs.
 pub const LAUNCH: &str = "launch-test";
 /// Names the file into which the launcher writes programs instead of starting them.
@@ -24,8 +26,15 @@ const SIDE_BY_SIDE: usize = 2;
 const WAITING: [&str; 6] =
     ["consign-amqp", "consign-broker", "consign-cli", "consign-filter", "consign-rocketmq", "consign-store"];
 const WAITING_THREADS: &str = "4";
-/// Those that take longest begin.
-const FIRST: [&str; 3] = ["consign-cli chain", "consign-store it", "consign-broker it"];
+/// Those that take longest begin, and those that mostly wait: the last ones have nobody to leave the cores to.
+const FIRST: [&str; 6] = [
+    "consign-cli chain",
+    "consign-store it",
+    "consign-broker it",
+    "consign-cli lab",
+    "consign it",
+    "consign-rocketmq it",
+];
 /// It breaks servers, so it has some of its own. It waits for them most of the time, and runs beside all others.
 const BREAKING: &str = "consign-cli outage";
 
@@ -54,16 +63,15 @@ pub struct Finished {
 }
 
 /// Cargo's setting for starting test programs through [`launch`].
-fn launcher() -> Result<String> {
-    let runner = std::env::current_exe().context("cannot tell where this runner is")?;
-    Ok(format!("target.'cfg(unix)'.runner = [{:?}, {LAUNCH:?}]", runner.display().to_string()))
+fn launcher() -> String {
+    format!("target.'cfg(unix)'.runner = [{:?}, {LAUNCH:?}]", workspace::runner().display().to_string())
 }
 
 /// Has cargo write down the programs that `cargo test` with these words would start. It starts the doc tests itself.
 pub fn listed(mut cargo_test: Command, words: &[String], folder: &Path) -> Result<Vec<Program>> {
     let list = folder.join(format!("tests-{}", std::process::id()));
     File::create(&list).with_context(|| format!("cannot write {}", list.display()))?;
-    let status = cargo_test.arg("--config").arg(launcher()?).args(words).env(LIST, &list).status();
+    let status = cargo_test.arg("--config").arg(launcher()).args(words).env(LIST, &list).status();
     let written = fs::read_to_string(&list)?;
     fs::remove_file(&list)?;
     let status = status.context("cannot run cargo")?;
@@ -165,12 +173,14 @@ pub struct Environment {
     pub apart: BTreeMap<String, String>,
 }
 
-/// Runs the programs, several at a time, and tells what each said. Their logs stay in `folder`.
+/// Runs the programs, several at a time, and tells what each said. Their logs stay in `folder`. `spare` is called when the
+/// servers apart are needed no more.
 pub fn run(
     programs: Vec<Program>,
     environment: &Environment,
     folder: &Path,
     tell: Tell<'_>,
+    spare: &(dyn Fn() + Sync),
 ) -> Result<Vec<Finished>> {
     fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let (breaking, mut others): (Vec<_>, Vec<_>) =
@@ -184,7 +194,11 @@ pub fn run(
     Ok(thread::scope(|scope| {
         let usual = || run_all(&mut std::iter::from_fn(next), &environment.usual);
         let mut workers: Vec<_> = (0..SIDE_BY_SIDE).map(|_| scope.spawn(usual)).collect();
-        workers.push(scope.spawn(|| run_all(&mut breaking.into_iter(), &environment.apart)));
+        workers.push(scope.spawn(|| {
+            let finished = run_all(&mut breaking.into_iter(), &environment.apart);
+            spare();
+            finished
+        }));
         let join = |worker: thread::ScopedJoinHandle<'_, Vec<Finished>>| {
             worker.join().expect("running a program reports errors, it never panics")
         };
@@ -234,7 +248,7 @@ mod tests {
         let tell = |text: &str| told.lock().unwrap().push_str(text);
         let servers = |number: &str| BTreeMap::from([("SERVERS".to_owned(), number.to_owned())]);
         let environment = Environment { usual: servers("0"), apart: servers("3") };
-        let mut finished = run(programs, &environment, &folder, &tell).unwrap();
+        let mut finished = run(programs, &environment, &folder, &tell, &|| ()).unwrap();
 
         fs::remove_dir_all(&folder).unwrap();
         finished.sort_by(|one, other| one.name.cmp(&other.name));

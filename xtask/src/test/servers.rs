@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::thread;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 
 use crate::services::archive::Unavailable;
 use crate::services::catalog::Service;
 use crate::services::server::{self, Raised};
 use crate::services::site::{FLUSH, Site};
 use crate::services::{self, say};
+use crate::workspace;
 
 /// The servers that tests use.
 const SERVICES: [Service; 8] = [
@@ -41,8 +42,7 @@ pub struct Servers {
 impl Servers {
     /// Starts every server that the environment does not name already.
     pub fn raise(&mut self, site: &Site) -> Result<()> {
-        let runner = std::env::current_exe().context("cannot tell where this runner is")?;
-        self.set("CONSIGN_XTASK", runner.display().to_string());
+        self.set("CONSIGN_XTASK", workspace::runner().display().to_string());
         self.variables.extend(site.variables());
         // For tests that start a server again.
         self.set(FLUSH, "never".into());
