@@ -43,6 +43,7 @@ fn watch_with(trigger: ShutdownTrigger, first: &'static str, second: &'static st
             }
         };
         let _: Result<(), _> = tokio::time::timeout(SAME_WISH, again).await;
+        tracing::debug!("from now on a signal is a second one");
         either(&mut terminate, &mut interrupt).await;
         tracing::warn!("{second}");
         std::process::exit(FORCED);

@@ -242,8 +242,10 @@ async fn forward(client: TcpStream, server: TcpStream, faults: watch::Receiver<F
     let mut up = Pump::new(from_client, to_server, Direction::ToServer, faults.clone(), counts);
     let mut down = Pump::new(from_server, to_client, Direction::ToClient, faults.clone(), counts);
     let how = tokio::select! {
-        how = both_finished(&mut up, &mut down) => how,
+        // Nothing passes behind a cut, also when this task has its turn only after more bytes came.
+        biased;
         how = wait_for_cut(faults) => how,
+        how = both_finished(&mut up, &mut down) => how,
     };
     for pump in [up, down] {
         end(pump.from.as_ref(), how);

@@ -195,6 +195,11 @@ pub trait StoreFixture: Send + Sync + Sized + 'static {
     /// A second store on the same table with connections of its own, as another relay process has it.
     fn another_store(&self) -> impl Future<Output = Self::Store> + Send;
 
+    /// A store that soon gives up waiting for a lock. The others may wait for as long as a busy machine takes.
+    fn hasty_store(&self) -> impl Future<Output = Self::Store> + Send {
+        async { self.store() }
+    }
+
     /// Inserts a row; gives the server's refusal as an error.
     fn insert(&self, row: NewRow) -> impl Future<Output = Result<(), String>> + Send;
 

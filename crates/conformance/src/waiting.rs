@@ -47,6 +47,27 @@ pub fn within<F: Future>(deadline: Duration, work: F) -> impl Future<Output = F:
     }
 }
 
+/// What a look finds that takes less than `limit`: for comparisons of clocks, which a slower one says nothing about.
+///
+/// # Panics
+/// No look is that fast.
+pub async fn promptly<T>(limit: Duration, look: impl AsyncFn() -> T) -> T {
+    let end = Instant::now() + TEST_DEADLINE;
+    loop {
+        let began = Instant::now();
+        let found = look().await;
+        if began.elapsed() < limit {
+            return found;
+        }
+        assert!(Instant::now() < end, "no look took less than {limit:?}");
+    }
+}
+
+/// How much of a delay may have run off that was set after `began`.
+pub(crate) fn millis_since(began: std::time::Instant) -> i64 {
+    i64::try_from(began.elapsed().as_millis()).expect("a short time")
+}
+
 /// Polls `future` `polls` times, then drops it: a caller that lost patience.
 pub async fn drop_after<F: Future>(polls: usize, future: F) {
     let mut future = pin!(future);

@@ -71,7 +71,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
     println!("Waiting for their points. What a killed shop had in hand comes within a minute.");
     while count(LOST).await? > 0 {
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
     consign.drain().await;
     let orders = count("SELECT COUNT(*) FROM purchase_order").await?;

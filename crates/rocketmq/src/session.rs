@@ -320,6 +320,7 @@ mod strangers {
             }
         };
 
-        assert!(timeout(SOON, forgotten).await.is_ok(), "{} are kept", lock(&shared.questions).len());
+        let forgotten = timeout(Duration::from_mins(1), forgotten).await;
+        assert!(forgotten.is_ok(), "{} are kept", lock(&shared.questions).len());
     }
 }

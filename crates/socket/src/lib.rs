@@ -48,7 +48,8 @@ mod strangers {
 
     use super::*;
 
-    const SOON: Duration = Duration::from_secs(5);
+    /// Far less than the two minutes for which the system tries a silent address.
+    const SOON: Duration = Duration::from_secs(30);
 
     /// An address whose listener takes no more connections: further ones get no answer, as behind a firewall.
     async fn silent() -> (SocketAddr, Vec<TcpStream>, TcpListener) {

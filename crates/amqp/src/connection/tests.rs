@@ -224,7 +224,7 @@ mod strangers {
     async fn answered(mechanisms: &'static str, options: ConnectOptions) -> Result<Vec<u8>, ConnectError> {
         let (client, mut server) = duplex(64 * 1024);
         let introducing = tokio::spawn(async move { introduce(&mut server, mechanisms).await });
-        let deadline = Instant::now() + Duration::from_secs(5);
+        let deadline = Instant::now() + Duration::from_mins(1);
         tokio::select! {
             biased;
             Ok(answer) = introducing => Ok(answer),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use consign_amqp::{Connection, NotSent, Publication, Verdict};
 use tokio::time::Instant;
 
-use crate::peer::{Peer, ack, far, message, method, publishing, short_text, soon};
+use crate::peer::{Peer, ack, far, message, method, publishing, short_text, soon, stop_clock};
 
 fn acked(tag: u64) -> Verdict {
     Verdict::Acked { tag: tag.try_into().unwrap() }
@@ -86,9 +86,11 @@ async fn block_in_the_middle_refuses_exactly_what_was_not_written() {
 #[tokio::test]
 async fn outstanding_publish_of_a_blocked_connection_times_out_as_blocked() {
     let (connection, publisher, mut peer) = publishing().await;
+    let clock = stop_clock();
     let waiting = publisher.publish(message("m"), Instant::now() + Duration::from_secs(1));
     peer.published_ids(1).await;
     block(&connection, &mut peer).await;
+    drop(clock);
     assert_eq!(soon("a verdict", waiting).await, Verdict::TimedOut { blocked: true });
 }
 
@@ -131,8 +133,11 @@ async fn stopped_flow_refuses_publishes_of_its_channel_only() {
 #[tokio::test]
 async fn flow_stopped_under_an_outstanding_publish_counts_as_blocked() {
     let (_connection, publisher, mut peer) = publishing().await;
+    let clock = stop_clock();
     let waiting = publisher.publish(message("m"), Instant::now() + Duration::from_secs(1));
     peer.published_ids(1).await;
     peer.send(&method(1, 20, 20, &[&[0]])).await;
+    peer.expect(1, 20, 21).await;
+    drop(clock);
     assert_eq!(soon("a verdict", waiting).await, Verdict::TimedOut { blocked: true });
 }

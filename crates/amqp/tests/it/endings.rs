@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use crate::peer::{
     Listener, Tune, ack, close, connected, far, frame, message, method, publishing, returned, soon,
+    stop_clock,
 };
 
 fn acked(tag: u64) -> Verdict {
@@ -22,10 +23,12 @@ fn is_unavailable(verdict: &Verdict) -> bool {
 #[tokio::test]
 async fn publish_without_a_confirm_times_out_and_its_late_confirm_settles_nothing_else() {
     let (_connection, publisher, mut peer) = publishing().await;
+    let clock = stop_clock();
     let deadline = Instant::now() + Duration::from_millis(400);
     let late = publisher.publish(message("late"), deadline);
     let patient = publisher.publish(message("patient"), far());
     peer.published_ids(2).await;
+    drop(clock);
     assert_eq!(soon("a verdict", late).await, Verdict::TimedOut { blocked: false });
     assert!(Instant::now() >= deadline);
     let next = publisher.publish(message("late"), far());
@@ -38,8 +41,10 @@ async fn publish_without_a_confirm_times_out_and_its_late_confirm_settles_nothin
 #[tokio::test]
 async fn late_return_of_a_timed_out_publish_is_no_offence() {
     let (_connection, publisher, mut peer) = publishing().await;
+    let clock = stop_clock();
     let late = publisher.publish(message("late"), Instant::now() + Duration::from_millis(400));
     peer.published_ids(1).await;
+    drop(clock);
     assert_eq!(soon("a verdict", late).await, Verdict::TimedOut { blocked: false });
     let next = publisher.publish(message("next"), far());
     peer.published_ids(1).await;
@@ -217,11 +222,13 @@ async fn reset_in_the_middle_of_a_frame_is_a_lost_connection() {
 
 #[tokio::test]
 async fn silence_for_two_heartbeats_is_a_lost_connection() {
+    let clock = stop_clock();
     let (connection, mut peer) = connected(Tune { heartbeat: 1, ..Tune::default() }).await;
     let publisher = peer.publisher(&connection).await;
     let waiting = publisher.publish(message("m"), far());
     peer.published_ids(1).await;
     let start = Instant::now();
+    drop(clock);
     let reason = soon("the end", connection.closed()).await;
     assert_eq!(reason.by, ClosedBy::Network);
     assert!(reason.text.contains("heartbeats"), "{reason}");
@@ -231,8 +238,11 @@ async fn silence_for_two_heartbeats_is_a_lost_connection() {
 
 #[tokio::test]
 async fn heartbeats_flow_while_there_is_nothing_to_say() {
+    let _clock = stop_clock();
     let (connection, mut peer) = connected(Tune { heartbeat: 1, ..Tune::default() }).await;
     for _ in 0..5 {
+        // A little more than the half heartbeat after which one is due; five of these are more than the silence that is borne.
+        tokio::time::advance(Duration::from_millis(600)).await;
         let beat = peer.frame_or_end().await.expect("the client goes on");
         assert_eq!((beat.kind, beat.channel, beat.payload.len()), (8, 0, 0));
         peer.send(&frame(8, 0, &[])).await;

@@ -3,6 +3,7 @@
 //! It shares no code with the client: what it reads and writes is decoded and encoded here again, so that
 //! a mistake in the client's codec cannot hide behind the same mistake in the test.
 
+use std::sync::mpsc;
 use std::time::Duration;
 
 use consign_amqp::{ConnectOptions, Connection, Properties, Publication, Publisher};
@@ -10,8 +11,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 
-/// Longest wait for anything that must happen.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Longest wait for anything that must happen. Less than half a heartbeat, which would wake a client that forgot something.
+pub const PATIENCE: Duration = Duration::from_secs(25);
 
 /// Waits for something that must happen soon.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
@@ -22,6 +23,26 @@ pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
 /// A deadline no test reaches.
 pub fn far() -> Instant {
     Instant::now() + Duration::from_mins(2)
+}
+
+/// While it lives the clock of the test and its client moves by [`tokio::time::advance`] alone, however slow the machine is.
+pub struct StoppedClock {
+    _held: mpsc::Sender<()>,
+}
+
+pub fn stop_clock() -> StoppedClock {
+    tokio::time::pause();
+    // A paused clock jumps to the next timer whenever all tasks wait, unless a blocking one runs. That one ends in time, so that
+    // a test that hangs still fails.
+    let (held, released) = mpsc::channel();
+    tokio::task::spawn_blocking(move || released.recv_timeout(PATIENCE));
+    StoppedClock { _held: held }
+}
+
+impl Drop for StoppedClock {
+    fn drop(&mut self) {
+        tokio::time::resume();
+    }
 }
 
 /// A small message with this id.

@@ -10,7 +10,7 @@ use consign_amqp::{
     FieldTable, FieldValue, Properties, Publication, QueueDeclaration, Verdict,
 };
 
-use crate::peer::{far, soon};
+use crate::peer::{PATIENCE, far, soon};
 
 const BROKERS: [&str; 2] = ["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL"];
 
@@ -21,7 +21,8 @@ fn environment(variable: &str) -> String {
 }
 
 fn options(variable: &str) -> ConnectOptions {
-    environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"))
+    let options = environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
+    ConnectOptions { connection_timeout: PATIENCE, ..options }
 }
 
 async fn connect(variable: &str) -> Connection {
@@ -154,6 +155,8 @@ async fn declarations_differ_with_406_and_bindings_route() {
         channel.queue_unbind(&queue, &inner, "#.paid", &none).await.unwrap();
         channel.exchange_unbind(&inner, &outer, "order.#", &none).await.unwrap();
         assert!(matches!(publisher.publish(publication, far()).await, Verdict::Returned { code: 312, .. }));
+        // Nothing answers a nack.
+        ready_becomes(&channel, &queue, 1).await;
         assert_eq!(channel.queue_purge(&queue).await.unwrap(), 1);
         assert!(channel.get(&queue).await.unwrap().is_none());
 

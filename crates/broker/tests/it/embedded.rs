@@ -13,12 +13,18 @@ use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::{Destination, Lane, Readiness, Source};
 use sqlx::ConnectOptions;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::events::{PATIENCE, ack, event, eventually, next, publish, retry, within};
 
-const LEASE: Duration = Duration::from_secs(20);
+/// No test waits for its end.
+const LEASE: Duration = Duration::from_mins(2);
+
+/// Brings a hidden table back in one step: a writer that opens the file in between would make a new one under its name.
+pub const UNHIDE: &str = "BEGIN IMMEDIATE; DROP TABLE IF EXISTS consign_queue_message; \
+                          ALTER TABLE hidden RENAME TO consign_queue_message; COMMIT";
 
 struct Fixture {
     directory: tempfile::TempDir,
@@ -153,9 +159,10 @@ async fn an_ack_after_another_consumer_took_the_message_is_a_lost_receipt_and_de
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     assert!(confirmed(&fixture.publish("e-1", "order.paid").await));
     let other = fixture.other().await;
-    let mut slow = source(&fixture.queue, "points", 1, Duration::from_millis(200));
+    let mut slow = source(&fixture.queue, "points", 1, LEASE);
     let mut fast = source(&other, "points", 1, LEASE);
     let late = next(&mut slow).await;
+    run(&mut rival(&fixture).await, "UPDATE consign_queue_message SET locked_until = 0").await;
 
     let taken = next(&mut fast).await;
     let lost = ack(late).await;
@@ -293,8 +300,7 @@ async fn an_unwritable_file_refuses_and_announces_itself_until_it_is_back() {
 
     let refused = fixture.publish("e-1", "order.paid").await;
     let down = within("the readiness", destination.readiness_after(&Readiness::Accepting)).await;
-    run(&mut rival, "DROP TABLE IF EXISTS consign_queue_message").await;
-    run(&mut rival, "ALTER TABLE hidden RENAME TO consign_queue_message").await;
+    run(&mut rival, UNHIDE).await;
     let up = within("the recovery", destination.readiness_after(&down)).await;
 
     assert!(matches!(refused, Outcome::Refused { .. }), "{refused:?}");
@@ -322,10 +328,11 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_double_nothing() {
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     let mut publishers = JoinSet::new();
     let mut consumers = JoinSet::new();
+    let acknowledged = watch::Sender::new(0);
 
     for writer in 0..WRITERS {
         let (queue, origin) = (fixture.other().await, fixture.origin);
-        let reader = queue.clone();
+        let (reader, acknowledged) = (queue.clone(), acknowledged.clone());
         publishers.spawn(async move {
             for number in 0..EACH {
                 let outcome = publish_to(&queue, origin, format!("e-{writer}-{number}"), "order.paid").await;
@@ -334,25 +341,29 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_double_nothing() {
         });
         consumers.spawn(async move {
             let mut source = source(&reader, "points", 4, LEASE);
-            let mut ids = Vec::new();
-            while let Ok(delivery) = tokio::time::timeout(Duration::from_secs(2), source.next()).await {
-                let delivery = delivery.expect("the source is not stopped");
+            let (mut ids, mut of_all) = (Vec::new(), acknowledged.subscribe());
+            loop {
+                let delivery = tokio::select! {
+                    delivery = source.next() => delivery.expect("the source is not stopped"),
+                    _ = of_all.wait_for(|count| *count >= WRITERS * EACH) => return ids,
+                };
                 assert_eq!(delivery.message.delivery_count, 1);
                 ids.push(delivery.message.id.clone().expect("it has an id"));
                 ack(delivery).await.unwrap();
+                acknowledged.send_modify(|count| *count += 1);
             }
-            ids
         });
     }
     while let Some(joined) = publishers.join_next().await {
         joined.unwrap();
     }
-    let mut ids: Vec<_> = consumers.join_all().await.into_iter().flatten().collect();
+    let mut ids: Vec<_> = within("every ack", consumers.join_all()).await.into_iter().flatten().collect();
 
     ids.sort();
     ids.dedup();
     assert_eq!(ids.len(), WRITERS * EACH);
-    assert_eq!(fixture.counts("points").await.leased, 0);
+    let counts = fixture.counts("points").await;
+    assert_eq!((counts.ready, counts.delayed, counts.leased), (0, 0, 0));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,6 +13,7 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use crate::embedded::UNHIDE;
 use crate::events::{PATIENCE, event, publish, within};
 
 consign_conformance::broker_suite!(embedded, EmbeddedFixture, ());
@@ -95,8 +96,7 @@ impl BrokerFixture for EmbeddedFixture {
         let failing = publish(event("restart", "{}"), "bound", self.origin, PATIENCE);
         let _ = self.destination.publish(Lane::Window, failing).await;
         let down = within("the failure", self.destination.readiness_after(&Readiness::Accepting)).await;
-        self.rival("DROP TABLE IF EXISTS consign_queue_message").await;
-        self.rival("ALTER TABLE hidden RENAME TO consign_queue_message").await;
+        self.rival(UNHIDE).await;
         let up = within("the restart", self.destination.readiness_after(&down)).await;
         assert_eq!(up, Readiness::Accepting);
     }

@@ -16,7 +16,9 @@ use consign_core::time::Monotonic;
 use tokio::time::{Instant, timeout};
 
 /// No wait of a test is longer.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const PATIENCE: Duration = Duration::from_mins(1);
+/// How long a publish may take when all is well.
+pub const PUBLISH_WAIT: Duration = Duration::from_secs(45);
 
 pub fn event(id: impl Into<String>, payload: impl Into<Bytes>) -> Event {
     Event {

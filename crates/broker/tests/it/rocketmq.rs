@@ -31,7 +31,9 @@ impl Mode {
         };
         let url = std::env::var(variable)
             .unwrap_or_else(|_| panic!("{variable} is not set: run the tests with cargo xtask test"));
-        url.parse().unwrap_or_else(|error| panic!("{variable}: {error}"))
+        let options = url.parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
+        // A route that comes late refuses a publish, and a poll that is given up costs its messages an attempt.
+        Options { request_timeout: Duration::from_secs(20), ..options }
     }
 }
 

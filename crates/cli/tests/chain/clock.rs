@@ -109,7 +109,8 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     let (proxy, through) = world.proxy().await;
     world.prepare(unhurried(&world));
 
-    // The first one holds leases and hears of no confirm.
+    // The first one holds leases and hears of no confirm, nor of heartbeats, which it must not miss.
+    let through = format!("{through}?heartbeat=60");
     let right = Shifted::start(&world, &library, "right", unhurried(&world).broker(through));
     let connected = async || right.relay.log().contains("destination is available");
     world.eventually(DEADLINE, "the relay is connected", connected).await;

@@ -45,6 +45,8 @@ fn findings(document: &Value, code: &str) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mistakes_in_a_config_are_reported_with_line_key_value_and_fix() {
+    const SPANS: &str = "lease_seconds = 60\npublish_deadline_seconds = 40";
+    const SHORT_LEASE: &str = "lease_seconds = 6\npublish_deadline_seconds = 5";
     let world = World::unmigrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
     // What is written wrong, where it is reported, and what the report must say.
@@ -56,8 +58,8 @@ async fn mistakes_in_a_config_are_reported_with_line_key_value_and_fix() {
             &["unknown key", "\"poll_max_milliseconds\""],
         ),
         (
-            "lease_seconds = 10",
-            "lease_seconds = 6",
+            SPANS,
+            SHORT_LEASE,
             "relay.lease_seconds",
             &["lease of 6 s", "deadline of 5 s", "margin of 2 s", "7"],
         ),
@@ -110,9 +112,8 @@ async fn mistakes_in_a_config_are_reported_with_line_key_value_and_fix() {
         }
     }
     // All mistakes come at once.
-    let both = good
-        .replace("lease_seconds = 10", "lease_seconds = 6")
-        .replace("destination = \"main\"\n", "destination = \"mian\"\n");
+    let both =
+        good.replace(SPANS, SHORT_LEASE).replace("destination = \"main\"\n", "destination = \"mian\"\n");
     let output = run(&["relay"], &write(&world, "both.toml", &both));
     assert_eq!(output.code, 2);
     assert!(output.stderr.contains("2 problems"), "{}", output.stderr);

@@ -87,6 +87,13 @@ impl Story {
         assert_eq!(said(), count, "{}", child.log());
     }
 
+    /// Waits until so many deliveries are parked. They are given up only for one that is applied after their first try.
+    async fn refused(&self, count: usize) {
+        let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
+        let refused = async || self.world.number(parked).await >= i64::try_from(count).unwrap();
+        self.world.eventually(SOON, &format!("{count} deliveries are parked"), refused).await;
+    }
+
     /// Drains the consumers and shows that every delivery of the queue was acknowledged.
     async fn end(self, mut consumers: Vec<Child>) {
         for consumer in &mut consumers {
@@ -222,6 +229,7 @@ async fn an_operation_that_changes_no_row_is_rolled_back_tried_again_and_put_asi
     let consumer = story.consume();
 
     story.send("e-1", &paid(1, 77, 100)).await;
+    story.refused(1).await;
     story.send("e-2", &paid(2, 7, 100)).await;
 
     story.said(&consumer, "processed=Applied", 1).await;
@@ -278,6 +286,7 @@ async fn dead_letters_go_to_their_queue_with_reason_and_consumer_and_the_rest_fl
     for (id, body) in spoiled {
         story.send(id, body).await;
     }
+    story.refused(spoiled.len()).await;
     story.send("good", &paid(5, 7, 100)).await;
     story.said(&consumer, "processed=Applied", 1).await;
     story.said(&consumer, "put aside as dead", spoiled.len()).await;
@@ -311,6 +320,7 @@ async fn deliveries_that_are_no_json_are_recorded_in_the_table_when_no_queue_tak
     let consumer = story.consume();
     story.send("broken", "{\"orderId\": 1,").await;
     story.send("empty", "").await;
+    story.refused(2).await;
     story.send("good", &paid(5, 7, 100)).await;
 
     story.said(&consumer, "processed=Applied", 1).await;
@@ -369,6 +379,9 @@ async fn the_second_consumer_has_its_own_markers_and_its_own_fate() {
     story.said(&everything, "it waits until another one is applied", 1).await;
     world.insert("e-4", "OrderPaid", &paid(3, 7, 1)).await;
     story.said(&everything, "put aside as dead", 1).await;
+    // Neither the other consumer nor the relay's settle has to be through by then.
+    story.said(&everything, "processed=Applied", 5).await;
+    world.eventually(SOON, "every row is settled", async || world.is_sent(4).await).await;
 
     assert_eq!(world.count("SENT").await, 4);
     assert_eq!(story.points(7).await, 101);

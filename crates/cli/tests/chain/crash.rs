@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Child, HURRIED, World, require_failpoints};
+use crate::harness::{Child, World, require_failpoints};
 use crate::operations::site::{Site, drain};
 
 const ORDERS: u32 = 30;
@@ -24,15 +24,14 @@ async fn world_with_orders() -> (World, PathBuf) {
 
 /// Starts the program so that it dies at `point`, and returns when it did.
 async fn crash(command: &'static str, config: &Path, point: &str) {
-    // Its lease is waited for, and its confirms must come in time.
-    let times = [("CONSIGN__RELAY__LEASE_SECONDS", "8"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "5")];
-    let mut doomed = Child::start(command, config, &[("CONSIGN_FAILPOINTS", point), times[0], times[1]]);
+    let mut doomed = Child::start(command, config, &[("CONSIGN_FAILPOINTS", point)]);
     let status = doomed.wait(DEADLINE).await;
     assert_eq!(status.signal(), Some(SIGABRT), "{point} ends the process, its log:\n{}", doomed.log());
 }
 
 /// Lets healthy processes finish the work.
 async fn recover(world: &World, config: &Path) {
+    world.pass_leases().await;
     let _relay = Child::start("relay", config, &[]);
     let _consumers = Child::start("consume", config, &[]);
     world.eventually_finished(DEADLINE, ORDERS).await;
@@ -128,8 +127,11 @@ async fn consumer_that_dies_between_commit_and_ack_applies_each_effect_once() {
         committed >= 5,
         "five operations were committed before the end, but there are {committed} markers"
     );
-    let mut second = Child::start("consume", &config, &[]);
+    let mut second = Child::start("consume", &config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
     world.eventually_finished(DEADLINE, ORDERS).await;
+    // A duplicate leaves no trace in the tables, which may be complete before it comes.
+    let repeated = async || second.log().contains("processed=Duplicate");
+    world.eventually(DEADLINE, "a committed delivery comes again", repeated).await;
     second.terminate();
     assert!(second.wait(DEADLINE).await.success());
     assert!(total(&second.log(), "duplicates") > 0, "a committed delivery came again:\n{}", second.log());
@@ -219,7 +221,7 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     let commands = ["relay", "relay", "consume", "consume"];
-    let mut children = commands.map(|command| Child::start(command, &config, &HURRIED));
+    let mut children = commands.map(|command| Child::start(command, &config, &[]));
     for child in &mut children {
         child.ready().await;
     }
@@ -230,7 +232,10 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
         if random.below(KILL_ONE_IN) == 0 {
             let victim = usize::try_from(random.below(4)).unwrap();
             children[victim].kill();
-            children[victim] = Child::start(commands[victim], &config, &HURRIED);
+            if commands[victim] == "relay" {
+                world.pass_leases().await;
+            }
+            children[victim] = Child::start(commands[victim], &config, &[]);
             kills += 1;
         }
     }

@@ -47,8 +47,13 @@ impl Story {
 
     /// Waits until the log holds `count` times what `word` says of a delivery.
     async fn said(&self, child: &Child, word: &str, count: usize) {
-        let said = || child.log().lines().filter(|line| line.contains(word)).count();
-        self.world.eventually(SOON, word, async || said() >= count).await;
+        self.said_all(child, &[word], count).await;
+    }
+
+    /// The same for lines that have all of these words.
+    async fn said_all(&self, child: &Child, words: &[&str], count: usize) {
+        let said = || child.log().lines().filter(|line| words.iter().all(|word| line.contains(word))).count();
+        self.world.eventually(SOON, words[0], async || said() >= count).await;
         assert_eq!(said(), count, "{}", child.log());
     }
 
@@ -87,7 +92,10 @@ async fn a_payload_that_does_not_fit_its_schema_is_put_aside_at_once_and_the_res
         "e-1|payload field /amount does not fit the schema: maximum failed, rule \"/properties/amount/maximum\""
     );
     assert_eq!(story.points().await, 1000);
-    assert!(!consumer.log().contains("1001"), "{}", consumer.log());
+    // The time that a line begins with may have any digits.
+    let log = consumer.log();
+    let mut texts = log.lines().map(|line| line.trim_start_matches(|sign| "0123456789-:.T".contains(sign)));
+    assert!(!texts.any(|text| text.contains("1001")), "{log}");
     let file = write(&story.world, "message.json", r#"{"orderId":3,"userId":7,"amount":1001}"#);
     let look = crate::post::run(&["consume", "--dry-run", file.to_str().unwrap()], &config);
     assert!(look.code == 3 && look.stdout.contains("maximum failed"), "{}{}", look.stdout, look.stderr);
@@ -179,7 +187,8 @@ async fn a_declared_guard_skips_old_versions_and_refuses_forbidden_states() {
     story.send("e-2", &moved("PAID")).await;
     story.said(&consumer, "processed=Applied", 2).await;
     story.send("e-3", &moved("CANCELLED")).await;
-    story.said(&consumer, "it waits until another one is applied", 1).await;
+    // It is said again at the fourth try, the eighth and so on.
+    story.said_all(&consumer, &["it waits until another one is applied", "attempt=2 "], 1).await;
     let other = r#"{"orderId":2,"userId":7,"amount":1,"state":"NEW"}"#;
     story.send("e-4", other).await;
     story.said(&consumer, "put aside as dead", 1).await;

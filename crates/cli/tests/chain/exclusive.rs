@@ -20,14 +20,16 @@ fn exclusive() -> Vec<(&'static str, &'static str)> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_change_to_exclusive_mode_and_back_repeats_nothing() {
     let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    // A drain that runs out of time repeats what was in flight.
+    let config = world.prepare(world.config().set("relay.drain_seconds", "30"));
     let warns = || run(&["doctor", "--json"], &config).stdout.contains("mode-differs");
     let mut relays =
         [Child::start("relay", &config, &exclusive()), Child::start("relay", &config, &exclusive())];
-    let competing = Child::start("relay", &config, &[]);
+    let mut competing = Child::start("relay", &config, &[]);
     for relay in &mut relays {
         relay.ready().await;
     }
+    competing.ready().await;
     world
         .eventually(SOON, "there is an owner", async || run(&["status"], &config).stdout.contains("owns it;"))
         .await;

@@ -316,6 +316,14 @@ impl World {
         tx.commit().await
     }
 
+    /// Lets the minute of a lease pass for every row that is claimed.
+    pub async fn pass_leases(&self) {
+        let pass = "UPDATE outbox_event SET locked_until = locked_until - INTERVAL 60 SECOND WHERE status = 'SENDING'";
+        // A relay that lives may win a deadlock against it.
+        let passed = async || sqlx::query(pass).execute(&self.pool).await.is_ok();
+        self.eventually(3 * ANSWER, "the leases are a minute older", passed).await;
+    }
+
     /// How many rows of the outbox have this status.
     pub async fn count(&self, status: &str) -> i64 {
         self.number(&format!("SELECT COUNT(*) FROM outbox_event WHERE status = '{status}'")).await
@@ -340,11 +348,13 @@ impl World {
 
     /// Returns when the condition gives true; ends the test when it does not before the deadline.
     pub async fn eventually(&self, deadline: Duration, what: &str, mut condition: impl AsyncFnMut() -> bool) {
-        const LOOK_EVERY: Duration = Duration::from_millis(20);
-        let end = Instant::now() + deadline;
+        const SHORTEST: Duration = Duration::from_millis(20);
+        const LONGEST: Duration = Duration::from_millis(400);
+        let began = Instant::now();
         while !condition().await {
-            assert!(Instant::now() < end, "not within {deadline:?}: {what}");
-            tokio::time::sleep(LOOK_EVERY).await;
+            assert!(began.elapsed() < deadline, "not within {deadline:?}: {what}");
+            // A look counts rows or starts a process, and takes the cores from what it waits for.
+            tokio::time::sleep((began.elapsed() / 10).clamp(SHORTEST, LONGEST)).await;
         }
     }
 

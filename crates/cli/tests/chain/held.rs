@@ -35,6 +35,8 @@ impl Held {
             .set("destination.main.queue.0.bindings", r#"["nothing"]"#)
             .set("destination.main.queue.1.bindings", r#"["nothing"]"#);
         world.prepare(config.clone());
+        // Heartbeats are withheld with the confirms, and must not be missed.
+        let through = format!("{through}?heartbeat=60");
         let proxied: PathBuf = config.broker(through).write("proxied.toml");
         world
             .run(

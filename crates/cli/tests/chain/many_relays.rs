@@ -54,20 +54,26 @@ async fn connected(world: &World, relay: &Child) {
 /// unconfirmed settles nothing afterwards; the row stays as its successor left it, and the status shows it.
 #[tokio::test(flavor = "multi_thread")]
 async fn relay_that_was_frozen_past_its_lease_is_fenced() {
+    /// More than the heartbeats of a minute, and less than a message.
+    const SOME_BYTES: u64 = 150;
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
     let times =
         |config: Config| config.set("relay.lease_seconds", "8").set("relay.publish_deadline_seconds", "6");
-    let direct = world.prepare(times(world.config()));
+    let direct = world.prepare(world.config());
     let proxied = times(world.config()).broker(through).write("proxied.toml");
     let mut first = Child::start("relay", &proxied, &[]);
     connected(&world, &first).await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
+    let before = proxy.bytes(Direction::ToServer);
     world.insert_many(1).await;
+    // It must freeze before its deadline, so no server is asked until it has.
+    let written = async || proxy.bytes(Direction::ToServer) > before + SOME_BYTES;
+    world.eventually(DEADLINE, "the message is on its way", written).await;
+    first.stop();
     let published = async || world.audit().await.len() == 1;
     world.eventually(DEADLINE, "the broker has the message", published).await;
-    first.stop();
     assert_eq!(world.count("SENDING").await, 1, "the confirm is withheld");
     let _second = Child::start("relay", &direct, &[]);
     let taken_over = async || world.count("SENT").await == 1;
@@ -98,7 +104,9 @@ async fn relay_that_was_frozen_leaves_its_successors_lease_alone() {
         config.set("relay.lease_seconds", lease).set("relay.publish_deadline_seconds", deadline)
     };
     let direct = world.prepare(world.config());
-    let first_config = times(world.config(), "8", "6").broker(first_url).write("first.toml");
+    // Heartbeats are swallowed with the confirms, and must not be missed.
+    let [first_url, second_url] = [first_url, second_url].map(|url| format!("{url}?heartbeat=60"));
+    let first_config = times(world.config(), "60", "40").broker(first_url).write("first.toml");
     let second_config = times(world.config(), "120", "100").broker(second_url).write("second.toml");
     let first = Child::start("relay", &first_config, &[]);
     let mut second = Child::start("relay", &second_config, &[]);
@@ -112,11 +120,14 @@ async fn relay_that_was_frozen_leaves_its_successors_lease_alone() {
     let copies = async |wanted| world.audit().await.len() == wanted;
     world.eventually(DEADLINE, "the broker has the first relay's message", async || copies(1).await).await;
     first.stop();
+    world.pass_leases().await;
     second.go_on();
     world.eventually(DEADLINE, "the broker has the second relay's message", async || copies(2).await).await;
     let lease = "SELECT CONCAT_WS(' ', status, attempts, lease_token, locked_until) FROM outbox_event";
     let held: String = sqlx::query_scalar(lease).fetch_one(&world.pool).await.unwrap();
     assert!(held.starts_with("SENDING 2 "), "the second relay holds the row: {held}");
+    // The sleeper's publish ends as unknown, which it wants to settle.
+    first_proxy.cut(Cut::Reset);
     first.go_on();
 
     let fenced = async || fenced(&direct) == 1;
@@ -167,11 +178,11 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     const AT_ONCE: Duration = Duration::from_secs(3);
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
-    let patient =
-        |config: Config| config.set("relay.lease_seconds", "12").set("relay.publish_deadline_seconds", "10");
-    let direct = world.prepare(patient(world.config()));
-    let proxied = patient(world.config()).broker(through).write("proxied.toml");
-    let mut relay = Child::start("relay", &proxied, &[]);
+    let direct = world.prepare(world.config());
+    // Heartbeats are swallowed with the confirms, and must not be missed.
+    let through = format!("{through}?heartbeat=60");
+    let proxied = world.config().set("relay.drain_seconds", "50").broker(through).write("proxied.toml");
+    let mut relay = Child::start("relay", &proxied, &[("CONSIGN_LOG", "info,consign::signals=debug")]);
     connected(&world, &relay).await;
     proxy.set(Direction::ToClient, Flow::Swallow);
     world.insert_many(ROWS).await;
@@ -179,15 +190,15 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     world.eventually(DEADLINE, "the broker has a message", published).await;
 
     relay.terminate();
-    let draining = async || relay.log().contains("draining");
-    world.eventually(AT_ONCE, "the relay drains", draining).await;
     // Within a tenth of a second it would be the first one, sent twice.
-    tokio::time::sleep(Duration::from_millis(200)).await;
+    let draining = async || ["draining", "is a second one"].iter().all(|words| relay.log().contains(words));
+    world.eventually(DEADLINE, "the relay drains", draining).await;
     relay.terminate();
 
     let status = relay.wait(AT_ONCE).await;
     assert_eq!(status.code(), Some(1), "{}", relay.log());
     assert!(world.count("SENDING").await > 0, "the relay did not wait for its confirms");
+    world.pass_leases().await;
     let _next = Child::start("run", &direct, &[]);
     world.eventually_finished(DEADLINE, ROWS).await;
     world.assert_whole(ROWS).await;
@@ -196,27 +207,24 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
 /// The backlog's payloads alone are more than the relay may have: what waits is a matter of the table, not of memory.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backlog_larger_than_64_mebibytes_is_worked_on_with_less() {
-    /// Rows of one INSERT: every number of five digits.
-    const PART: u32 = 100_000;
-    const ROWS: u32 = 2 * PART;
-    const PAYLOAD_BYTES: u32 = 400;
+    /// Every number of five digits.
+    const ROWS: u32 = 100_000;
+    const PAYLOAD_BYTES: u32 = 800;
     const SENT: i64 = 20_000;
     const LIMIT_KIB: u64 = 64 * 1024;
     assert!(u64::from(ROWS * PAYLOAD_BYTES) > LIMIT_KIB * 1024, "the backlog fits into the relay");
     let world = World::migrated().await;
     let config = world.prepare(unread(&world));
-    for first in (0..ROWS).step_by(PART as usize) {
-        world
-            .run(&format!(
-                "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
-                 WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                 SELECT CONCAT('e-', LPAD(number, 7, '0')), number, 'OrderPaid',
-                        JSON_OBJECT('note', REPEAT('x', {PAYLOAD_BYTES})), 'NEW', NOW(6), NOW(6)
-                 FROM (SELECT {first} + a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
-                       FROM ten e, ten d, ten c, ten b, ten a) AS numbers"
-            ))
-            .await;
-    }
+    world
+        .run(&format!(
+            "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
+             WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
+             SELECT CONCAT('e-', LPAD(number, 7, '0')), number, 'OrderPaid',
+                    JSON_OBJECT('note', REPEAT('x', {PAYLOAD_BYTES})), 'NEW', NOW(6), NOW(6)
+             FROM (SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
+                   FROM ten e, ten d, ten c, ten b, ten a) AS numbers"
+        ))
+        .await;
     let mut relay = Child::start("relay", &config, &[]);
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";

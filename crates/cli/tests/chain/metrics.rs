@@ -1,7 +1,5 @@
 //! What the program tells about itself, compared with what was sent, and while its database is away.
 
-use std::time::Duration;
-
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use tokio::net::UnixDatagram;
 
@@ -29,7 +27,6 @@ async fn metrics_count_what_was_sent_applied_and_given_up() {
     const ORDERS: u32 = 120;
     let world = World::migrated().await;
     let config = world.prepare(world.config().raw(LISTEN).set("consumer.0.attempts_max", "1"));
-    world.insert_many(ORDERS).await;
     // An order of a user without an account: refused, and given up once others were applied.
     let lost = r#"{"orderId":5000,"userId":1,"amount":10}"#;
     world.insert("lost", "OrderPaid", lost).await;
@@ -41,6 +38,10 @@ async fn metrics_count_what_was_sent_applied_and_given_up() {
 
     let program = Child::start("run", &config, &[]);
 
+    // Only what is applied after its refusal speaks against it, so the others come when it waits.
+    let is_parked = async || world.number("SELECT COUNT(*) FROM consign_parked_delivery").await == 1;
+    world.eventually(SOON, "the order without an account waits", is_parked).await;
+    world.insert_many(ORDERS).await;
     let address = Client::of(&program).await.address;
     let (sent, all) = (f64::from(ORDERS) + 1.0, f64::from(ORDERS));
     let expected = [
@@ -113,7 +114,8 @@ async fn a_database_that_is_away_makes_a_program_unready_and_not_sick() {
 
     // It hangs: connections stay, and nothing answers.
     database.set(Direction::ToClient, Flow::Hold);
-    world.eventually(SOON, "the database is away again", is_away).await;
+    // The sampler rests a hundred times as long as its answers take, and then waits for the next one in vain.
+    world.eventually(4 * SOON, "the database is away again", is_away).await;
     assert_eq!(get(&address, "/healthz").await, (200, "alive\n".into()));
     let (status, unready) = get(&address, "/readyz").await;
     assert!(status == 503 && unready.contains("store: is away\n"), "{unready}");
@@ -220,7 +222,7 @@ async fn two_programs_with_one_address_are_told_how_to_get_their_own() {
 
     let mut second = Child::start("relay", &config, &[("CONSIGN__DASHBOARD__LISTEN", &taken)]);
 
-    assert_eq!(second.wait(Duration::from_secs(20)).await.code(), Some(1));
+    assert_eq!(second.wait(SOON).await.code(), Some(1));
     let log = second.log();
     assert!(log.contains(&taken) && log.contains("CONSIGN__DASHBOARD__LISTEN"), "{log}");
     assert_eq!(world.count("SENDING").await, 0, "it claimed nothing");

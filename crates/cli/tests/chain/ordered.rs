@@ -118,6 +118,10 @@ async fn relays_that_come_and_go_break_no_aggregates_order() {
     sent_beyond(&world, 300).await;
     relays.extend(start(&config, 2));
     sent_beyond(&world, 900).await;
+    // A process that has only just started does not drain: the signal kills it.
+    for relay in &mut relays {
+        relay.ready().await;
+    }
     for mut relay in relays.drain(1..) {
         relay.terminate();
         assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
@@ -156,6 +160,9 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
     let _relay = Child::start("relay", &config, &[]);
 
     all_sent(&world, 2 * HEALTHY).await;
+    // It dies at its second try, for which the healthy ones do not wait.
+    let given_up = async || world.count("DEAD").await > 0 && world.count("SENDING").await == 0;
+    world.eventually(DEADLINE, "the poisoned event is given up", given_up).await;
     assert_eq!((world.count("DEAD").await, world.count("NEW").await), (1, BEHIND));
     let status = succeed(&["status", "--json", "--config", text(&config)]);
     assert!(status.contains("poison"), "the status names the aggregate that is held up: {status}");

@@ -151,11 +151,12 @@ pub fn store_url(world: &World) -> String {
     world.store_url()
 }
 
-/// A store and quick spans, the beginning of every config here.
+/// The beginning of every config here: a store, quick polls and retries, and a lease and a deadline that no stall outlives. One that
+/// ends repeats events and counts attempts.
 pub fn beginning(store: &str) -> String {
     format!(
         "[store]\nurl = \"{store}\"\n\n\
-         [relay]\nlease_seconds = 10\npublish_deadline_seconds = 5\nmargin_seconds = 2\npoll_max_milliseconds = 50\n\
+         [relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\nmargin_seconds = 2\npoll_max_milliseconds = 50\n\
          sweep_seconds = 1\nsweep_delay_seconds = 1\n\n[retry]\nbase_seconds = 1\ncap_seconds = 1\n\n"
     )
 }

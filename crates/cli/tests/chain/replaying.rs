@@ -6,13 +6,18 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
+use sqlx::AssertSqlSafe;
 
 use crate::harness::{Child, Copy, World, succeed, text};
+use crate::post::cell;
 
 const DEADLINE: Duration = Duration::from_mins(1);
 const CHOSEN: u32 = 400;
 const OTHERS: u32 = 100;
 const RATE: u32 = 80;
+/// How many events a replay gets through before it is killed: 23 whole batches, each a tenth of a second of the rate. A key
+/// is told after two seconds, so behind the 21st at the latest.
+const STRETCH: u32 = 23 * (RATE / 10);
 const CHOICE: [&str; 3] = ["replay", "--type", "OrderCreated"];
 
 /// A running `consign replay`; killed when dropped.
@@ -36,23 +41,30 @@ impl Replay {
         Self { process, told }
     }
 
-    /// SIGKILL as soon as more events are replayed than those behind the key it told last; gives that key.
-    async fn kill_behind_its_key(mut self, world: &World) -> String {
-        let mut key = None;
-        let mut lines = 0;
-        let told = async || {
-            let now = number_of_lines(world).await;
-            if key.is_none() {
-                let told = std::fs::read_to_string(&self.told).unwrap();
-                key = told.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
-                lines = now;
-            }
-            key.is_some() && now > lines
-        };
-        world.eventually(DEADLINE, "the replay tells a key and goes on", told).await;
-        self.process.kill().unwrap();
-        self.process.wait().unwrap();
-        key.expect("it was told")
+    /// SIGKILL for a replay that has told a key and gone on until the audit has so many lines, and can go no further; gives
+    /// that key.
+    async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) -> String {
+        let next = format!(
+            "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
+             ORDER BY sequence LIMIT 1 OFFSET {lines}"
+        );
+        let next = cell(world, &next).await;
+        let mut keeper = world.pool.acquire().await.unwrap();
+        let close = format!("DO GET_LOCK('{}{next}', 0)", world.name);
+        sqlx::raw_sql(AssertSqlSafe(close)).execute(&mut *keeper).await.unwrap();
+
+        let mut replay = Self::start(world, config, choice, &format!("replay-{lines}"));
+        let there = async || number_of_lines(world).await >= i64::from(lines);
+        world.eventually(DEADLINE, "the replay comes to its gate", there).await;
+        replay.process.kill().unwrap();
+        replay.process.wait().unwrap();
+
+        sqlx::raw_sql("DO RELEASE_ALL_LOCKS()").execute(&mut *keeper).await.unwrap();
+        // This waits until the server has rolled back the batch at the gate.
+        world.run(&format!("SELECT 1 FROM outbox_event WHERE event_id = '{next}' FOR UPDATE")).await;
+        let told = std::fs::read_to_string(&replay.told).unwrap();
+        let key = told.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
+        key.unwrap_or_else(|| panic!("no key was told: {told}"))
     }
 }
 
@@ -61,6 +73,13 @@ impl Drop for Replay {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
+}
+
+/// The line of an event waits for a lock of its name. For the lock of a row a replay would wait two seconds only.
+async fn put_up_gates(world: &World) {
+    let gate = format!("CONCAT('{}', NEW.subject)", world.name);
+    let pass = format!("DO GET_LOCK({gate}, 60), RELEASE_LOCK({gate})");
+    world.run(&format!("CREATE TRIGGER gate BEFORE INSERT ON consign_audit FOR EACH ROW {pass}")).await;
 }
 
 async fn number_of_lines(world: &World) -> i64 {
@@ -87,6 +106,7 @@ fn assert_plan(config: &Path, choice: [&str; 2], events: i64) {
 async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_again_and_no_other() {
     let world = World::migrated().await;
     let config = world.prepare(world.config());
+    put_up_gates(&world).await;
     world.insert_many(CHOSEN + OTHERS).await;
     // Every fifth event is of another type.
     world.run("UPDATE outbox_event SET event_type = 'OrderCreated' WHERE aggregate_id % 5 <> 0").await;
@@ -95,7 +115,7 @@ async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_
     world.eventually(DEADLINE, "everything is sent the first time", all_sent).await;
     assert_plan(&config, ["--since", "1h"], i64::from(CHOSEN));
 
-    let first = Replay::start(&world, &config, ["--since", "1h"], "first").kill_behind_its_key(&world).await;
+    let first = Replay::killed_at(STRETCH, &world, &config, ["--since", "1h"]).await;
     let done = number_of_lines(&world).await;
     assert!(done < i64::from(CHOSEN), "it was through before it was killed");
     world.eventually(DEADLINE, "what was replayed is sent", all_sent).await;
@@ -109,8 +129,7 @@ async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_
     let exact = format!("{window}/{place}");
     assert_plan(&config, ["--after", &exact], i64::from(CHOSEN) - done);
 
-    let second = Replay::start(&world, &config, ["--after", &exact], "second");
-    let second = second.kill_behind_its_key(&world).await;
+    let second = Replay::killed_at(2 * STRETCH, &world, &config, ["--after", &exact]).await;
     let lines = number_of_lines(&world).await;
     assert!(done < lines && lines < i64::from(CHOSEN), "{lines} lines, of which {done} of the first run");
     assert_eq!(repeated_subjects(&world).await, 0, "it went on exactly where the first one had stopped");

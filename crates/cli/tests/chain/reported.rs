@@ -1,10 +1,11 @@
 //! Faults that users of other systems reported, as far as no other file here has them.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use consign_conformance::proxy::{Cut, Direction, Flow};
-use sqlx::{MySql, Transaction};
+use sqlx::{AssertSqlSafe, MySql, Transaction};
 
 use crate::harness::audit::{by_event, repeats};
 use crate::harness::{Broker, Child, Config, World, url};
@@ -17,6 +18,19 @@ const LOUD: &[(&str, &str)] = &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")];
 async fn hold_accounts(world: &World) -> Transaction<'static, MySql> {
     let mut tx = world.pool.begin().await.unwrap();
     sqlx::query("SELECT points FROM points_account FOR UPDATE").fetch_all(&mut *tx).await.unwrap();
+    tx
+}
+
+/// Holds the markers of these orders, so that the consumer of the points gets no further than to them.
+async fn hold_markers(world: &World, orders: RangeInclusive<u32>) -> Transaction<'static, MySql> {
+    let rows: Vec<String> =
+        orders.map(|order| format!("('points-award', 'order:{order}:paid', 'held', 0, 0)")).collect();
+    let insert = format!(
+        "INSERT INTO consumed_operation (consumer_name, business_key, event_id, user_id, amount) VALUES {}",
+        rows.join(", ")
+    );
+    let mut tx = world.pool.begin().await.unwrap();
+    sqlx::raw_sql(AssertSqlSafe(insert)).execute(&mut *tx).await.unwrap();
     tx
 }
 
@@ -147,17 +161,21 @@ async fn drain_waits_for_confirms_that_come_late() {
             .set("relay.drain_seconds", "30")
     };
     world.prepare(slow(world.config()));
-    let proxied = slow(world.config()).broker(through).write("proxied.toml");
+    let proxied = slow(world.config()).broker(format!("{through}?heartbeat=60")).write("proxied.toml");
     let mut relay = Child::start("relay", &proxied, &[]);
     let connected = async || relay.log().contains("destination is available");
     world.eventually(DEADLINE, "the relay is connected", connected).await;
-    proxy.set(Direction::ToClient, Flow::Delay(LATE));
+    proxy.set(Direction::ToClient, Flow::Hold);
     world.insert_many(ROWS).await;
     let published = async || !world.audit().await.is_empty();
     world.eventually(DEADLINE, "the broker has messages", published).await;
     assert_eq!(world.count("SENT").await, 0, "no confirm has come yet");
 
     relay.terminate();
+    world.eventually(DEADLINE, "the relay drains", async || relay.log().contains("draining")).await;
+    // A drain that does not wait is over by then.
+    tokio::time::sleep(LATE).await;
+    proxy.heal();
 
     let status = relay.wait(DEADLINE).await;
     assert_eq!(status.code(), Some(0), "{}", relay.log());
@@ -246,7 +264,9 @@ async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
 #[tokio::test(flavor = "multi_thread")]
 async fn consumers_that_drain_under_load_cause_no_repeats() {
     const ORDERS: u32 = 1_000;
-    const DRAINS: i64 = 5;
+    const DRAINS: u32 = 5;
+    /// How many further orders each consumer may take, however late its signal comes.
+    const SHARE: u32 = 190;
     let world = World::migrated().await;
     // Small batches, so that a drain finds deliveries that were not begun.
     let config = world.config().set("consumer.0.batch", "4").set("consumer.1.batch", "4");
@@ -259,10 +279,13 @@ async fn consumers_that_drain_under_load_cause_no_repeats() {
 
     for drain in 1..=DRAINS {
         let before = markers(&world).await;
+        let rest = hold_markers(&world, drain * SHARE + 1..=ORDERS).await;
         let mut consumer = Child::start("consume", &config, LOUD);
         let busy = async || markers(&world).await > before + 8;
         world.eventually(DEADLINE, "the consumer is busy", busy).await;
         consumer.terminate();
+        world.eventually(DEADLINE, "the consumer drains", async || consumer.log().contains("draining")).await;
+        rest.rollback().await.unwrap();
         assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
 
         let done = markers(&world).await;

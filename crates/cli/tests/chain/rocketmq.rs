@@ -17,6 +17,20 @@ mod transactions;
 /// Long enough for deliveries of a killed consumer to come again, several times.
 const DEADLINE: Duration = Duration::from_mins(3);
 
+/// The environment of a relay that takes rows again soon after their lease has ended.
+const SOON_AGAIN: [(&str, &str); 1] = [("CONSIGN__RELAY__SWEEP_DELAY_SECONDS", "1")];
+
+/// Spares the wait for the leases of relays that are dead.
+async fn end_leases(site: &Site) {
+    let held = "SELECT event_id FROM outbox_event WHERE status = 'SENDING'";
+    let held: Vec<String> = sqlx::query_scalar(held).fetch_all(&site.world.pool).await.unwrap();
+    // One at a time and by its key, so that there is no deadlock with a relay that runs.
+    for id in held {
+        let end = "UPDATE outbox_event SET locked_until = locked_until - INTERVAL 1 HOUR WHERE event_id = ?";
+        sqlx::query(end).bind(id).execute(&site.world.pool).await.unwrap();
+    }
+}
+
 /// The event of an order.
 fn event(order: u32) -> String {
     format!("e-{order:06}")
@@ -37,7 +51,7 @@ async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() 
     const KILL_EVERY: u32 = 20;
     let site = Site::prepared().await;
     let commands = ["relay", "consume", "relay", "consume"];
-    let mut children = commands.map(|command| Child::start(command, &site.config, &[]));
+    let mut children = commands.map(|command| Child::start(command, &site.config, &SOON_AGAIN));
     for child in &mut children {
         child.ready().await;
     }
@@ -47,9 +61,10 @@ async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() 
         if order % KILL_EVERY == 0 {
             let victim = (order / KILL_EVERY) as usize % commands.len();
             children[victim].kill();
-            children[victim] = Child::start(commands[victim], &site.config, &[]);
+            children[victim] = Child::start(commands[victim], &site.config, &SOON_AGAIN);
         }
     }
+    end_leases(&site).await;
 
     site.world.eventually_finished(DEADLINE, PURCHASES).await;
     site.assert_whole(PURCHASES).await;
@@ -94,7 +109,8 @@ async fn a_relay_that_dies_after_a_confirm_repeats_the_same_message_ids() {
     crash("relay", &site, "publish.after_outcome=abort").await;
 
     assert_eq!(site.world.count("SENT").await, 0);
-    let _relay = Child::start("relay", &site.config, &[]);
+    end_leases(&site).await;
+    let _relay = Child::start("relay", &site.config, &SOON_AGAIN);
     let _consumers = Child::start("consume", &site.config, &[]);
     site.world.eventually_finished(DEADLINE, ORDERS).await;
     let repeats = site.assert_whole(ORDERS).await;
@@ -286,8 +302,19 @@ async fn handles_that_expire_in_a_slow_handler_cost_no_effect_and_double_none() 
     sqlx::query("SELECT points FROM points_account FOR UPDATE").fetch_all(&mut *accounts).await.unwrap();
     site.world.insert_many(ORDERS).await;
     let working = async || site.world.number(&waits("points_account")).await > 0;
-    site.world.eventually(DEADLINE, "the first consumer has an effect under way", working).await;
-    frozen.stop();
+    // It gives a lock up after two seconds and begins anew, so what counts is where it stands once it is frozen.
+    let caught = async || {
+        if !working().await {
+            return false;
+        }
+        frozen.stop();
+        let caught = working().await;
+        if !caught {
+            frozen.go_on();
+        }
+        caught
+    };
+    site.world.eventually(DEADLINE, "the first consumer has an effect under way", caught).await;
     accounts.rollback().await.unwrap();
 
     let _second = Child::start("consume", &consuming, &[]);

@@ -97,7 +97,8 @@ async fn a_database_that_is_away_holds_up_its_own_events_only() {
         let mut relay = Child::start("relay", &config, &[]);
         world.insert("order-1", "OrderPaid", "{}").await;
         world.eventually(SOON, "the order is SENT", async || world.count("SENT").await == 1).await;
-        assert!(relay.log().contains("the outbox's database is away"), "{}", relay.log());
+        let missed = async || relay.log().contains("the outbox's database is away");
+        world.eventually(SOON, "the relay says that the other database is away", missed).await;
         let status = run(&["status", "--json"], &config);
         let told: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);
         assert_eq!((&told["outbox"][0]["sent"], &told["outbox"][1]["sent"]), (&1.into(), &Value::Null));

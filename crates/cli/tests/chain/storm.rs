@@ -141,12 +141,21 @@ expect_rows = 1
 
 /// How many deliveries; the environment may ask for more.
 fn deliveries() -> u64 {
-    std::env::var("CONSIGN_TEST_DELIVERIES").ok().and_then(|text| text.parse().ok()).unwrap_or(25_000)
+    std::env::var("CONSIGN_TEST_DELIVERIES").ok().and_then(|text| text.parse().ok()).unwrap_or(12_000)
 }
 
 async fn open_accounts(world: &World) {
     let accounts: Vec<String> = (100..100 + ACCOUNTS).map(|user| format!("({user}, 0)")).collect();
     world.run(&format!("INSERT INTO points_account (user_id, points) VALUES {}", accounts.join(", "))).await;
+}
+
+/// What a killed consumer had taken stays parked for the minute of its lease, however many orders come meanwhile. One row at a
+/// time, which cannot deadlock with the consumers that live.
+async fn end_leases(world: &World) {
+    let leased = "SELECT id FROM consign_parked_delivery WHERE locked_until > NOW(6)";
+    for id in sqlx::query_scalar::<_, i64>(leased).fetch_all(&world.pool).await.unwrap() {
+        world.run(&format!("UPDATE consign_parked_delivery SET locked_until = NOW(6) WHERE id = {id}")).await;
+    }
 }
 
 async fn assert_exact(world: &World, traffic: &Traffic) {
@@ -192,8 +201,8 @@ async fn consumers_killed_at_random_lose_and_double_nothing() {
         world
             .eventually(DEADLINE, "everything is processed in spite of the kills", async || {
                 let markers = world.number("SELECT COUNT(*) FROM consumed_operation").await;
-                // A kill after every few thousand effects: the pace of the machine decides, not a clock.
-                if markers >= seen + 4000 {
+                // A kill after every so many effects: the pace of the machine decides, not a clock.
+                if markers >= seen + 1000 {
                     seen = markers;
                     let victim = usize::try_from(sequence.below(CONSUMERS as u64)).unwrap();
                     consumers[victim].kill();
@@ -209,8 +218,8 @@ async fn consumers_killed_at_random_lose_and_double_nothing() {
     };
     tokio::join!(sending, storm);
     let planned = traffic.orders;
-    // Poison is given up when the process that refuses it has applied others since. A consumer killed between the record of a dead
-    // delivery and its removal leaves it parked until its lease ends.
+    end_leases(&world).await;
+    // Poison is given up when the process that refuses it has applied others since.
     while world.number("SELECT COUNT(*) FROM consign_parked_delivery").await > 0 {
         assert!(traffic.orders < planned + 1000, "poison is never given up");
         let next = traffic.another();

@@ -85,6 +85,7 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     };
     assert_eq!(header("traceparent"), contexts);
     assert_eq!(header("tracestate"), ["a=b"; 3]);
-    world.eventually(SOON, "the log tells", async || program.log().contains("it answered 503")).await;
+    // One failure a minute is told, and after a stall the first one is that no answer came in time.
+    world.eventually(3 * SOON, "the log tells", async || program.log().contains("it answered 503")).await;
     assert!(!program.log().contains("cret"));
 }

@@ -19,7 +19,9 @@ async fn withheld_confirms_lead_to_repeats_that_take_effect_once() {
     let direct = world.prepare(world.config());
     let proxied = world.config().broker(through).write("proxied.toml");
     let _consumers = Child::start("consume", &direct, &[]);
-    let relay = Child::start("relay", &proxied, &HURRIED);
+    // The lease stays long: a sweep would come before a late settle, and its rows would never end as unknown.
+    let [_, short_deadline] = HURRIED;
+    let relay = Child::start("relay", &proxied, &[short_deadline]);
     let connected = async || relay.log().contains("destination is available");
     world.eventually(DEADLINE, "the relay is connected", connected).await;
 
@@ -72,13 +74,17 @@ async fn outage_of_the_broker_burns_no_attempts() {
     let (proxy, through) = world.proxy().await;
     world.prepare(world.config());
     let proxied = world.config().broker(through).write("proxied.toml");
-    let _chain = Child::start("run", &proxied, &[]);
+    let chain = Child::start("run", &proxied, &[]);
     world.insert_many(ORDERS / 2).await;
     let half = async || world.count("SENT").await == i64::from(ORDERS / 2);
     world.eventually(DEADLINE, "the first half is SENT", half).await;
 
+    let outages = || chain.log().matches("destination is unavailable").count();
+    let before = outages();
     proxy.refuse();
     proxy.cut(Cut::Reset);
+    // A row that is alone on a connection when that ends may have ended it, and its attempt counts.
+    world.eventually(DEADLINE, "the relay notices", async || outages() > before).await;
     for order in ORDERS / 2 + 1..=ORDERS {
         world.purchase(order).await.unwrap();
     }

@@ -50,6 +50,21 @@ fn redis(command: &[&str]) -> String {
     String::from_utf8_lossy(&answer[..read]).into_owned()
 }
 
+/// A filter that was slow to answer once is left alone for a while, which the orders up to `last` may not outlast. Gives the
+/// last order after it.
+async fn buy_until_remembered(scene: &Scene, mut last: u32) -> u32 {
+    let remembered = async || {
+        let remembered = redis(&["DBSIZE"]).trim() != ":0";
+        if !remembered {
+            last += 1;
+            scene.place.purchase(last).await.unwrap();
+        }
+        remembered
+    };
+    scene.place.eventually(DEADLINE, "operations are remembered", remembered).await;
+    last
+}
+
 /// The filter only hints: flushed, filled with lies and dead, it costs no effect and doubles none.
 #[tokio::test(flavor = "multi_thread")]
 async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
@@ -66,17 +81,7 @@ async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
     let mut chain = Child::start("run", &config, &[("CONSIGN_LOG", "info")]);
     world.insert_many(FIRST).await;
     world.eventually_finished(DEADLINE, FIRST).await;
-    let mut first = FIRST;
-    // A filter that was slow to answer once is left alone for a while, which the first orders may not outlast.
-    let remembered = async || {
-        let remembered = redis(&["DBSIZE"]).trim() != ":0";
-        if !remembered {
-            first += 1;
-            world.purchase(first).await.unwrap();
-        }
-        remembered
-    };
-    world.eventually(DEADLINE, "operations are remembered", remembered).await;
+    let first = buy_until_remembered(&scene, FIRST).await;
 
     redis(&["FLUSHALL"]);
     repeat(&scene, 1..=100).await;
@@ -84,11 +89,12 @@ async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
         world.purchase(order).await.unwrap();
     }
     world.eventually_finished(DEADLINE, SECOND).await;
+    let second = buy_until_remembered(&scene, SECOND).await;
     let lies = redis(&["EVAL", LIE, "0"]);
     assert!(lies.starts_with(':') && lies.trim() != ":0", "some operations were remembered: {lies:?}");
-    repeat(&scene, 1..=SECOND).await;
+    repeat(&scene, 1..=second).await;
     scene.control(&["kill", REDIS]);
-    for order in SECOND + 1..=ORDERS {
+    for order in second + 1..=ORDERS {
         world.purchase(order).await.unwrap();
     }
     world.eventually_finished(DEADLINE, ORDERS).await;
@@ -117,7 +123,7 @@ async fn database_that_turns_read_only_is_waited_for() {
     let world = &scene.place;
     let config = world.prepare(world.config());
     world.insert_many(ORDERS).await;
-    let mut relay = Child::start("relay", &config, &crate::harness::HURRIED);
+    let mut relay = Child::start("relay", &config, &[]);
     world.eventually(DEADLINE, "all is sent", async || world.is_sent(ORDERS).await).await;
     relay.terminate();
     assert!(relay.wait(DEADLINE).await.success());

@@ -105,17 +105,24 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
 /// The broker freezes with its sockets open, so that only deadlines tell.
 #[tokio::test(flavor = "multi_thread")]
 async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
-    const ORDERS: u32 = 2_000;
+    const WAITING: u32 = 2_000;
+    const ORDERS: u32 = WAITING + 10;
     let scene = Scene::set().await;
     let world = &scene.place;
     let config = world.prepare(world.config());
-    world.insert_many(ORDERS).await;
-    let mut relay = Child::start("relay", &config, &HURRIED);
+    world.insert_many(WAITING).await;
+    // The lease stays long: rows that a busy machine lets be swept twice go out one at a time.
+    let [_, short_deadline] = HURRIED;
+    let mut relay = Child::start("relay", &config, &[short_deadline]);
     let mut consumers = Child::start("consume", &config, &[]);
     let busy = async || world.count("SENT").await > 200;
     world.eventually(DEADLINE, "the relay is busy", busy).await;
 
     scene.control(&["pause", RABBITMQ]);
+    // Something is published to the frozen broker, however far the relay had come.
+    for order in WAITING + 1..=ORDERS {
+        world.purchase(order).await.unwrap();
+    }
     let doubted = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
     let unknown = async || world.number(doubted).await > 0 && world.count("SENDING").await == 0;
     world.eventually(DEADLINE, "the publishes in flight end as unknown", unknown).await;
@@ -135,7 +142,7 @@ async fn database_that_is_killed_under_load_loses_nothing() {
     let world = &scene.place;
     let config = world.prepare(world.config());
     world.insert_many(WAITING).await;
-    let mut relay = Child::start("relay", &config, &HURRIED);
+    let mut relay = Child::start("relay", &config, &[]);
     let mut consumers = Child::start("consume", &config, &[]);
     let busy = async || world.count("SENT").await > 200;
     world.eventually(DEADLINE, "the relay is busy", busy).await;
@@ -153,6 +160,8 @@ async fn database_that_is_killed_under_load_loses_nothing() {
         let noticed = async || relay.log().contains("store failed");
         world.eventually(DEADLINE, "the relay notices", noticed).await;
         scene.control_aside(&["up", MYSQL]).await;
+        // A claim whose COMMIT got no answer leaves its rows to their lease.
+        world.pass_leases().await;
     };
     tokio::join!(buyer, outage);
 

@@ -97,6 +97,7 @@ pub async fn swallowed_confirms_leave_the_outcome_unknown<F: BrokerFixture>(kind
     let outcome = publish_by(&fixture, event("unheard", "{}"), fixture.bound_route(), SHORT_WAIT).await;
 
     assert!(matches!(outcome, Outcome::Unknown(_)), "{outcome:?}");
+    eventually(PATIENCE, || async { fixture.ready().await == 1 }).await;
     heal(proxy);
     publish_until_confirmed(&fixture, event("unheard", "{}")).await;
     eventually(PATIENCE, || async { fixture.ready().await == 2 }).await;
@@ -153,12 +154,17 @@ pub async fn a_connection_cut_in_the_middle_of_a_message_is_never_confirmed<F: B
         return assert_answer_and_message_come_together(&fixture).await;
     };
     ready(&fixture).await;
-    proxy.set(Direction::ToServer, Flow::CutAfter(100_000));
+    let (before, budget) = (proxy.bytes(Direction::ToServer), 100_000);
+    proxy.set(Direction::ToServer, Flow::CutAfter(budget));
 
     let body = Bytes::from(vec![b'x'; 1024 * 1024]);
     let outcome = publish_by(&fixture, event("half", body.clone()), fixture.bound_route(), SHORT_WAIT).await;
 
     assert_open(&outcome);
+    if proxy.bytes(Direction::ToServer) < before + budget {
+        // The deadline came before the cut, and a healed proxy would let the rest of the message through.
+        proxy.cut(Cut::Reset);
+    }
     proxy.heal();
     assert_eq!(fixture.ready().await, 0, "half a message is no message");
     publish_until_confirmed(&fixture, event("half", body)).await;
@@ -184,6 +190,8 @@ pub async fn an_unreachable_broker_refuses_and_is_waited_for<F: BrokerFixture>(k
     proxy.heal();
     ready(&fixture).await;
     publish_until_confirmed(&fixture, event("refused", "{}")).await;
+    // A broker's count may lag behind its confirm.
+    eventually(PATIENCE, || async { fixture.ready().await > 0 }).await;
     assert_eq!(fixture.ready().await, 1, "the refused copy never left");
 }
 

@@ -24,7 +24,9 @@ use crate::waiting::within;
 /// No step of a behaviour takes longer.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 /// How long a publish may take when all is well.
-pub(crate) const PUBLISH_WAIT: Duration = Duration::from_secs(15);
+pub(crate) const PUBLISH_WAIT: Duration = PATIENCE;
+/// How long one of several tries may take.
+const TRY_WAIT: Duration = Duration::from_secs(15);
 
 /// An event with everything a broker carries. Each is of an aggregate of its own: where a broker keeps the order of an
 /// aggregate, none of them waits for another.
@@ -79,7 +81,8 @@ pub(crate) async fn publish_until_confirmed<F: BrokerFixture>(fixture: &F, event
     within(PATIENCE, async {
         loop {
             ready(fixture).await;
-            if matches!(publish(fixture, event.clone()).await, Outcome::Confirmed(_)) {
+            let outcome = publish_by(fixture, event.clone(), fixture.bound_route(), TRY_WAIT).await;
+            if matches!(outcome, Outcome::Confirmed(_)) {
                 return;
             }
         }

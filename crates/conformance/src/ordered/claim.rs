@@ -1,12 +1,13 @@
 //! What an ordered claim takes.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use consign_core::ports::OutboxStore;
 use consign_core::relay::DeadHead;
 
 use super::{OrderedFixture, OrderedRow, rows, send_all};
 use crate::store::request::{claim, ids, settle, sweeping};
+use crate::waiting::millis_since;
 
 const BLOCK: DeadHead = DeadHead::Block;
 
@@ -50,6 +51,7 @@ pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFi
     let fixture = F::fresh(kind).await;
     let store = fixture.store(BLOCK).await;
     fixture.append(&rows("1", 0..3)).await;
+    let began = Instant::now();
     fixture.set_due("1-0000", 60_000).await;
     fixture.append(&rows("2", 0..2)).await;
 
@@ -58,7 +60,8 @@ pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFi
     assert_eq!(ids(&claimed), ["2-0000", "2-0001"]);
     for follower in ["1-0001", "1-0002"] {
         let due = fixture.due_in_millis(follower).await;
-        assert!((50_000..70_000).contains(&due), "{follower} is due in {due} ms");
+        let least = 50_000 - millis_since(began);
+        assert!((least..70_000).contains(&due), "{follower} is due in {due} ms");
     }
     for row in ["1-0000", "1-0001", "1-0002"] {
         fixture.set_due(row, -1000).await;
@@ -71,6 +74,7 @@ pub async fn a_chain_ends_before_a_row_that_is_not_due<F: OrderedFixture>(kind: 
     let fixture = F::fresh(kind).await;
     let store = fixture.store(BLOCK).await;
     fixture.append(&rows("1", 0..4)).await;
+    let began = Instant::now();
     fixture.set_due("1-0002", 60_000).await;
 
     let claimed = claim(&store, 10).await;
@@ -78,7 +82,8 @@ pub async fn a_chain_ends_before_a_row_that_is_not_due<F: OrderedFixture>(kind: 
     assert_eq!(ids(&claimed), ["1-0000", "1-0001"]);
     send_all(&store, claimed).await;
     assert!(ids(&claim(&store, 10).await).is_empty());
-    assert!(fixture.due_in_millis("1-0003").await > 50_000, "it waits for the one before it");
+    let due = fixture.due_in_millis("1-0003").await;
+    assert!(due > 50_000 - millis_since(began), "it waits for the one before it");
 }
 
 /// As after a retry of the head: more followers are due before it than a claim looks at.

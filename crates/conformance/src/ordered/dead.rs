@@ -1,11 +1,13 @@
 //! What a DEAD row means for those behind it.
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
 use consign_core::relay::DeadHead;
 
 use super::{OrderedFixture, OrderedRow, rows, send_all};
 use crate::store::request::{claim, ids, settle};
+use crate::waiting::millis_since;
 
 /// Behind a DEAD row everything waits until an operator decides.
 pub async fn a_dead_row_blocks_its_aggregate_and_no_other<F: OrderedFixture>(kind: F::Kind) {
@@ -14,13 +16,15 @@ pub async fn a_dead_row_blocks_its_aggregate_and_no_other<F: OrderedFixture>(kin
     fixture.append(&[OrderedRow::new("dead", "1").status("DEAD")]).await;
     fixture.append(&rows("1", 0..2)).await;
     fixture.append(&rows("2", 0..2)).await;
+    let began = Instant::now();
 
     let claimed = claim(&store, 10).await;
 
     assert_eq!(ids(&claimed), ["2-0000", "2-0001"]);
     for row in ["1-0000", "1-0001"] {
         let due = fixture.due_in_millis(row).await;
-        assert!((20_000..40_000).contains(&due), "{row} is looked at again in {due} ms");
+        let least = 20_000 - millis_since(began);
+        assert!((least..40_000).contains(&due), "{row} is looked at again in {due} ms");
     }
 }
 
@@ -70,6 +74,7 @@ pub async fn a_malformed_row_sends_back_what_is_behind_it<F: OrderedFixture>(kin
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Block).await;
     append_malformed(&fixture).await;
+    let began = Instant::now();
 
     let claimed = claim(&store, 10).await;
 
@@ -80,7 +85,7 @@ pub async fn a_malformed_row_sends_back_what_is_behind_it<F: OrderedFixture>(kin
     settle(&store, claimed.malformed).await;
     assert_eq!(fixture.status("bad").await, "DEAD");
     assert_eq!(fixture.status("1-0001").await, "NEW");
-    assert!(fixture.due_in_millis("1-0001").await > 20_000);
+    assert!(fixture.due_in_millis("1-0001").await > 20_000 - millis_since(began));
 }
 
 /// The policy `skip`: those behind it come with it.

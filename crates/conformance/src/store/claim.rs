@@ -118,8 +118,8 @@ pub async fn an_empty_table_gives_an_empty_claim<F: StoreFixture>(kind: F::Kind)
 pub async fn a_locked_row_does_not_hold_up_the_others<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, ["a", "b", "c"].map(NewRow::new)).await;
+    let store = fixture.hasty_store().await;
     let lock = fixture.lock("a").await;
-    let store = fixture.store();
 
     if fixture.capabilities().skip_locked {
         let claimed = within(PATIENCE, claim(&store, 10)).await;

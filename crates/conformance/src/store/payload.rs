@@ -81,12 +81,8 @@ pub async fn binary_payloads_are_passed_on_or_refused_by_the_table<F: StoreFixtu
 /// A large payload passes unchanged.
 pub async fn a_payload_of_eight_mebibytes_is_passed_on_unchanged<F: StoreFixture>(kind: F::Kind) {
     const LENGTH: usize = 8 * 1024 * 1024;
-    let mut text = String::with_capacity(LENGTH);
-    text.push('"');
-    while text.len() < LENGTH - 1 {
-        text.push(char::from(b'a' + u8::try_from(text.len() % 26).expect("below 26")));
-    }
-    text.push('"');
+    const LETTERS: &str = "abcdefghijklmnopqrstuvwxyz";
+    let text = format!("\"{}\"", &LETTERS.repeat(LENGTH / LETTERS.len() + 1)[..LENGTH - 2]);
 
     let payload =
         payload_of::<F>(kind, NewRow::new("event").with_payload(text.clone())).await.expect("a payload");

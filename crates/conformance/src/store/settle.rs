@@ -1,6 +1,6 @@
 //! Settles.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use consign_core::lease::Claim;
 use consign_core::settle::{SettleBatch, Settled};
@@ -8,8 +8,9 @@ use consign_core::settle::{SettleBatch, Settled};
 use super::request::{claim, settle, settle_batch};
 use super::settlement::{retry, sent};
 use super::{NewRow, StoreFixture, insert_all, row};
+use crate::waiting::millis_since;
 
-/// How far a delay may be off: the statement's own time and the reading's.
+/// How far a delay may be off, beside the time that the settle and the reading took.
 const TOLERANCE_MILLIS: i64 = 5_000;
 const DELAY: Duration = Duration::from_mins(1);
 
@@ -24,9 +25,10 @@ async fn with_one_claim<F: StoreFixture>(kind: F::Kind) -> (F, Claim) {
     (fixture, claim)
 }
 
-fn assert_due_after_delay(due_in_millis: i64) {
+fn assert_due_after_delay(due_in_millis: i64, began: Instant) {
     let wanted = i64::try_from(DELAY.as_millis()).expect("a short delay");
-    assert!((wanted - TOLERANCE_MILLIS..=wanted).contains(&due_in_millis), "due in {due_in_millis} ms");
+    let least = wanted - TOLERANCE_MILLIS - millis_since(began);
+    assert!((least..=wanted).contains(&due_in_millis), "due in {due_in_millis} ms");
 }
 
 /// Sent: the row ends as SENT and its lease is cleared, or it is gone.
@@ -54,6 +56,7 @@ pub(super) async fn assert_sent<F: StoreFixture>(fixture: &F, id: &str) {
 /// Retry: NEW again, due after the delay, and the attempt counts.
 pub async fn retry_keeps_the_attempt_and_waits_for_the_delay<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
+    let began = Instant::now();
 
     let answers = settle(&fixture.store(), vec![retry(claim, DELAY)]).await;
 
@@ -61,7 +64,7 @@ pub async fn retry_keeps_the_attempt_and_waits_for_the_delay<F: StoreFixture>(ki
     let stored = row(&fixture, "event").await;
     assert_eq!((stored.status.as_str(), stored.attempts), ("NEW", 1));
     assert_eq!((stored.token, stored.leased), (None, false));
-    assert_due_after_delay(stored.due_in_millis);
+    assert_due_after_delay(stored.due_in_millis, began);
     if fixture.capabilities().full_table {
         assert!(stored.last_error.is_some_and(|error| error.contains("NO_ROUTE")));
     }
@@ -70,6 +73,7 @@ pub async fn retry_keeps_the_attempt_and_waits_for_the_delay<F: StoreFixture>(ki
 /// Release: NEW again, due after the delay, and the attempt is given back.
 pub async fn release_gives_the_attempt_back<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
+    let began = Instant::now();
 
     let answers = settle(&fixture.store(), vec![claim.release(DELAY, "broker down")]).await;
 
@@ -77,7 +81,7 @@ pub async fn release_gives_the_attempt_back<F: StoreFixture>(kind: F::Kind) {
     let stored = row(&fixture, "event").await;
     assert_eq!((stored.status.as_str(), stored.attempts), ("NEW", 0));
     assert_eq!((stored.token, stored.leased), (None, false));
-    assert_due_after_delay(stored.due_in_millis);
+    assert_due_after_delay(stored.due_in_millis, began);
     if fixture.capabilities().full_table {
         assert!(stored.last_error.is_some_and(|error| error.contains("broker down")));
     }

@@ -1,7 +1,7 @@
 //! Sweeps.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_core::settle::{Settled, SweepRequest, Swept};
@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use super::request::{claim, ids, settle, sweeping};
 use super::settlement::{is_suspected, retry, sent};
 use super::{NewRow, StoreFixture, insert_all, row};
-use crate::waiting::within;
+use crate::waiting::{millis_since, within};
 
 const PATIENCE: Duration = Duration::from_secs(30);
-const DELAY: Duration = Duration::from_secs(10);
+const DELAY: Duration = Duration::from_mins(1);
 
 /// Sweeps; a contended store is asked again.
 pub(crate) async fn sweep<S: OutboxStore>(store: &S, limit: u32, delay: Duration) -> Swept {
@@ -57,6 +57,7 @@ async fn crash_on<F: StoreFixture>(fixture: &F, id: &str) {
 /// Back to NEW, due after the delay; the attempt counts.
 pub async fn an_expired_lease_goes_back_to_new_after_the_delay<F: StoreFixture>(kind: F::Kind) {
     let fixture = with_expired::<F>(kind, &["event"]).await;
+    let began = Instant::now();
 
     let swept = sweep(&fixture.store(), 10, DELAY).await;
 
@@ -64,7 +65,8 @@ pub async fn an_expired_lease_goes_back_to_new_after_the_delay<F: StoreFixture>(
     let stored = row(&fixture, "event").await;
     assert_eq!((stored.status.as_str(), stored.attempts), ("NEW", 1));
     assert_eq!(stored.token, None);
-    assert!((5_000..=10_000).contains(&stored.due_in_millis), "due in {} ms", stored.due_in_millis);
+    let least = 55_000 - millis_since(began);
+    assert!((least..=60_000).contains(&stored.due_in_millis), "due in {} ms", stored.due_in_millis);
     assert!(ids(&claim(&fixture.store(), 10).await).is_empty());
 }
 
@@ -216,8 +218,8 @@ pub async fn rows_that_were_retried_often_are_claimed_together<F: StoreFixture>(
 /// Rows locked by others are skipped; where a lock covers the table, the sweep is contended and changes nothing.
 pub async fn a_locked_expired_row_does_not_hold_up_the_sweep<F: StoreFixture>(kind: F::Kind) {
     let fixture = with_expired::<F>(kind, &["a", "b"]).await;
+    let store = fixture.hasty_store().await;
     let lock = fixture.lock("a").await;
-    let store = fixture.store();
 
     if fixture.capabilities().skip_locked {
         let swept = within(PATIENCE, sweep(&store, 10, DELAY)).await;

@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE: Duration = Duration::from_mins(1);
 /// Long enough for bytes on loopback, short enough for a test.
 const SILENCE: Duration = Duration::from_millis(150);
 
@@ -96,6 +96,7 @@ async fn swallowed_requests_never_reach_the_server() {
     proxy.set(Direction::ToServer, Flow::Swallow);
 
     socket.write_all(b"lost").await.unwrap();
+    eventually(PATIENCE, || async { proxy.bytes(Direction::ToServer) >= 4 }).await;
 
     assert!(hears_nothing(&mut socket).await);
     assert_eq!((proxy.bytes(Direction::ToServer), proxy.bytes(Direction::ToClient)), (4, 0));
@@ -125,6 +126,25 @@ async fn slow_bytes_come_whole_and_at_their_rate() {
 
     // A tenth of a second for a tenth of the rate, less the pause behind the last slice.
     assert!(started.elapsed() >= Duration::from_millis(80));
+}
+
+/// A retry slipped through a connection that was cut already, and a test of brokers counted one message too many.
+#[tokio::test]
+async fn nothing_passes_behind_a_cut_though_the_proxy_is_healed_at_once() {
+    let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
+    for round in 0..32 {
+        let proxy = Proxy::start(listener.local_addr().unwrap()).await.unwrap();
+        proxy.set(Direction::ToServer, Flow::Hold);
+        let mut socket = connect(&proxy).await;
+        let (mut server, _) = within(PATIENCE, listener.accept()).await.unwrap();
+        socket.write_all(b"late").await.unwrap();
+        eventually(PATIENCE, || async { proxy.bytes(Direction::ToServer) == 4 }).await;
+
+        proxy.cut(Cut::Close);
+        proxy.heal();
+
+        assert_eq!(end_of(&mut server).await.unwrap(), 0, "in round {round}");
+    }
 }
 
 #[tokio::test]

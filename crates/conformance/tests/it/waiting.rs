@@ -9,7 +9,7 @@ use consign_conformance::waiting::{drop_after, eventually, within};
 async fn a_condition_is_looked_at_until_it_holds() {
     let looks = AtomicU32::new(0);
 
-    eventually(Duration::from_secs(10), || async { looks.fetch_add(1, Ordering::SeqCst) == 3 }).await;
+    eventually(Duration::from_mins(1), || async { looks.fetch_add(1, Ordering::SeqCst) == 3 }).await;
 
     assert_eq!(looks.load(Ordering::SeqCst), 4);
 }

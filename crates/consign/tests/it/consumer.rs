@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign::consumer::ConflictPolicy;
 
 use crate::world::{
-    AWARDS, CONFLICTS, DEAD, HANGS, MARKERS, PANICS, PARKED, Paid, World, paid, step, within,
+    AWARDS, CONFLICTS, DEAD, HANGS, LONG, MARKERS, PANICS, PARKED, Paid, World, paid, step, within,
 };
 
 #[tokio::test]
@@ -56,9 +56,11 @@ async fn attempts_are_counted_across_restarts_and_end_among_the_dead() {
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
 
     for attempt in 1..=2 {
-        let consumer = world.start(world.consumer(false).await, |_| {}).await;
+        // One attempt for each start: the next one is not due before the test says so.
+        let consumer = world.start(world.consumer(false).await, |settings| settings.retry_delay = LONG).await;
         world.until("SELECT COALESCE(MAX(attempts), 0) FROM consign_parked_delivery", attempt).await;
         consumer.drain().await;
+        world.make_parked_due().await;
     }
     let consumer = world.start(world.consumer(false).await, |_| {}).await;
     world.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'", 1).await;
@@ -175,14 +177,17 @@ async fn a_conflict_stops_the_consumer_when_the_policy_says_so_and_stays_in_the_
 
 #[tokio::test]
 async fn a_handler_that_panics_or_hangs_leaves_nothing_and_its_neighbours_are_applied() {
-    for bad in [PANICS, HANGS] {
+    for (bad, limit) in [(PANICS, LONG), (HANGS, Duration::from_millis(300))] {
         let world = World::new().await;
         for order in 0..10 {
             world.publish(&paid(order, if order == 5 { bad } else { 5 })).await;
         }
 
-        let consumer = world.start(world.consumer(false).await, |settings| settings.attempts_max = 1).await;
+        let consumer = world.consumer_within(false, limit).await;
+        let consumer = world.start(consumer, |settings| settings.attempts_max = 1).await;
         world.until(DEAD, 1).await;
+        // A neighbour that missed the limit on a busy machine has left the queue, and waits for its next try.
+        world.until(AWARDS, 9).await;
         world.until_queued(0).await;
         let end = consumer.drain().await;
 

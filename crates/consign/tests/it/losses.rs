@@ -13,7 +13,7 @@ use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, Lane, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
 
-use crate::world::{Paid, World, paid, within};
+use crate::world::{PATIENCE, Paid, World, paid, within};
 
 mod rabbit;
 mod shop;
@@ -21,7 +21,6 @@ mod shop;
 use rabbit::Rabbit;
 use shop::{AWARDS, DEAD, PARKED, Shop};
 
-const PATIENCE: Duration = Duration::from_secs(30);
 const TABLE: DeadLetters<AnyDestination> = DeadLetters::Table;
 
 fn payload(order: i64, user: i64) -> String {
@@ -112,7 +111,10 @@ async fn dead_letters_that_are_never_taken_let_the_others_pass_and_are_recorded(
     let route = Route { destination: DestinationName::new("dead"), key: "points".into() };
 
     let dead_letters = DeadLetters::Destination(Arc::new(Refusing), route);
-    let consumer = shop.start(rabbit.source(), dead_letters, |settings| settings.attempts_max = 1);
+    // One worker keeps the order: only a delivery that is applied after their refusals speaks against the others.
+    let consumer = shop.start(rabbit.source(), dead_letters, |settings| {
+        (settings.workers, settings.attempts_max) = (1, 1);
+    });
     shop.until(AWARDS, 1).await;
     shop.until(DEAD, 10).await;
     let end = consumer.drain().await;
@@ -130,14 +132,17 @@ async fn a_dead_letter_larger_than_the_database_takes_is_kept_whole_in_parts() {
     let world = World::new().await;
     // Tests of the store change the limit for a moment.
     let mut lock = shop.eye.acquire().await.unwrap();
-    sqlx::query("SELECT GET_LOCK('consign-test-packet-limit', 100)").execute(&mut *lock).await.unwrap();
+    sqlx::query("SELECT GET_LOCK('consign-test-packet-limit', 300)").execute(&mut *lock).await.unwrap();
     let limit = shop.number("SELECT CAST(@@GLOBAL.max_allowed_packet AS SIGNED)").await;
     let size = usize::try_from(limit).unwrap() + 1000;
-    let filling: String = ('a'..='z').cycle().take(size).collect();
+    let mut filling = ('a'..='z').collect::<String>().repeat(size.div_ceil(26));
+    filling.truncate(size);
     world.publish_raw(&filling).await;
     world.publish(&paid(1, 5)).await;
 
     let consumer = shop.start(world.source_of(1), TABLE, |_| {});
+    // So many bytes take their time on a busy machine.
+    eventually(Duration::from_mins(4), async || shop.number(DEAD).await > 0).await;
     shop.until(AWARDS, 1).await;
     world.until_queued(0).await;
     let end = consumer.drain().await;
@@ -150,7 +155,7 @@ async fn a_dead_letter_larger_than_the_database_takes_is_kept_whole_in_parts() {
             .unwrap();
     assert!(parts.iter().all(|(_, bytes)| usize::try_from(*bytes).unwrap() == size));
     lock.close().await.unwrap();
-    let whole: Vec<u8> = parts.into_iter().flat_map(|(part, _)| part).collect();
+    let whole = parts.into_iter().map(|(part, _)| part).collect::<Vec<_>>().concat();
     assert!(whole == filling.as_bytes(), "{} of {size} bytes", whole.len());
 }
 

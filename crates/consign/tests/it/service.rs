@@ -8,10 +8,10 @@ use consign::relay::{DeadHead, RelaySettings};
 use consign::service::{StartError, Subscription};
 use consign::{Consign, HandlerError, NewEvent, Running};
 use serde::Deserialize;
-use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
+use sqlx::sqlite::SqlitePool;
 use sqlx::{AssertSqlSafe, Connection, Executor, MySql, MySqlConnection, MySqlPool, Sqlite, Transaction};
 
-use crate::world::within;
+use crate::world::{pool, within};
 
 #[derive(Deserialize)]
 struct Paid {
@@ -28,8 +28,7 @@ impl Paid {
 /// A pool over a file of its own, with the table of awards.
 async fn files() -> (tempfile::TempDir, SqlitePool) {
     let folder = tempfile::tempdir().unwrap();
-    let file = SqliteConnectOptions::new().filename(folder.path().join("shop.db")).create_if_missing(true);
-    let pool = SqlitePool::connect_with(file).await.unwrap();
+    let pool = pool(&folder.path().join("shop.db")).await;
     pool.execute("CREATE TABLE award (\"order\" INTEGER, amount INTEGER)").await.unwrap();
     (folder, pool)
 }

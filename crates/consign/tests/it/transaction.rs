@@ -10,10 +10,12 @@ use consign_core::transaction::half::{EndLost, HalfMessage, Orphan, Question};
 use consign_core::transaction::marker::{Fence, MarkerStore};
 use consign_core::transaction::{End, Verdict};
 use consign_store::mapping::Identifier;
-use consign_store::sqlite::{Creation, Database, Schema};
+use consign_store::sqlite::{Creation, Schema};
 use futures_util::FutureExt;
 use sqlx::sqlite::SqlitePool;
 use sqlx::{Sqlite, Transaction};
+
+use crate::world::{database, pool};
 
 /// What the broker heard, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,9 +92,9 @@ impl Shop {
     async fn new(broker: Broker) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("shop.db");
-        let database = Database::open(&path, Creation::IfMissing).await.unwrap();
+        let database = database(&path, Creation::IfMissing).await;
         Schema::new(database.clone()).with_transactions().apply().await.unwrap();
-        let pool = SqlitePool::connect(&format!("sqlite:{}", path.display())).await.unwrap();
+        let pool = pool(&path).await;
         sqlx::query("CREATE TABLE purchase_order (id INTEGER PRIMARY KEY)").execute(&pool).await.unwrap();
         let name = StoreName::new("shop").unwrap();
         let markers = SqliteMarkers::new(database, name, MarkerKeeping::default());

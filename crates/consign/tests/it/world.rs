@@ -1,6 +1,6 @@
 //! One consumer's world: a SQLite database, a queue file, and a runtime to start and stop.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,12 +22,18 @@ use consign_core::ports::{Destination, InboxTransaction, Lane, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping};
-use consign_store::sqlite::{self, Creation, Database, Schema};
+use consign_store::sqlite::{self, Creation, Database, Options, Schema};
 use serde::Deserialize;
-use sqlx::sqlite::SqlitePool;
+use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 use tokio::task::JoinHandle;
 
 pub const QUEUE: &str = "points";
+
+/// How long a condition may take: less than the minute for which a parked delivery is leased, so that none comes true by that.
+pub const PATIENCE: Duration = Duration::from_secs(50);
+
+/// For leases and limits that are not to end during a test.
+pub const LONG: Duration = Duration::from_mins(10);
 
 /// What an order's payment carries.
 #[derive(Clone, Debug, Deserialize)]
@@ -71,7 +77,19 @@ impl Started {
 }
 
 pub async fn within<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(30), work).await.expect("it happens within half a minute")
+    tokio::time::timeout(PATIENCE, work).await.expect("it happens in time")
+}
+
+/// A store that does not take a busy machine for a locked file.
+pub async fn database(path: &Path, creation: Creation) -> Database {
+    let options = Options { creation, busy_timeout: PATIENCE, ..Options::default() };
+    Database::open_with(path, options).await.unwrap()
+}
+
+/// A test's own connections to a file, which wait as long for its lock.
+pub async fn pool(path: &Path) -> SqlitePool {
+    let file = SqliteConnectOptions::new().filename(path).create_if_missing(true).busy_timeout(PATIENCE);
+    SqlitePool::connect_with(file).await.unwrap()
 }
 
 impl World {
@@ -81,14 +99,14 @@ impl World {
         let queue = Queue::open(folder.path().join("queue.db")).await.unwrap();
         queue.declare(QUEUE, &["*"]).await.unwrap();
         let path = folder.path().join("store.db");
-        let database = Database::open(&path, Creation::IfMissing).await.unwrap();
+        let database = database(&path, Creation::IfMissing).await;
         let columns = ["user", "amount"].map(|name| ComparisonColumn {
             name: Identifier::column(name).unwrap(),
             kind: ValueType::Integer,
         });
         let schema = Schema::new(database).with_markers(mapping()).with_comparison(columns.into());
         schema.apply().await.unwrap();
-        let eye = SqlitePool::connect(&format!("sqlite:{}", path.display())).await.unwrap();
+        let eye = pool(&path).await;
         sqlx::raw_sql(
             "CREATE TABLE account (user INTEGER PRIMARY KEY, points INTEGER NOT NULL);
              CREATE TABLE award (id INTEGER PRIMARY KEY AUTOINCREMENT, \"order\" INTEGER, version INTEGER);",
@@ -107,6 +125,12 @@ impl World {
 
     pub async fn drop_parked(&self) {
         sqlx::query("DROP TABLE consign_parked_delivery").execute(&self.eye).await.unwrap();
+    }
+
+    /// Ends the wait of parked deliveries.
+    pub async fn make_parked_due(&self) {
+        let update = sqlx::query("UPDATE consign_parked_delivery SET due_at = parked_at");
+        update.execute(&self.eye).await.unwrap();
     }
 
     /// From now on the store fails.
@@ -141,19 +165,24 @@ impl World {
             created_at_micros: None,
         };
         let route = Route { destination: DestinationName::new("points"), key: "OrderPaid".into() };
-        let deadline = clock.now().plus(Duration::from_secs(10));
+        let deadline = clock.now().plus(LONG);
         let outcome =
             destination.publish(Lane::Window, Publish { event: Arc::new(event), route, deadline }).await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
     }
 
     pub async fn inbox(&self) -> Inbox<sqlite::Inbox> {
-        let database = Database::open(self.path(), Creation::Never).await.unwrap();
+        let database = database(&self.path(), Creation::Never).await;
         Inbox::new(sqlite::Inbox::new(database, mapping()))
     }
 
     /// The points consumer, guarded when `sequential`.
     pub async fn consumer(&self, sequential: bool) -> Consumer {
+        self.consumer_within(sequential, LONG).await
+    }
+
+    /// The same with a handler that may take so long.
+    pub async fn consumer_within(&self, sequential: bool, limit: Duration) -> Consumer {
         let keyed = self
             .inbox()
             .await
@@ -163,7 +192,7 @@ impl World {
                 if sequential { format!("order:{order}:{version}") } else { format!("order:{order}:paid") }
             })
             .compare(|event| vec![column("user", event.payload.user), column("amount", event.payload.amount)])
-            .timeout(Duration::from_millis(300));
+            .timeout(limit);
         let keyed = if sequential {
             keyed.guard(|event| Guard {
                 aggregate: format!("order:{}", event.payload.order),
@@ -204,7 +233,7 @@ impl World {
 
     /// The same for so many deliveries at once.
     pub fn source_of(&self, prefetch: u16) -> EmbeddedSource {
-        self.queue.source(SourceOptions { queue: QUEUE.into(), prefetch, lease: Duration::from_secs(30) })
+        self.queue.source(SourceOptions { queue: QUEUE.into(), prefetch, lease: LONG })
     }
 
     /// Starts a consumer of this source.
@@ -225,7 +254,7 @@ impl World {
             linger: Duration::from_millis(5),
             attempts_max: 3,
             retry_delay: Duration::from_millis(50),
-            gap_wait: Duration::from_mins(1),
+            gap_wait: LONG,
             on_conflict: ConflictPolicy::RecordAndAck,
             publish_deadline: Duration::from_secs(5),
         };
@@ -253,7 +282,7 @@ impl World {
 
     /// Waits until a query gives the wanted number.
     pub async fn until(&self, sql: &'static str, wanted: i64) {
-        let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
+        let deadline = tokio::time::Instant::now() + PATIENCE;
         let mut found = self.number(sql).await;
         while found != wanted {
             assert!(tokio::time::Instant::now() < deadline, "{sql}: {found}, not {wanted}");

@@ -9,8 +9,8 @@ use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
 use redis::{ConnectionAddr, IntoConnectionInfo};
 
-use crate::operations::{eventually, hint, options, points, remember};
-use crate::server::{shared, variable};
+use crate::operations::{DEADLINE, eventually, hint, options, points, remember, works};
+use crate::server::{connect, keys, shared, variable};
 
 async fn proxy(url: &str) -> Proxy {
     let server = url.into_connection_info().unwrap();
@@ -25,25 +25,41 @@ fn through(proxy: &Proxy, deadline: Duration) -> FilterOptions {
     FilterOptions { deadline, ..options(&format!("redis://{}/", proxy.address())) }
 }
 
-/// With a round trip per operation, a hundred of them would take 10 s.
+/// Answers are held back until all is asked: with a round trip per operation, the second one would never be.
 #[tokio::test]
 async fn batch_takes_one_round_trip() {
     let proxy = proxy(&shared()).await;
-    let filter = RedisFilter::new(through(&proxy, Duration::from_secs(3))).unwrap();
+    let options = through(&proxy, DEADLINE);
+    let filter = RedisFilter::new(options.clone()).unwrap();
+    let mut connection = connect(&shared()).await;
     let operations: Vec<Operation> = (0..100).map(|order| points(&format!("order-{order}"), "1")).collect();
-    proxy.set(Direction::ToServer, Flow::Delay(Duration::from_millis(50)));
-    proxy.set(Direction::ToClient, Flow::Delay(Duration::from_millis(50)));
+    let questions: Vec<&Operation> = operations.iter().collect();
+    // Connecting may need answers of its own.
+    assert_eq!(hint(&filter, &operations[0]).await, Hint::Unknown);
 
-    remember(&filter, &operations).await;
-    let hints = filter.hints(&operations.iter().collect::<Vec<_>>()).await;
+    proxy.set(Direction::ToClient, Flow::Hold);
+    tokio::join!(filter.remember(&questions), async {
+        let stored = async || keys(&mut connection, &options.prefix).await.len() == 100;
+        eventually("all are stored before the first answer", stored).await;
+        proxy.heal();
+    });
+    let names: u64 = keys(&mut connection, &options.prefix).await.iter().map(|key| key.len() as u64).sum();
+    let before = proxy.bytes(Direction::ToServer);
+    proxy.set(Direction::ToClient, Flow::Hold);
+    let (hints, ()) = tokio::join!(filter.hints(&questions), async {
+        let asked = async || proxy.bytes(Direction::ToServer) >= before + names;
+        eventually("all are asked for before the first answer", asked).await;
+        proxy.heal();
+    });
 
     assert_eq!(hints, [Hint::Repeat; 100]);
+    assert_eq!(filter.totals().errors, 0);
 }
 
 #[tokio::test]
 async fn nothing_to_ask_makes_no_connection() {
     let proxy = proxy(&shared()).await;
-    let filter = RedisFilter::new(through(&proxy, Duration::from_secs(3))).unwrap();
+    let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();
 
     assert_eq!(filter.hints(&[]).await, []);
     filter.remember(&[]).await;
@@ -58,22 +74,22 @@ async fn half_open_connection_is_replaced() {
     let proxy = proxy(&shared()).await;
     let filter = RedisFilter::new(through(&proxy, Duration::from_millis(500))).unwrap();
     let operation = points("order-1", "1");
-    remember(&filter, std::slice::from_ref(&operation)).await;
-    assert_eq!(hint(&filter, &operation).await, Hint::Repeat);
+    eventually("the filter works", async || works(&filter, &operation).await).await;
+    let (connections, errors) = (proxy.connections(), filter.totals().errors);
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     assert_eq!(hint(&filter, &operation).await, Hint::Unknown);
     proxy.heal();
 
     assert_eq!(hint(&filter, &operation).await, Hint::Repeat);
-    assert_eq!(proxy.connections(), 2);
-    assert_eq!(filter.totals().errors, 1);
+    assert_eq!(proxy.connections(), connections + 1);
+    assert_eq!(filter.totals().errors, errors + 1);
 }
 
 #[tokio::test]
 async fn cut_connection_is_replaced() {
     let proxy = proxy(&shared()).await;
-    let filter = RedisFilter::new(through(&proxy, Duration::from_secs(3))).unwrap();
+    let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();
     let operation = points("order-1", "1");
     remember(&filter, std::slice::from_ref(&operation)).await;
 
@@ -117,7 +133,7 @@ async fn slow_handshake_goes_on_without_its_caller() {
 #[tokio::test]
 async fn answers_of_cancelled_questions_reach_nobody_else() {
     let proxy = proxy(&shared()).await;
-    let filter = RedisFilter::new(through(&proxy, Duration::from_secs(10))).unwrap();
+    let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();
     let [known, unknown] = [points("order-1", "1"), points("order-2", "1")];
     remember(&filter, std::slice::from_ref(&known)).await;
     proxy.set(Direction::ToClient, Flow::Delay(Duration::from_millis(20)));

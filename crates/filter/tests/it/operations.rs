@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 pub const PATIENCE: Duration = Duration::from_mins(1);
 
 /// Generous, so that a busy machine is not taken for a slow server.
-pub const DEADLINE: Duration = Duration::from_secs(10);
+pub const DEADLINE: Duration = Duration::from_secs(30);
 
 /// An operation of the consumer `points`.
 pub fn points(key: &str, amount: &str) -> Operation {
@@ -49,6 +49,12 @@ pub async fn hint(filter: &RedisFilter, operation: &Operation) -> Hint {
 
 pub async fn remember(filter: &RedisFilter, operations: &[Operation]) {
     filter.remember(&operations.iter().collect::<Vec<_>>()).await;
+}
+
+/// Whether an operation can be remembered and recognised.
+pub async fn works(filter: &RedisFilter, operation: &Operation) -> bool {
+    remember(filter, std::slice::from_ref(operation)).await;
+    hint(filter, operation).await == Hint::Repeat
 }
 
 /// Asks until the condition holds.

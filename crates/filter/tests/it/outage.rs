@@ -8,7 +8,7 @@ use consign_filter::{FilterOptions, RedisFilter};
 use redis::aio::MultiplexedConnection;
 use tokio::time::Instant;
 
-use crate::operations::{eventually, hint, options, points, remember};
+use crate::operations::{eventually, hint, options, points, remember, works};
 use crate::server::{PrivateServer, connect};
 
 /// Short enough to see whether it is kept, long enough for a busy machine.
@@ -16,12 +16,6 @@ const SHORT: Duration = Duration::from_millis(500);
 
 fn filter(server: &PrivateServer) -> RedisFilter {
     RedisFilter::new(FilterOptions { deadline: SHORT, ..options(&server.url()) }).unwrap()
-}
-
-/// Whether an operation can be remembered and recognised.
-async fn works(filter: &RedisFilter, operation: &Operation) -> bool {
-    remember(filter, std::slice::from_ref(operation)).await;
-    hint(filter, operation).await == Hint::Repeat
 }
 
 /// Asks until the circuit opens; every answer is Unknown and in time.
@@ -58,7 +52,7 @@ async fn killed_server_is_left_alone_and_found_again() {
     let server = PrivateServer::start();
     let filter = filter(&server);
     let operation = points("order-1", "1");
-    assert!(works(&filter, &operation).await);
+    eventually("the filter works", async || works(&filter, &operation).await).await;
 
     server.control("kill");
     ask_until_left_alone(&filter, &operation).await;
@@ -110,7 +104,7 @@ async fn frozen_server_costs_three_deadlines_and_is_found_again() {
     let server = PrivateServer::start();
     let filter = filter(&server);
     let operation = points("order-1", "1");
-    assert!(works(&filter, &operation).await);
+    eventually("the filter works", async || works(&filter, &operation).await).await;
 
     server.control("pause");
     ask_until_left_alone(&filter, &operation).await;

@@ -1,10 +1,10 @@
 //! What is remembered, and for how long.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use consign_core::filter::{Hint, RepeatFilter};
 use consign_core::operation::{Comparison, EarlierComparison, Operation};
-use consign_filter::{FilterTotals, RedisFilter};
+use consign_filter::{FilterOptions, FilterTotals, RedisFilter};
 
 use crate::operations::{eventually, hint, operation, options, points, remember};
 use crate::server::{connect, keys, shared};
@@ -74,16 +74,21 @@ async fn applications_with_other_prefixes_share_nothing() {
 
 #[tokio::test]
 async fn memory_is_shared_between_processes_and_ends_with_the_ttl() {
-    let mut options = options(&shared());
-    options.ttl = Duration::from_secs(2);
+    const TTL: Duration = Duration::from_secs(2);
+    let options = options(&shared());
     let writer = RedisFilter::new(options.clone()).unwrap();
+    let forgetful = RedisFilter::new(FilterOptions { ttl: TTL, ..options.clone() }).unwrap();
     let reader = RedisFilter::new(options).unwrap();
 
     remember(&writer, &[points("order-1", "1")]).await;
 
     assert_eq!(hint(&reader, &points("order-1", "1")).await, Hint::Repeat);
+    // The short time begins only now, so that the reader need not be quicker than it.
+    let began = Instant::now();
+    remember(&forgetful, &[points("order-1", "1")]).await;
     let forgotten = async || hint(&reader, &points("order-1", "1")).await == Hint::Unknown;
     eventually("the operation is forgotten", forgotten).await;
+    assert!(began.elapsed() > TTL / 2, "forgotten after {:?}", began.elapsed());
     assert_eq!(reader.totals().errors, 0);
 }
 

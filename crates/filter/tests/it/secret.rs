@@ -3,10 +3,9 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use consign_core::filter::Hint;
-use consign_filter::{FilterOptions, RedisFilter};
+use consign_filter::RedisFilter;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tracing::subscriber::DefaultGuard;
@@ -56,7 +55,7 @@ async fn password_that_the_server_echoes_is_shown_nowhere() {
 async fn ask_and_look_for_the_password(address: SocketAddr, reason: &str) {
     let (log, _scope) = Log::begin();
     let url = format!("redis://app:{PASSWORD}@{address}/");
-    let settings = FilterOptions { deadline: Duration::from_secs(5), ..options(&url) };
+    let settings = options(&url);
     let filter = RedisFilter::new(settings.clone()).unwrap();
 
     for _ in 0..4 {

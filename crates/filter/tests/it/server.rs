@@ -5,8 +5,11 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use redis::AsyncConnectionConfig;
 use redis::aio::MultiplexedConnection;
 use tempfile::TempDir;
+
+use crate::operations::PATIENCE;
 
 /// Reads a variable that `cargo xtask test` sets.
 pub fn variable(name: &str) -> String {
@@ -21,7 +24,11 @@ pub fn shared() -> String {
 /// A connection beside the filter's.
 pub async fn connect(url: &str) -> MultiplexedConnection {
     let client = redis::Client::open(url).unwrap();
-    client.get_multiplexed_async_connection().await.unwrap_or_else(|error| panic!("{url}: {error}"))
+    // By itself the library gives an answer half a second, and connecting one.
+    let limit = Some(PATIENCE);
+    let settings = AsyncConnectionConfig::new().set_connection_timeout(limit).set_response_timeout(limit);
+    let connected = client.get_multiplexed_async_connection_with_config(&settings).await;
+    connected.unwrap_or_else(|error| panic!("{url}: {error}"))
 }
 
 /// Every key under a prefix.

@@ -54,11 +54,20 @@ impl Verb {
     }
 
     /// The statuses an event must have.
-    const fn statuses(self) -> &'static str {
+    const fn statuses(self) -> &'static [&'static str] {
         match self {
-            Self::Requeue | Self::Renew => "DEAD",
-            Self::Discard => "NEW or DEAD",
+            Self::Requeue | Self::Renew => &["DEAD"],
+            Self::Discard => &["NEW", "DEAD"],
         }
+    }
+
+    /// Why an event was not changed that has this status a moment later.
+    fn refusal(self, status: &str) -> String {
+        let statuses = self.statuses();
+        if statuses.contains(&status) || (self, status) == (Self::Discard, "SENDING") {
+            return "a relay had the event at that moment; try again".to_owned();
+        }
+        format!("the event is {status}, and only an event that is {} can be changed", statuses.join(" or "))
     }
 }
 
@@ -91,7 +100,7 @@ impl Decider<'_> {
             } else if let Some(why) = why_withheld(id) {
                 Err(anyhow::anyhow!("the effect {why}"))
             } else {
-                Err(self.unchanged(id, verb.statuses()).await)
+                Err(self.unchanged(id, verb).await)
             });
         }
         Ok(results)
@@ -154,14 +163,9 @@ impl Decider<'_> {
     }
 
     /// Why nothing was changed.
-    async fn unchanged(&self, id: &LetterId, statuses: &str) -> anyhow::Error {
+    async fn unchanged(&self, id: &LetterId, verb: Verb) -> anyhow::Error {
         match super::find(self.store, self.config, id).await {
-            Ok(Some(Letter::Event { event, .. })) => {
-                anyhow::anyhow!(
-                    "the event is {}, and only an event that is {statuses} can be changed",
-                    event.status
-                )
-            }
+            Ok(Some(Letter::Event { event, .. })) => anyhow::anyhow!(verb.refusal(&event.status)),
             Ok(Some(Letter::Delivery(delivery))) => anyhow::anyhow!(
                 "was {} at {} already",
                 delivery.resolution.as_deref().unwrap_or("dealt with"),
@@ -192,6 +196,15 @@ fn event_id(id: &LetterId) -> Option<EventId> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn who_meets_a_claim_is_told_to_try_again_and_nobody_else_is() {
+        for status in ["NEW", "SENDING", "DEAD"] {
+            assert!(Verb::Discard.refusal(status).ends_with("try again"), "{status}");
+        }
+        assert!(Verb::Discard.refusal("SENT").contains("is SENT, and only an event that is NEW or DEAD"));
+        assert!(Verb::Requeue.refusal("SENDING").contains("is SENDING, and only an event that is DEAD"));
+    }
 
     #[test]
     fn a_batch_holds_events_of_one_outbox_or_one_delivery() {

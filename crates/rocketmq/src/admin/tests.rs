@@ -372,13 +372,14 @@ async fn a_peer_that_closes_or_speaks_something_else_is_told_apart() {
 
 #[tokio::test]
 async fn a_silent_peer_costs_the_deadline_and_the_next_name_server_is_asked() {
-    let (silent, _) = peer(vec![Turn::Silence, Turn::Silence]).await;
+    // A peer hangs up after its last turn.
+    let (silent, _) = peer(vec![Turn::Silence, Turn::Silence, Turn::Silence]).await;
     let (answering, _) = peer(vec![json(r#"{"brokerAddrTable":{}}"#)]).await;
     let deadline = Duration::from_millis(100);
     let one = Admin::new(AdminOptions { deadline, ..silent.options().clone() });
     let both = Admin::new(AdminOptions {
         name_servers: vec![server(&silent), server(&answering)],
-        deadline,
+        deadline: Duration::from_secs(2),
         ..silent.options().clone()
     });
 

@@ -69,15 +69,22 @@ fn options() -> Options {
         Mode::Local => "CONSIGN_TEST_ROCKETMQ_URL",
         Mode::Cluster => "CONSIGN_TEST_ROCKETMQPROXY_URL",
     };
-    environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"))
+    options_from(variable)
+}
+
+/// With time limits that a stalled server does not reach.
+fn options_from(variable: &str) -> Options {
+    let options = environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
+    let long = Duration::from_secs(20);
+    Options { connection_timeout: long, request_timeout: long, ..options }
 }
 
 fn soon() -> Instant {
-    Instant::now() + Duration::from_secs(10)
+    Instant::now() + PATIENCE
 }
 
 fn admin() -> Admin {
-    Admin::new(AdminOptions::new(&environment(NAME_SERVERS)).unwrap())
+    Admin::new(AdminOptions { deadline: PATIENCE, ..AdminOptions::new(&environment(NAME_SERVERS)).unwrap() })
 }
 
 /// A name of this test run.

@@ -128,7 +128,8 @@ impl Peer {
     }
 
     pub fn options(&self) -> Options {
-        Options { addresses: vec![self.address.clone()], ..Options::default() }
+        let addresses = vec![self.address.clone()];
+        Options { addresses, connection_timeout: PATIENCE, request_timeout: PATIENCE, ..Options::default() }
     }
 
     /// Routes every topic to brokers behind these proxies, one each.

@@ -58,7 +58,7 @@ mod strangers {
             let claimed = outbox.claim(request(10)).await.expect("the claim succeeds");
             return check(&site, &outbox, claimed, &["a", "c"]).await;
         };
-        let (proxy, counted) = bench.behind_proxy(Duration::from_secs(10)).await;
+        let (proxy, counted) = bench.behind_proxy(Duration::from_mins(1)).await;
 
         let claimed = counted.with_payload_max(LIMIT).claim(request(10)).await.expect("the claim succeeds");
 

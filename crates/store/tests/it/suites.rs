@@ -235,6 +235,13 @@ impl StoreFixture for Fixture {
         self.outbox(self.site.database().await)
     }
 
+    async fn hasty_store(&self) -> Outbox {
+        match &self.site {
+            Site::Server(_) => StoreFixture::store(self),
+            Site::File(file) => self.outbox(file.hasty_database().await.into()),
+        }
+    }
+
     async fn insert(&self, row: NewRow) -> Result<(), String> {
         let file = self.tables.place == Place::File;
         // For the contract's column a file stands for a server that checks JSON.

@@ -15,7 +15,7 @@ use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, Lane, Readiness};
 use tokio::time::Instant;
 
-use crate::events::{PATIENCE, publish, within};
+use crate::events::{PATIENCE, PUBLISH_WAIT, publish, within};
 
 /// Queues go by themselves some time after the tests.
 const EXPIRES_MILLISECONDS: i64 = 600_000;
@@ -41,7 +41,10 @@ impl Server {
         };
         let url = std::env::var(variable)
             .unwrap_or_else(|_| panic!("{variable} is not set: run the tests with cargo xtask test"));
-        url.parse().unwrap_or_else(|error| panic!("{variable}: {error}"))
+        let options = url.parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
+        // A server that stalls must not cost a connection: the tests cut those that are to end.
+        let long = Duration::from_secs(30);
+        ConnectOptions { heartbeat: long, connection_timeout: long, ..options }
     }
 
     pub async fn open(self) -> Connection {
@@ -100,14 +103,7 @@ impl Fixture {
     /// How to reach the server through the proxy.
     pub fn connect(&self) -> ConnectOptions {
         let address = self.proxy.address();
-        let heartbeat = Duration::from_secs(5);
-        ConnectOptions {
-            host: address.ip().to_string(),
-            port: address.port(),
-            heartbeat,
-            connection_timeout: Duration::from_secs(5),
-            ..self.server.connect()
-        }
+        ConnectOptions { host: address.ip().to_string(), port: address.port(), ..self.server.connect() }
     }
 
     pub fn destination_options(&self) -> DestinationOptions {
@@ -148,7 +144,7 @@ impl Fixture {
         event: Event,
         key: &str,
     ) -> Outcome {
-        let publish = publish(event, key, self.origin, Duration::from_secs(15));
+        let publish = publish(event, key, self.origin, PUBLISH_WAIT);
         within("the outcome", destination.publish(lane, publish)).await
     }
 

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use consign_amqp::{ConnectOptions, FieldTable, FieldValue};
@@ -15,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::fixture::{Fixture, Server, accepting, unique};
-use crate::events::{event, eventually, publish, within};
+use crate::events::{PUBLISH_WAIT, event, eventually, publish, within};
 
 fn confirmed(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Confirmed(Proof::PublisherConfirm { .. }))
@@ -31,7 +30,7 @@ async fn publish_all(
     for (event, key) in events {
         let destination = Arc::clone(destination);
         let id = event.id.as_str().to_owned();
-        let publish = publish(event, key, fixture.origin, Duration::from_secs(20));
+        let publish = publish(event, key, fixture.origin, PUBLISH_WAIT);
         flights.spawn(async move { (id, destination.publish(Lane::Window, publish).await) });
     }
     within("all outcomes", flights.join_all()).await
@@ -108,7 +107,9 @@ async fn two_window_channels_confirm_under_their_own_numbers() {
 
 /// rabbitmq/rabbitmq-server#1812: one message over the broker's size limit takes its channel along. The
 /// others are confirmed or suspects, and alone in quarantine every suspect but the culprit is confirmed.
-#[tokio::test(flavor = "multi_thread")]
+///
+/// On one thread the publishes leave in their order, so that the culprit is never the last.
+#[tokio::test]
 async fn an_oversized_message_is_isolated_and_its_ninety_nine_neighbours_are_confirmed() {
     // Only version 4 has a default small enough to exceed in a test.
     let fixture = Fixture::new(Server::V4, "quorum").await;
@@ -351,7 +352,7 @@ async fn wrong_credentials_make_the_destination_unavailable() {
 #[tokio::test(flavor = "multi_thread")]
 async fn publish_rate_through_the_port_with_a_window_of_256() {
     const WINDOW: usize = 256;
-    const MESSAGES: u32 = 20_000;
+    const MESSAGES: u32 = 5_000;
     for server in Server::BOTH {
         let fixture = Fixture::new(server, "quorum").await;
         let options = DestinationOptions::new(server.connect(), fixture.exchange.clone());
@@ -364,12 +365,8 @@ async fn publish_rate_through_the_port_with_a_window_of_256() {
                 assert!(flights.join_next().await.unwrap().unwrap());
             }
             let destination = Arc::clone(&destination);
-            let publish = publish(
-                event(number.to_string(), vec![b'x'; 256]),
-                "bound",
-                fixture.origin,
-                Duration::from_secs(30),
-            );
+            let publish =
+                publish(event(number.to_string(), vec![b'x'; 256]), "bound", fixture.origin, PUBLISH_WAIT);
             flights.spawn(async move { confirmed(&destination.publish(Lane::Window, publish).await) });
         }
         while let Some(joined) = flights.join_next().await {

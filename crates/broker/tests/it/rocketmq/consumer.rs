@@ -32,6 +32,7 @@ pub struct World {
     destination: RocketMqDestination,
     group: String,
     ordered: bool,
+    pub invisible: Duration,
 }
 
 impl World {
@@ -47,7 +48,7 @@ impl World {
         let destination = fixture.destination_with(options).await;
         let group = unique("group");
         fixture.admin.create_group(&group, ordered, 16).await.unwrap();
-        let world = Self { fixture, destination, group, ordered };
+        let world = Self { fixture, destination, group, ordered, invisible: INVISIBLE };
         world.begin_at_the_start(&world.group, &world.fixture.topic, QUEUES).await;
         world
     }
@@ -66,7 +67,7 @@ impl World {
             topic: self.fixture.topic.clone(),
             filter: Filter::All,
             prefetch: NonZeroU16::new(16).unwrap(),
-            invisible: INVISIBLE,
+            invisible: self.invisible,
             ordered: self.ordered,
             broker_retries: true,
             dead_letter_topic: true,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_broker::rocketmq::{
-    DestinationOptions, EmptyBody, MessageType, RocketMqDestination, StoredMessage, TopicKind,
+    DestinationOptions, EmptyBody, MessageType, Options, RocketMqDestination, StoredMessage, TopicKind,
 };
 use consign_conformance::proxy::{Direction, Flow};
 use consign_core::event::{Aggregate, Event, EventId};
@@ -223,7 +223,10 @@ async fn a_delayed_message_waits_in_the_broker_and_a_delay_beyond_its_limit_is_u
 #[tokio::test]
 async fn a_connection_that_went_silent_is_given_up_for_another_one() {
     let fixture = Fixture::new(TopicKind::Normal).await;
-    let destination = fixture.destination().await;
+    let mut options = fixture.options();
+    // The next connection begins in the silence too, and is waited for that long.
+    options.connect.request_timeout = Options::default().request_timeout;
+    let destination = fixture.destination_with(options).await;
     let publish = |id| fixture.publish(&destination, Lane::Window, event(id, "{}"));
     let before = publish("before").await;
     assert!(is_confirmed(&before), "{before:?}");

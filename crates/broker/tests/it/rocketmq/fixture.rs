@@ -13,7 +13,7 @@ use consign_core::ports::{Destination, Lane, Readiness};
 use tokio::time::Instant;
 
 use super::{Mode, admin, unique};
-use crate::events::{eventually, publish, within};
+use crate::events::{PUBLISH_WAIT, eventually, publish, within};
 
 pub const QUEUES: u32 = 4;
 
@@ -120,7 +120,7 @@ impl Fixture {
         event: Event,
         topic: &str,
     ) -> Outcome {
-        let publish = publish(event, topic, self.origin, Duration::from_secs(15));
+        let publish = publish(event, topic, self.origin, PUBLISH_WAIT);
         within("the outcome", destination.publish(lane, publish)).await
     }
 

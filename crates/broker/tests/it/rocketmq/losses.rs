@@ -13,7 +13,11 @@ const MESSAGES: usize = 3;
 /// How often each message was delivered, as its next consumer is told, after one was stopped that had begun none of them. The
 /// last number is that of a message which the next consumer refused once.
 async fn counted_after_a_stop(mode: Mode, ordered: bool) -> [u32; MESSAGES + 1] {
-    let world = World::through(mode, ordered).await;
+    let mut world = World::through(mode, ordered).await;
+    if !ordered {
+        // The counts are exact here, and a message whose time ends is counted once more.
+        world.invisible = Duration::from_mins(1);
+    }
     for number in 0..MESSAGES {
         world.publish(event(format!("e-{number}"), "{}")).await;
     }

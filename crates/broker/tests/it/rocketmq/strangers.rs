@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::consumer::World;
 use super::fixture::{Fixture, QUEUES};
 use super::{Mode, unique};
-use crate::events::{ack, event, eventually, next, retry, within};
+use crate::events::{PUBLISH_WAIT, ack, event, eventually, next, retry, within};
 
 /// R8 (`createDefaultConsumerSettingsBuilder` of apache/rocketmq): for a group that is not there a proxy says "not ordered", and it
 /// never says anything else by itself. A consumer that was started before `topology apply` stood still for five minutes.
@@ -101,15 +101,19 @@ async fn a_producer_whose_clock_is_behind_is_told_until_it_is_right() {
             born_at: Some(SystemTime::now() - Duration::from_secs(behind)),
             ..Message::default()
         };
-        drop(producer.send_half(message, Instant::now() + Duration::from_secs(10)).await.unwrap());
+        drop(producer.send_half(message, Instant::now() + PUBLISH_WAIT).await.unwrap());
     };
     let told = async || {
         let findings = topology.check(&fixture.admin).await;
         findings.into_iter().any(|finding| finding.code == "producer-clock")
     };
 
-    begin(60).await;
-    eventually("the finding", &told).await;
+    // It goes on sending: only the newest half messages are looked at, and all tests write theirs into one queue.
+    let told_of_a_further_one = async || {
+        begin(60).await;
+        told().await
+    };
+    eventually("the finding", || Box::pin(told_of_a_further_one())).await;
     begin(0).await;
     eventually("no finding", || async { !told().await }).await;
     producer.close().await;

@@ -2,13 +2,17 @@
 
 use std::time::Duration;
 
+use tokio::net::TcpSocket;
+
 use super::{findings, json, points};
 use crate::harness::{Broker, Child, World, proxied, url};
 use crate::post::{SOON, catch_all, must, run, store_url, write};
 
-/// A port on which nothing listens: bound once and given back.
-fn closed_port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+/// A port on which nothing listens, and the socket that keeps other tests from getting it.
+fn closed_port() -> (u16, TcpSocket) {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    (socket.local_addr().unwrap().port(), socket)
 }
 
 /// wagslane/go-rabbitmq#190, redpanda-data/connect#111: urls with passwords in error messages.
@@ -16,7 +20,7 @@ fn closed_port() -> u16 {
 async fn passwords_are_in_no_output_whatever_goes_wrong() {
     const PASSWORDS: [&str; 4] = ["s3cr3t", "hunter%2", "hunter2", "t0psecret"];
     let world = World::unmigrated().await;
-    let port = closed_port();
+    let (port, _kept) = closed_port();
     let store = store_url(&world);
     let broker = url(Broker::RabbitMq);
     let at = |url: &str| url.split_once('@').unwrap().1.to_owned();
@@ -71,7 +75,7 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_that_is_away_is_said_clearly_and_fails_the_command() {
     let world = World::unmigrated().await;
-    let port = closed_port();
+    let (port, _kept) = closed_port();
     let text = points(&world, &url(Broker::RabbitMq))
         .replace(&store_url(&world), &format!("mysql://root@127.0.0.1:{port}/points"));
     let config = write(&world, "away.toml", &text);
@@ -129,7 +133,7 @@ async fn a_number_that_the_server_gives_up_on_is_named_and_the_others_are_told()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_is_away_fails_checks_but_not_the_status_of_the_tables() {
     let world = World::migrated().await;
-    let port = closed_port();
+    let (port, _kept) = closed_port();
     let config =
         write(&world, "away.toml", &points(&world, &format!("amqp://guest:guest@127.0.0.1:{port}/%2f")));
     must(&["migrate"], &config);
@@ -155,7 +159,7 @@ async fn a_broker_that_is_away_fails_checks_but_not_the_status_of_the_tables() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
     let world = World::migrated().await;
-    let port = closed_port();
+    let (port, _kept) = closed_port();
     let away = write(
         &world,
         "away.toml",

@@ -67,6 +67,11 @@ impl Child {
         self.signal(Signal::TERM);
     }
 
+    /// SIGINT.
+    pub fn interrupt(&self) {
+        self.signal(Signal::INT);
+    }
+
     fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.process), signal).expect("the process has not been waited for");
     }

@@ -13,16 +13,21 @@ const QUEUE: &str = include_str!("format1/queue.sql");
 /// What the test plays the old relay with: claim, mark, log, settle.
 struct OldRelay {
     statements: Vec<&'static str>,
+    /// A lease that no slow machine outlives, as the claim and as the log say it.
     lease: [&'static str; 2],
+    /// One whose end is waited for.
+    short_lease: &'static str,
 }
 
 const ON_MYSQL: fn() -> OldRelay = || OldRelay {
     statements: statements(include_str!("format1/relay.mysql.sql")),
-    lease: ["10000000", "10000000"],
+    lease: ["600000000", "600000000"],
+    short_lease: "1000000",
 };
 const ON_SQLITE: fn() -> OldRelay = || OldRelay {
     statements: statements(include_str!("format1/relay.sqlite.sql")),
-    lease: ["'+10 seconds'", "'-10 seconds'"],
+    lease: ["'+600 seconds'", "'-600 seconds'"],
+    short_lease: "'+1 seconds'",
 };
 
 fn statements(file: &'static str) -> Vec<&'static str> {
@@ -38,9 +43,9 @@ impl OldRelay {
     }
 
     /// Claims the first due event, if it gets it.
-    async fn claim(&self, site: &Site, token: &str) -> Option<String> {
+    async fn claim(&self, site: &Site, token: &str, lease: &str) -> Option<String> {
         let id = site.texts(&self.statement(0, &["1"])).await.pop()?;
-        site.run(&self.statement(1, &[&format!("'{token}'"), self.lease[0], &format!("'{id}'")])).await;
+        site.run(&self.statement(1, &[&format!("'{token}'"), lease, &format!("'{id}'")])).await;
         let own =
             format!("SELECT COUNT(*) FROM outbox_event WHERE event_id = '{id}' AND lease_token = '{token}'");
         (site.number(&own).await == 1).then_some(id)
@@ -138,12 +143,12 @@ async fn a_relay_of_the_old_version_works_beside_the_new_one(site: Site, old: Ol
     for number in 0..EVENTS {
         site.event(&format!("both-{number:02}"), "OrderShipped", "{}").await;
         let token = format!("{number:032x}");
-        if let Some(id) = old.claim(&site, &token).await {
-            // The last one is never settled: its relay has died.
-            if number + 5 < EVENTS {
-                old.settle(&site, &id, &token).await;
-                own.insert(id);
-            }
+        if number + 5 >= EVENTS {
+            // The last ones are never settled: their relay has died.
+            old.claim(&site, &token, old.short_lease).await;
+        } else if let Some(id) = old.claim(&site, &token, old.lease[0]).await {
+            old.settle(&site, &id, &token).await;
+            own.insert(id);
         }
     }
     site.until(SENT, 8 + i64::from(EVENTS)).await;

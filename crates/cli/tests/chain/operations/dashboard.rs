@@ -85,6 +85,8 @@ async fn every_route_asks_who_comes_and_from_where() {
     assert_eq!((entered.status(), entered.header("location")), (303, "/elsewhere.test"));
     let operator = stranger.with("cookie", entered.header("set-cookie").split(';').next().unwrap());
 
+    // There are no metrics before the database was asked for the first time.
+    viewer.until("/metrics", "consign_store_up").await;
     for path in PAGES.into_iter().chain(["/live", "/metrics"]) {
         let seen = viewer.get(path).await;
         assert_eq!(

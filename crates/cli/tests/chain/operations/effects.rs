@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::on_both;
 use super::site::{Site, drain};
+use super::trace::answered;
 use crate::harness::{Child, require_failpoints};
 use crate::post::{SOON, run};
 use crate::web::Client;
@@ -21,6 +22,8 @@ on_both! {
 
 const UNFINISHED: &str = "SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')";
 const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Done'";
+/// For a provider whose late answer a test waits for in vain. The others have time: there a stall would make a doubt.
+const HASTY: &str = "deadline_seconds = 5";
 
 /// Events of the type `keyed` go to a provider that honours keys, `blind` to one that does not, `asked` to one that can be looked up.
 async fn provider(site: &Site) -> Stub {
@@ -30,21 +33,25 @@ async fn provider(site: &Site) -> Stub {
         "'harmful'\nlookup = {{ url = 'http://{at}/charges?key={{key}}', settled_seconds = 4, \
          found = {{ status = [200], pointer = '/charges/0', event = 'Done' }}, absent = {{ status = [200], equals = {{ '/charges' = [] }} }} }}"
     );
-    let kinds = [
-        ("keyed", "refunds", "'recognised'\nkey_hours = 24"),
-        ("blind", "messages", "'harmful'"),
-        ("asked", "messages", &lookup),
-    ];
-    let sections = kinds.map(|(name, path, second_copy)| format!(
-        "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n\
-         [destination.{name}]\ntype = 'http'\nurl = 'http://{at}/{path}'\nallow_networks = ['127.0.0.1']\nsecond_copy = {second_copy}\n\
-         answer = [{{ status = ['2xx'], outcome = 'confirmed', event = 'Done', reference = '/id' }}, \
-         {{ status = [402], outcome = 'rejected', event = 'Declined' }}]\n"
-    ));
+    let keyed = format!("'recognised'\nkey_hours = 24\n{HASTY}");
+    let kinds =
+        [("keyed", "refunds", &*keyed), ("blind", "messages", "'harmful'"), ("asked", "messages", &*lookup)];
+    let sections = kinds.map(|(name, path, second_copy)| section(&stub, name, path, second_copy));
     site.config_with("consign.toml", |text| sections.concat() + &text);
     assert!(site.call(&["relay"]).stderr.contains("consign migrate"));
     assert_eq!(site.call(&["migrate"]).code, 0);
     stub
+}
+
+/// A destination at the stub, and the route of the events that are called like it.
+fn section(stub: &Stub, name: &str, path: &str, second_copy: &str) -> String {
+    let at = stub.address;
+    format!(
+        "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n\
+         [destination.{name}]\ntype = 'http'\nurl = 'http://{at}/{path}'\nallow_networks = ['127.0.0.1']\nsecond_copy = {second_copy}\n\
+         answer = [{{ status = ['2xx'], outcome = 'confirmed', event = 'Done', reference = '/id' }}, \
+         {{ status = [402], outcome = 'rejected', event = 'Declined' }}]\n"
+    )
 }
 
 async fn request(site: &Site, kind: &str, order: i64, quirks: &[&str]) {
@@ -96,7 +103,9 @@ async fn a_provider_that_honours_keys_charges_once_whatever_it_does(site: Site) 
         site.texts("SELECT event_id FROM consign_effect_result WHERE body_cut ORDER BY event_id").await,
         ["e-3", "e-7"]
     );
-    let trace = site.json(&["trace", "e-1"]).to_string();
+    let traced = answered(&["e-1"], &site.config, 0);
+    assert_eq!(traced.code, 0, "{}{}", traced.stdout, traced.stderr);
+    let trace = traced.stdout.parse::<serde_json::Value>().unwrap().to_string();
     assert!(trace.contains("reference ch_") && trace.contains("follow-up Done"), "{trace}");
 
     // The key of the one that is left is forgotten by now.
@@ -114,10 +123,12 @@ async fn a_provider_that_honours_keys_charges_once_whatever_it_does(site: Site) 
 
 async fn a_doubt_is_looked_up_or_left_to_people_on_every_path(site: Site) {
     let stub = provider(&site).await;
+    let hasty = section(&stub, "hasty", "messages", &format!("'harmful'\n{HASTY}"));
+    site.config_with("consign.toml", |text| hasty + &text);
     let requests = [
         ("blind", "hang-up"),
         ("blind", "drop"),
-        ("blind", "late"),
+        ("hasty", "late"),
         ("blind", "busy"),
         ("asked", "hang-up"),
         ("asked", "drop"),
@@ -138,7 +149,7 @@ async fn a_doubt_is_looked_up_or_left_to_people_on_every_path(site: Site) {
 
     assert!(site.json_of_failure(&["dead", "requeue", "e-1"]).to_string().contains("--new-effect"));
     assert_eq!(site.call(&["replay", "--id", "e-4"]).code, 2);
-    assert!(site.call(&["trace", "e-1", "--json"]).stdout.contains("\"doubtful\""));
+    assert!(answered(&["e-1"], &site.config, 0).stdout.contains("\"doubtful\""));
     site.json(&["replay", "--id", "e-4", "--force"]);
     site.json(&["dead", "requeue", "e-3"]);
     site.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id IN ('e-1', 'e-5')").await;

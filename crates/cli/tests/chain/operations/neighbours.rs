@@ -2,6 +2,7 @@
 
 use super::reconcile::{counts, lines, reconcile};
 use super::site::Site;
+use super::trace::answered;
 use crate::harness::{Child, World};
 use crate::post::{beginning, must, run};
 
@@ -41,9 +42,11 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
     erp.run("DELETE FROM consumed_operation WHERE event_id = 'e-2'").await;
 
     let (traced, checks) =
-        (site.json(&["trace", "sale 1"]), reconcile(&site, "--grace 0s", 3)["checks"].take());
+        (answered(&["sale 1"], &site.config, 0), reconcile(&site, "--grace 0s", 3)["checks"].take());
     let from_there = run(&["reconcile", "--grace", "0s", "--check", "sync"], &config);
 
+    assert_eq!(traced.code, 0, "{}{}", traced.stdout, traced.stderr);
+    let traced: serde_json::Value = traced.stdout.parse().unwrap();
     assert_eq!(
         lines(&traced["facts"], &["place", "evidence"])[2..],
         ["points-award proved", "erp/sync proved"]

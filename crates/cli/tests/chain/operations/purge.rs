@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use super::on_both;
-use super::site::{Site, drain};
+use super::site::{Site, drain, numbers};
 use crate::harness::{self, Child};
 use crate::post::{must, run};
 
@@ -104,8 +104,14 @@ async fn what_to_purge_and_how_old_must_be_said(site: Site) {
 }
 
 async fn an_interrupted_purge_stops_between_two_batches_and_says_how_far_it_came(site: Site) {
-    const MARKERS: u32 = 5000;
-    old_markers(&site, MARKERS).await;
+    // A hundred go before the signal. The others only keep the purge at work for longer than any stall of the test.
+    const MARKERS: u32 = 20_000;
+    site.run(&format!(
+        "{} INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at)
+         SELECT 'points-award', CONCAT('order:', n, ':old'), 'e', {{long_ago}} FROM numbers",
+        numbers(MARKERS)
+    ))
+    .await;
     let arguments = [
         "purge",
         "--markers",

@@ -97,9 +97,10 @@ async fn ids_aggregates_and_dates_choose(site: Site) {
 }
 
 async fn an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing(site: Site) {
-    sent(&site, 200, "OrderCreated", "{now}").await;
+    const EVENTS: u32 = 400;
+    sent(&site, EVENTS, "OrderCreated", "{now}").await;
     let mut child = Command::new(env!("CARGO_BIN_EXE_consign"))
-        .args(["replay", "--type", "OrderCreated", "--since", "1h", "--rate", "40"])
+        .args(["replay", "--type", "OrderCreated", "--since", "1h", "--rate", "20"])
         .args(["--config", harness::text(&site.config)])
         .stdin(Stdio::null())
         .stdout(Stdio::null())
@@ -107,7 +108,7 @@ async fn an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing(site: 
         .spawn()
         .unwrap();
     let mut stderr = BufReader::new(child.stderr.take().unwrap());
-    // Progress comes after two seconds of five.
+    // Progress comes after two seconds of twenty, so that a signal is in time even after a stall.
     let mut line = String::new();
     stderr.read_line(&mut line).unwrap();
     assert!(line.contains("--after"), "{line}");
@@ -116,7 +117,7 @@ async fn an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing(site: 
     stderr.read_to_string(&mut rest).unwrap();
     assert_eq!(child.wait().unwrap().code(), Some(1), "{rest}");
     let first = site.number(FRESH).await;
-    assert!(first > 0 && first < 200, "{first}");
+    assert!(first > 0 && first < i64::from(EVENTS), "{first}");
     assert!(rest.contains(&format!("stopped after {first} events")), "{rest}");
     let key = rest.trim().rsplit(' ').next().unwrap().to_owned();
 
@@ -124,9 +125,10 @@ async fn an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing(site: 
     site.run("UPDATE outbox_event SET status = 'SENT', sent_at = {now} WHERE status = 'NEW'").await;
     let again = site.json(&["replay", "--type", "OrderCreated", "--after", &key, "--rate", "100000"]);
 
-    assert_eq!(again["replayed"], 200 - first, "{again}");
+    assert_eq!(again["replayed"], i64::from(EVENTS) - first, "{again}");
     let audit = "SELECT COUNT(DISTINCT subject) FROM consign_audit";
-    assert_eq!((site.number(audit).await, site.audit().await.len()), (200, 200), "each of them once");
+    let all = (i64::from(EVENTS), EVENTS as usize);
+    assert_eq!((site.number(audit).await, site.audit().await.len()), all, "each of them once");
 }
 
 async fn events_older_than_the_replay_horizon_are_refused_unless_forced(site: Site) {

@@ -1,5 +1,8 @@
 //! One event followed through its three handoffs: what is proved, recorded, inferred, missing or unknown, and why.
 
+use std::path::Path;
+use std::time::Instant;
+
 use serde_json::Value;
 
 use super::on_both;
@@ -53,8 +56,20 @@ impl Traced {
     }
 }
 
+/// The first trace for which all places but `silent` ones answered, or else the last. A place has two seconds, whatever the
+/// config says, and a trace that a stall cut short says so itself.
+pub fn answered(arguments: &[&str], config: &Path, silent: usize) -> Ended {
+    let end = Instant::now() + SOON;
+    loop {
+        let ended = run(&[&["trace", "--json"], arguments].concat(), config);
+        if ended.stdout.matches("\"gave_up\"").count() <= silent || Instant::now() >= end {
+            return ended;
+        }
+    }
+}
+
 fn trace(site: &Site, arguments: &[&str]) -> Traced {
-    Traced::new(&site.call(&[&["trace", "--json"], arguments].concat()))
+    Traced::new(&answered(arguments, &site.config, 0))
 }
 
 /// The queue that gets everything has no consumer.
@@ -116,12 +131,15 @@ async fn what_was_given_up_or_waits_is_told_with_its_reason(site: Site) {
     let everything = site.start();
     site.pay("e-1", 1, 77, 100).await;
     site.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'", 1).await;
+    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     let parked = trace(&site, &["e-1"]);
     site.pay("e-0", 100, 7, 0).await;
     site.until("SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL", 1).await;
+    site.until("SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     // No consumer can read this one.
     site.event("e-2", "OrderPaid", "{\"orderId\":\"two\",\"userId\":7,\"amount\":1}").await;
     site.until("SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
+    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
 
     let dead = trace(&site, &["e-1"]);
     let unreadable = trace(&site, &["e-2"]);
@@ -161,7 +179,7 @@ async fn an_event_that_nobody_knows_is_told_with_the_places_and_their_retention(
     let deleting = site.config_with("deleting.toml", |text| {
         format!("{text}\n[[outbox]]\non_sent = \"delete\"\n\n[inbox]\nretention_days = 60\n")
     });
-    let deleted = Traced::new(&run(&["trace", "--json", "e-404"], &deleting));
+    let deleted = Traced::new(&answered(&["e-404"], &deleting, 0));
 
     for traced in [&kept, &deleted] {
         assert_eq!(
@@ -265,7 +283,7 @@ async fn ids_are_found_as_they_are_and_aggregates_by_their_newest_events(site: S
 }
 
 /// A world whose relay has sent one event, which nobody consumes.
-async fn sent(world: &World, config: &std::path::Path) {
+async fn sent(world: &World, config: &Path) {
     world.insert("e-1", "OrderPaid", "{\"orderId\":1,\"userId\":7,\"amount\":10}").await;
     let mut relay = Child::start("relay", config, &[]);
     world.eventually(SOON, "the event is SENT", async || world.count("SENT").await == 1).await;
@@ -284,13 +302,13 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     let store = store_url(&world).replacen("root", &user, 1);
     let reading = world.config().set("store.url", &format!("{store:?}")).write("reading.toml");
 
-    let waiting = Traced::new(&run(&["trace", "--json", "e-1"], &reading));
+    let waiting = Traced::new(&answered(&["e-1"], &reading, 0));
     let mut consumers = Child::start("consume", &config, &[]);
     let applied = async || world.number("SELECT COUNT(*) FROM consumed_operation").await == 2;
     world.eventually(SOON, "both consumers applied it", applied).await;
     consumers.terminate();
     assert!(consumers.wait(SOON).await.success(), "{}", consumers.log());
-    let done = Traced::new(&run(&["trace", "--json", "e-1"], &reading));
+    let done = Traced::new(&answered(&["e-1"], &reading, 0));
     world.run(&format!("DROP USER '{user}'@'%'")).await;
 
     assert_eq!(waiting.code, 3);
@@ -316,16 +334,17 @@ async fn a_place_that_is_away_silent_or_unfit_is_unknown_and_hides_no_other() {
         .set("destination.main.queue.0.external", "true")
         .set("destination.main.queue.0.bindings", "[]")
         .write("unbound.toml");
-    let trace = |config| Traced::new(&run(&["trace", "--json", "e-1"], config));
+    let trace = |config, silent| Traced::new(&answered(&["e-1"], config, silent));
 
-    let without_broker = trace(&away);
-    let without_bindings = trace(&unbound);
+    let without_broker = trace(&away, 0);
+    let without_bindings = trace(&unbound, 0);
     let mut holder = world.pool.acquire().await.unwrap();
     sqlx::raw_sql("LOCK TABLES consumed_operation WRITE").execute(&mut *holder).await.unwrap();
-    let locked = trace(&config);
+    // Both consumers have their markers there.
+    let locked = trace(&config, 2);
     sqlx::raw_sql("UNLOCK TABLES").execute(&mut *holder).await.unwrap();
     world.run("DROP TABLE consumed_operation").await;
-    let unfit = trace(&config);
+    let unfit = trace(&config, 0);
 
     for (traced, reason) in
         [(without_broker, "away"), (without_bindings, "unbound"), (locked, "gave_up"), (unfit, "unfit")]

@@ -53,6 +53,21 @@ async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
     site
 }
 
+/// A relay that has come up: the broker does not ask for long.
+async fn answering_relay(site: &Site) -> Child {
+    let relay = Child::start("relay", &site.config, &[]);
+    let answers = async || relay.log().contains("answering for transactions");
+    site.world.eventually(DEADLINE, "the relay answers for transactions", answers).await;
+    relay
+}
+
+/// The same, frozen: it would fence a local transaction that takes more than [`LONGEST`] to write its marker.
+async fn frozen_relay(site: &Site) -> Child {
+    let relay = answering_relay(site).await;
+    relay.stop();
+    relay
+}
+
 fn topic(world: &str) -> String {
     format!("{world}-points-transaction")
 }
@@ -111,8 +126,17 @@ async fn marked(world: &World, key: &TransactionKey, condition: &str) -> i64 {
 
 /// Its marker says that it committed, and its message was found in the topic.
 async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
-    let confirmed =
-        async || marked(&site.world, key, "state = 'COMMITTED' AND evidence = 'STORED'").await == 1;
+    // After a look in vain the next one is a minute away or more. One that is due within the deadline is brought forward.
+    let soon = format!("UTC_TIMESTAMP(6) + INTERVAL {} SECOND", FIRST_LOOK.as_secs());
+    let hasten = format!(
+        "UPDATE consign_transaction SET due_at = {soon} WHERE transaction_key = '{key}' AND attempts > 0
+         AND due_at BETWEEN {soon} AND UTC_TIMESTAMP(6) + INTERVAL {} SECOND",
+        DEADLINE.as_secs()
+    );
+    let confirmed = async || {
+        site.world.run(&hasten).await;
+        marked(&site.world, key, "state = 'COMMITTED' AND evidence = 'STORED'").await == 1
+    };
     site.world.eventually(DEADLINE, "the message of a committed transaction is found", confirmed).await;
     assert!(site.copies_in(&topic(&site.world.name), key.as_str()).await > 0);
 }
@@ -136,40 +160,43 @@ async fn a_producer_that_is_killed_in_either_window_leaves_one_truth() {
         return stand_in(&window).await;
     }
     let site = answering().await;
-    let relay = Child::start("relay", &site.config, &[]);
     // Any of them may be asked, and both about the same.
-    let other = Child::start("relay", &site.config, &[]);
+    let (relay, other) = tokio::join!(answering_relay(&site), answering_relay(&site));
 
-    let mut keys = Vec::new();
-    for (number, window) in WINDOWS.into_iter().enumerate() {
-        let file = site.world.folder.path().join(format!("key-{number}"));
-        let mut doomed = Command::new(std::env::current_exe().unwrap())
-            .args([
-                "--exact",
-                "rocketmq::transactions::a_producer_that_is_killed_in_either_window_leaves_one_truth",
-            ])
-            .env("CONSIGN_TEST_WINDOW", window)
-            .env("CONSIGN_TEST_STORE", site.world.store_url())
-            .env("CONSIGN_TEST_TOPIC", topic(&site.world.name))
-            .env("CONSIGN_TEST_KEY_FILE", &file)
-            .stdout(Stdio::null())
-            .spawn()
-            .unwrap();
-        let key = async || file.exists();
-        site.world.eventually(DEADLINE, "the producer stands in its window", key).await;
-        doomed.kill().unwrap();
-        doomed.wait().unwrap();
-        keys.push(TransactionKey::new(std::fs::read_to_string(&file).unwrap()).unwrap());
-    }
-
-    let [abandoned, committed] = keys.try_into().unwrap();
-    eventually_confirmed(&site, &committed).await;
+    let abandoned = killed_in(0, &site, [&relay, &other]).await;
     let fenced = async || marked(&site.world, &abandoned, "state = 'ROLLED_BACK'").await == 1;
     site.world.eventually(DEADLINE, "the transaction that never committed is fenced", fenced).await;
+    let committed = killed_in(1, &site, [&relay, &other]).await;
+
+    eventually_confirmed(&site, &committed).await;
     assert_eq!(site.copies_in(&topic(&site.world.name), abandoned.as_str()).await, 0);
     assert_eq!(site.world.number("SELECT COUNT(*) FROM purchase_order").await, 1, "one order was committed");
     drop(other);
     end(site, relay).await;
+}
+
+/// The key of a producer that was killed in this window. The relays are frozen until it stands there, or they might fence it.
+async fn killed_in(window: usize, site: &Site, relays: [&Child; 2]) -> TransactionKey {
+    let file = site.world.folder.path().join(format!("key-{window}"));
+    relays.into_iter().for_each(Child::stop);
+    let mut doomed = Command::new(std::env::current_exe().unwrap())
+        .args([
+            "--exact",
+            "rocketmq::transactions::a_producer_that_is_killed_in_either_window_leaves_one_truth",
+        ])
+        .env("CONSIGN_TEST_WINDOW", WINDOWS[window])
+        .env("CONSIGN_TEST_STORE", site.world.store_url())
+        .env("CONSIGN_TEST_TOPIC", topic(&site.world.name))
+        .env("CONSIGN_TEST_KEY_FILE", &file)
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    let key = async || file.exists();
+    site.world.eventually(DEADLINE, "the producer stands in its window", key).await;
+    relays.into_iter().for_each(Child::go_on);
+    doomed.kill().unwrap();
+    doomed.wait().unwrap();
+    TransactionKey::new(std::fs::read_to_string(&file).unwrap()).unwrap()
 }
 
 /// A producer that stops in a window for good, and says so by a file with its key.
@@ -206,7 +233,7 @@ fn write_whole(file: &Path, text: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
     let site = answering().await;
-    let relay = Child::start("relay", &site.config, &[]);
+    let relay = answering_relay(&site).await;
     let producer = producer(&site.world.store_url(), MessageCopy::UntilConfirmed).await;
 
     let prepared = begun(&producer, &topic(&site.world.name)).await;
@@ -229,13 +256,14 @@ async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker() {
     let site = answering().await;
-    let relay = Child::start("relay", &site.config, &[]);
+    let relay = frozen_relay(&site).await;
     let producer = producer(&site.world.store_url(), MessageCopy::UntilConfirmed).await;
 
     let prepared = begun(&producer, &topic(&site.world.name)).await;
     let mut tx = site.world.pool.begin().await.unwrap();
     pay(&mut tx).await;
     let marked = prepared.mark(&mut tx).await.unwrap();
+    relay.go_on();
     let waits = format!(
         "SELECT COUNT(*) FROM performance_schema.data_locks
          WHERE lock_status = 'WAITING' AND object_schema = '{}' AND object_name = 'consign_transaction'",
@@ -256,7 +284,7 @@ async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker
 #[tokio::test(flavor = "multi_thread")]
 async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
     let site = answering().await;
-    let relay = Child::start("relay", &site.config, &[]);
+    let relay = frozen_relay(&site).await;
     let (proxy, through) = proxied(&environment("CONSIGN_TEST_ROCKETMQ_URL")).await;
     let producer = producer_at(&through, &site.world.store_url(), MessageCopy::UntilConfirmed).await;
 
@@ -266,6 +294,7 @@ async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
     let mut tx = site.world.pool.begin().await.unwrap();
     pay(&mut tx).await;
     let marked = prepared.mark(&mut tx).await.unwrap();
+    relay.go_on();
     let sent = marked.commit(tx).await.unwrap();
 
     assert!(sent.told.is_err(), "the end had no way");
@@ -341,7 +370,7 @@ async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
             .insert("topic".into(), topic);
     })
     .await;
-    let relay = Child::start("relay", &site.config, &[]);
+    let relay = frozen_relay(&site).await;
     let (url, topic) = (site.world.store_url(), topic(&site.world.name));
     let producer = producer(&url, MessageCopy::UntilConfirmed).await;
     drop(begun(&producer, &topic).await);
@@ -352,6 +381,7 @@ async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
     let mut tx = site.world.pool.begin().await.unwrap();
     pay(&mut tx).await;
     let sent = prepared.mark(&mut tx).await.unwrap().commit(tx).await.unwrap();
+    relay.go_on();
     let markers = markers(&url, MessageCopy::UntilConfirmed).await;
     let connect = environment("CONSIGN_TEST_ROCKETMQ_URL").parse().unwrap();
     let halves = RocketMqHalves::start(&connect, [], None).await.unwrap();

@@ -39,7 +39,8 @@ async fn an_exchange_without_bindings_kills_nobody_and_all_events_go_once_it_has
     let world = World::migrated().await;
     let config = unbound(&world);
     world.insert_many(EVENTS).await;
-    let mut doomed = Child::start("relay", &config, &[]);
+    let short = [("CONSIGN__RELAY__LEASE_SECONDS", "10"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "5")];
+    let mut doomed = Child::start("relay", &config, &short);
     let _other = Child::start("relay", &config, &[]);
     let told = async || doomed.log().contains("events of many aggregates fail alike");
     world.eventually(SOON, "somebody is told", told).await;
@@ -48,12 +49,15 @@ async fn an_exchange_without_bindings_kills_nobody_and_all_events_go_once_it_has
     let _again = Child::start("relay", &config, &[]);
     let age = "SELECT TIMESTAMPDIFF(SECOND, MIN(began_at), UTC_TIMESTAMP(6)) FROM consign_trouble";
     world.eventually(SOON, "it lasts", async || world.number(age).await >= LASTS).await;
-    // Those that the killed relay held are given back when their lease has ended.
-    let back = async || stuck(&config).iter().any(|way| way["waiting"].as_u64() > Some(200));
+    // Those that the killed relay held are given back when their lease has ended. A second look could meet the next claim.
+    let mut stuck_now = Vec::new();
+    let back = async || {
+        stuck_now = stuck(&config);
+        stuck_now.iter().any(|way| way["waiting"].as_u64() > Some(200))
+    };
     world.eventually(SOON, "most events wait", back).await;
 
     assert_eq!((world.count("DEAD").await, world.count("SENT").await), (0, 0));
-    let stuck_now = stuck(&config);
     assert_eq!(stuck_now.len(), 1, "{stuck_now:?}");
     assert!(stuck_now[0]["paused"] == true && stuck_now[0]["waiting"].as_u64() > Some(200), "{stuck_now:?}");
     assert!(stuck_now[0]["reason"].as_str().unwrap().contains("312"), "{stuck_now:?}");
@@ -64,7 +68,8 @@ async fn an_exchange_without_bindings_kills_nobody_and_all_events_go_once_it_has
     Post::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
 
     all_sent(&world).await;
-    assert_eq!(stuck(&config), [] as [Value; 0]);
+    // A relay tells the others of a success apart from settling its row.
+    world.eventually(SOON, "nothing is stuck", async || stuck(&config).is_empty()).await;
     assert!(!run(&["doctor"], &config).stdout.contains("way-paused"));
 }
 
@@ -76,14 +81,20 @@ async fn an_event_that_fails_alone_is_told_until_it_is_put_aside() {
     world.insert("e-1", "OrderPaid", "{}").await;
     let _relay = Child::start("relay", &config, &[]);
     let doctor = || run(&["doctor"], &config).stdout;
-    world.eventually(SOON, "it is told", async || doctor().contains("[event-unjudged]")).await;
-    assert!(doctor().contains("`consign dead discard outbox:EVENT_ID`"), "{}", doctor());
+    let mut said = String::new();
+    let told = async || {
+        said = doctor();
+        said.contains("[event-unjudged]")
+    };
+    world.eventually(SOON, "it is told", told).await;
+    assert!(said.contains("`consign dead discard outbox:EVENT_ID`"), "{said}");
 
     // The relay tries the event again and again, and may have it at this very moment.
     let discarded = async || run(&["dead", "discard", "outbox:e-1"], &config).code == 0;
     world.eventually(SOON, "it is discarded", discarded).await;
 
-    assert!(!doctor().contains("event-unjudged"), "{}", doctor());
+    let said = doctor();
+    assert!(!said.contains("event-unjudged"), "{said}");
 }
 
 /// Without `consign migrate` the pause is each relay's own.
@@ -122,7 +133,9 @@ async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_rou
         .await;
 
     let _new = Child::start("relay", &new, &[]);
-    world.eventually(SOON, "all are SENT", async || world.count("SENT").await == i64::from(EVENTS / 2)).await;
+    // An event that is given back goes to whoever looks first, and that may be the old one many times in a row.
+    let sent = async || world.count("SENT").await == i64::from(EVENTS / 2);
+    world.eventually(3 * SOON, "all are SENT", sent).await;
 
     assert_eq!(world.count("DEAD").await, 0);
 }

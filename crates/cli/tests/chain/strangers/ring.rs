@@ -19,11 +19,12 @@ async fn refused_deliveries_wait_in_the_database_and_never_enter_the_ring() {
     let returning = leads_to(&tasks).with("x-message-ttl", HOUR);
     channel.queue_declare(&tasks, &QueueDeclaration::durable(leads_to(&waiting))).await.unwrap();
     channel.queue_declare(&waiting, &QueueDeclaration::durable(returning)).await.unwrap();
+    // The early one has attempts enough to outlast a late account.
     let config = format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{}\"\n\
          queue = [{{ name = \"{tasks}\", type = \"classic\", external = true }}]\n\n\
          [[consumer]]\nname = \"points\"\nsource = \"main\"\nqueue = \"{tasks}\"\nkey = \"order:{{order}}\"\ncompare = []\n\
-         bind.order = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
+         attempts_max = 10\nbind.order = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
          bind.user = {{ pointer = \"/userId\", type = \"integer\" }}\n\
          [[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + 10 WHERE user_id = :user\"\n",
         beginning(&store_url(&world)),

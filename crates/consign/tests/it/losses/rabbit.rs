@@ -1,7 +1,6 @@
 //! A quorum queue of its own on a real broker, behind a proxy that can break its connections.
 
 use std::num::NonZeroU16;
-use std::time::Duration;
 
 use consign_amqp::{
     Channel, ConnectOptions, Connection, FieldTable, Properties, Publication, QueueDeclaration, Verdict,
@@ -11,6 +10,7 @@ use consign_conformance::proxy::Proxy;
 use tokio::time::Instant;
 
 use super::shop::address;
+use crate::world::PATIENCE;
 
 pub struct Rabbit {
     connect: ConnectOptions,
@@ -26,7 +26,7 @@ impl Rabbit {
     pub async fn new(variable: &str, limit: i64) -> Self {
         let url = std::env::var(variable)
             .unwrap_or_else(|_| panic!("{variable} is not set: run the tests with cargo xtask test"));
-        let connect: ConnectOptions = url.parse().unwrap();
+        let connect = ConnectOptions { connection_timeout: PATIENCE, ..url.parse().unwrap() };
         let proxy = Proxy::start(address(&connect.host, connect.port)).await.unwrap();
         let connection = Connection::open(&connect).await.unwrap();
         let side = connection.open_channel().await.unwrap();
@@ -51,7 +51,7 @@ impl Rabbit {
             body: payload.to_owned().into(),
         };
         let publisher = self.connection.open_publisher().await.unwrap();
-        let verdict = publisher.publish(publication, Instant::now() + Duration::from_secs(15)).await;
+        let verdict = publisher.publish(publication, Instant::now() + PATIENCE).await;
         assert!(matches!(verdict, Verdict::Acked { .. }), "{verdict:?}");
     }
 

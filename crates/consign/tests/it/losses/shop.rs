@@ -21,7 +21,7 @@ use consign_store::mysql::{Schema, Transaction};
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlPoolOptions};
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor, MySql};
 
-use crate::world::{Paid, Started, within};
+use crate::world::{LONG, PATIENCE, Paid, Started, within};
 
 pub const AWARDS: &str = "SELECT COUNT(*) FROM award";
 pub const PARKED: &str = "SELECT COUNT(*) FROM consign_parked_delivery";
@@ -70,9 +70,9 @@ impl Shop {
     fn database(&self) -> MySqlDatabase {
         let user = self.server.get_username();
         let url = format!("mysql://{user}@{}/{}?ssl-mode=disabled", self.proxy.address(), self.name);
-        let limits = (Duration::from_secs(1), Duration::from_secs(10));
+        // The proxy resets what it refuses or cuts, so no test waits for these.
         let options =
-            MySqlOptions { connect_timeout: limits.0, unit_timeout: limits.1, ..MySqlOptions::new(url) };
+            MySqlOptions { connect_timeout: PATIENCE, unit_timeout: LONG, ..MySqlOptions::new(url) };
         MySqlDatabase::open(&options).unwrap()
     }
 

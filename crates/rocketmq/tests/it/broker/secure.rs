@@ -4,14 +4,13 @@ use consign_rocketmq::admin::{Admin, AdminError, AdminOptions};
 use consign_rocketmq::{CallError, Options, Producer, Readiness, TopicKind};
 use tokio::time::timeout;
 
-use super::{NAME_SERVERS, PATIENCE, connected, environment, message, soon, topic};
+use super::{NAME_SERVERS, PATIENCE, connected, environment, message, options_from, soon, topic};
 
 const TLS_URL: &str = "CONSIGN_TEST_ROCKETMQ_TLS_URL";
 const TLS_CA: &str = "CONSIGN_TEST_ROCKETMQ_TLS_CA";
 
 fn secure(ca_file: &str) -> Options {
-    let mut options: Options =
-        environment(TLS_URL).parse().unwrap_or_else(|error| panic!("{TLS_URL}: {error}"));
+    let mut options = options_from(TLS_URL);
     let tls = options.tls.as_mut().expect("the url says rocketmqs://");
     tls.ca_file = Some(ca_file.into());
     // The route names the proxy by its address, the certificate by its name.
@@ -44,7 +43,7 @@ mod strangers {
     async fn administration_is_encrypted_and_trusts_its_own_authority_alone() {
         let admin = |ca_file: &str| {
             let plain = AdminOptions::new(&environment(NAME_SERVERS)).unwrap();
-            Admin::new(AdminOptions { tls: secure(ca_file).tls, ..plain })
+            Admin::new(AdminOptions { tls: secure(ca_file).tls, deadline: PATIENCE, ..plain })
         };
         let right = admin(&environment(TLS_CA));
         let stranger = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/stranger-ca.pem");

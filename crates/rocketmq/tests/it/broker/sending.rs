@@ -109,11 +109,15 @@ async fn delayed_message_waits_for_its_time() {
     let topic = topic("delay", TopicKind::Delay).await;
     let consumer = consumer(&topic, &unique("delay_group"), false).await;
     let producer = producer(&topic).await;
+    // Only a message whose time has not come when the broker takes it can be recalled.
+    let distant = Kind::Delay { deliver_at: SystemTime::now() + Duration::from_hours(1) };
+    let distant = Message { kind: distant, ..message(&topic, "distant") };
+    let receipt = producer.send(distant, soon()).await.unwrap();
     let started = Instant::now();
     let deliver_at = SystemTime::now() + Duration::from_secs(3);
 
     let sent = Message { kind: Kind::Delay { deliver_at }, ..message(&topic, "later") };
-    let receipt = producer.send(sent, soon()).await.unwrap();
+    producer.send(sent, soon()).await.unwrap();
     let received = receive(&consumer, 1).await.remove(0);
 
     assert!(receipt.recall_handle.is_some());

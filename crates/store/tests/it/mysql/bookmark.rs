@@ -24,6 +24,9 @@ on_both_servers!(
     odd_columns_and_a_table_without_the_index_are_claimed_as_before,
 );
 
+/// After a slow full look the next one waits up to this long, however many claims come meanwhile.
+const REST_MAX: Duration = Duration::from_secs(10);
+
 const SELECT: &str = include_str!("../../../src/mysql/sql/claim_select.sql");
 
 /// Inserts `count` rows due since `seconds`, one microsecond apart or all in one moment.
@@ -113,6 +116,10 @@ async fn an_old_row_before_the_place_is_found_among_a_backlog(server: Server) {
     while ids(&claim(&outbox, 1).await) != ["late"] {
         claims += 1;
         assert!(claims < 5_000, "the old row was never found");
+        if claims == 4_900 {
+            // The backlog must outlast the rest.
+            tokio::time::sleep(REST_MAX).await;
+        }
     }
 
     assert!(claims > 1, "the place was not used");
@@ -128,7 +135,7 @@ async fn an_old_row_before_the_place_is_found_when_claims_run_empty(server: Serv
     insert_old(&bench, "late").await;
 
     // At once, unless the first look was uncommonly slow.
-    eventually(Duration::from_secs(20), || async { ids(&claim(&outbox, 10).await) == ["late"] }).await;
+    eventually(Duration::from_mins(1), || async { ids(&claim(&outbox, 10).await) == ["late"] }).await;
 }
 
 /// Its date is the moment of the INSERT, and others with later dates were claimed before its COMMIT.
@@ -166,7 +173,11 @@ async fn unlocked_rows_before_the_place_are_found(server: Server) {
     holder.rollback().await.expect("they are unlocked");
 
     let mut found = BTreeSet::new();
-    for _ in 0..160 {
+    for round in 0..160 {
+        if round == 150 && found.is_empty() {
+            // The backlog must outlast the rest.
+            tokio::time::sleep(REST_MAX).await;
+        }
         let claimed = claim(&outbox, 10).await;
         found.extend(ids(&claimed).into_iter().filter(|id| id.starts_with('a')).map(str::to_owned));
     }
@@ -195,7 +206,7 @@ async fn two_claimers_with_one_bookmark_take_everything_once(server: Server) {
     for claimer in claimers.collect::<Vec<_>>() {
         taken.extend(claimer.await.expect("no claimer panics"));
     }
-    eventually(Duration::from_secs(20), || async {
+    eventually(Duration::from_mins(1), || async {
         claim(&outbox, 500).await.claims.is_empty()
             && bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW'").await == 0
     })

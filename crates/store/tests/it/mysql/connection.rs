@@ -11,7 +11,7 @@ use consign_store::mapping::MarkerMapping;
 use consign_store::mysql::{Database, Encryption, Inbox, Options, PayloadColumn};
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
-use crate::mysql::server::{Bench, Server, claim, released, request, settle};
+use crate::mysql::server::{Bench, PATIENCE, Server, claim, released, request, settle};
 
 on_both_servers!(
     sessions_are_read_committed_strict_and_in_the_servers_zone,
@@ -19,6 +19,7 @@ on_both_servers!(
     a_connection_the_server_closed_while_idle_is_replaced_in_silence,
     a_killed_connection_costs_one_unit_at_most,
     a_silent_server_ends_a_unit_within_its_limit,
+    a_first_connection_is_waited_for_as_long_as_the_options_say,
     a_server_that_comes_back_is_found_again,
     a_wrong_password_is_told_without_showing_it,
     a_wrong_url_is_told_without_showing_its_password,
@@ -117,9 +118,10 @@ async fn a_silent_server_ends_a_unit_within_its_limit(server: Server) {
     let bench = Bench::contract(server).await;
     bench.insert("a").await;
     let (proxy, outbox) = bench.behind_proxy(Duration::from_secs(1)).await;
-    let claims = claim(&outbox, 1).await.claims;
+    let claims = claim(&bench.outbox(), 1).await.claims;
     let settled = consign_core::settle::SettleBatch { settlements: released(claims), repeat: false };
-    outbox.sweep(sweeping(1, Duration::ZERO)).await.expect("the settle's connection is open");
+    // Opens the settle's connection. On a busy machine a server that answers may miss so short a limit, too.
+    eventually(PATIENCE, || async { outbox.sweep(sweeping(1, Duration::ZERO)).await.is_ok() }).await;
     proxy.set(Direction::ToClient, Flow::Swallow);
 
     let lost = Box::pin(within(Duration::from_secs(20), outbox.settle(&settled))).await;
@@ -129,7 +131,7 @@ async fn a_silent_server_ends_a_unit_within_its_limit(server: Server) {
     let again = consign_core::settle::SettleBatch { repeat: true, ..settled };
     let answers = loop {
         match outbox.settle(&again).await {
-            Err(StoreError::Contended(_) | StoreError::Unavailable(_)) => {}
+            Err(StoreError::Contended(_) | StoreError::Unavailable(_) | StoreError::CommitUnknown(_)) => {}
             result => break result.expect("the repeat succeeds"),
         }
     };
@@ -137,10 +139,21 @@ async fn a_silent_server_ends_a_unit_within_its_limit(server: Server) {
     assert_eq!(bench.status_of("a").await, "NEW");
 }
 
+async fn a_first_connection_is_waited_for_as_long_as_the_options_say(server: Server) {
+    let bench = Bench::new(server).await;
+    let (proxy, options) = bench.proxied().await;
+    proxy.set(Direction::ToClient, Flow::Swallow);
+
+    let connected =
+        Database::connect(&Options { connect_timeout: Duration::from_millis(50), ..options }).await;
+
+    assert_eq!(connected.err(), Some(StoreError::Unavailable("no connection within 50ms".into())));
+}
+
 async fn a_server_that_comes_back_is_found_again(server: Server) {
     let bench = Bench::contract(server).await;
     bench.insert("a").await;
-    let (proxy, outbox) = bench.behind_proxy(Duration::from_secs(5)).await;
+    let (proxy, outbox) = bench.behind_proxy(PATIENCE).await;
     claim(&outbox, 0).await;
     proxy.refuse();
     proxy.cut(Cut::Reset);

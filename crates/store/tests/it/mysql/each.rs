@@ -3,7 +3,7 @@
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::ports::{EachError, InboxStore, InboxTransaction, StoreError};
 use consign_core::value::Value;
-use consign_store::mysql::Transaction;
+use consign_store::mysql::{Inbox, Transaction};
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
 use crate::mysql::server::{Bench, Server};
@@ -77,11 +77,11 @@ async fn executed(tx: &mut Transaction) -> u64 {
 
 /// What the operations come to in one transaction, one after another: the rows each matched, up to a failure.
 async fn loop_over(
-    bench: &Bench,
+    inbox: &Inbox,
     statement: &Statement,
     each: &[&[Value]],
 ) -> (Option<Vec<u64>>, Vec<String>) {
-    let mut tx = bench.inbox().begin().await.expect("a transaction");
+    let mut tx = inbox.begin().await.expect("a transaction");
     let mut matched = Some(Vec::new());
     for values in each {
         match tx.execute(statement.sql(), values).await {
@@ -194,7 +194,7 @@ async fn random_batches_come_to_what_one_after_another_comes_to(server: Server) 
                 })
                 .collect();
             let each: Vec<&[Value]> = bound.iter().map(Vec::as_slice).collect();
-            let (looped, expected) = loop_over(&bench, &statement, &each).await;
+            let (looped, expected) = loop_over(&inbox, &statement, &each).await;
 
             let mut tx = inbox.begin().await.expect("a transaction");
             let result = tx.execute_each(&statement, &each).await;

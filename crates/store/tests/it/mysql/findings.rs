@@ -1,6 +1,12 @@
 //! What `doctor` is told.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use consign_conformance::waiting::promptly;
 use consign_core::finding::{Finding, Severity};
+use consign_core::ports::OutboxStore;
+use consign_core::trouble::TroubleNote;
 use consign_store::mysql::{Database, Options, PayloadColumn};
 
 use crate::mysql::server::{Bench, Server};
@@ -13,6 +19,7 @@ on_both_servers!(
     a_missing_index_is_seen_in_the_claims_plan,
     each_broken_part_of_a_marker_table_is_named,
     rows_due_far_ahead_are_reported,
+    an_event_in_trouble_is_seen_while_it_is_claimed_and_given_back,
     the_server_is_described,
     a_session_in_another_time_zone_and_a_wrong_clock_are_reported,
 );
@@ -141,14 +148,44 @@ async fn rows_due_far_ahead_are_reported(server: Server) {
     assert!(has(&outbox(&bench).await, "outbox-due-far", Severity::Warning));
 }
 
+async fn an_event_in_trouble_is_seen_while_it_is_claimed_and_given_back(server: Server) {
+    let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
+    bench.insert("a").await;
+    let (outbox, done) = (bench.outbox(), AtomicBool::new(false));
+    let (scope, reason) = ("main OrderPaid paid".into(), "312".into());
+    let failed = TroubleNote::Failed { scope, ago: Duration::ZERO, reason, pause: None };
+    outbox.share_trouble(&[failed]).await.expect("the note is taken");
+
+    let relay = async {
+        while !done.load(Ordering::Relaxed) {
+            bench.run("UPDATE outbox_event SET status = IF(status = 'NEW', 'SENDING', 'NEW')").await;
+        }
+    };
+    let doctor = async {
+        for look in 0..20 {
+            let findings = outbox.findings().await.expect("findings");
+            assert!(has(&findings, "event-unjudged", Severity::Warning), "look {look}: {findings:?}");
+        }
+        done.store(true, Ordering::Relaxed);
+    };
+    tokio::join!(relay, doctor);
+}
+
 async fn now_micros(bench: &Bench) -> i64 {
     bench.number("SELECT ROUND(UNIX_TIMESTAMP(NOW(6)) * 1000000)").await
+}
+
+/// Clocks that are read two seconds apart count as different.
+async fn with_clocks_alike(bench: &Bench) -> Vec<Finding> {
+    let database = bench.database();
+    let look = async || database.findings(now_micros(bench).await).await.expect("findings");
+    promptly(Duration::from_millis(1900), look).await
 }
 
 async fn the_server_is_described(server: Server) {
     let bench = Bench::new(server).await;
 
-    let findings = bench.database().findings(now_micros(&bench).await).await.expect("findings");
+    let findings = with_clocks_alike(&bench).await;
 
     assert_eq!(errors(&findings), Vec::<&str>::new());
     for code in ["server-version", "session-isolation", "session-time-zone", "clock-skew"] {
@@ -166,7 +203,7 @@ async fn a_session_in_another_time_zone_and_a_wrong_clock_are_reported(server: S
     assert!(has(&findings, "session-time-zone", Severity::Warning));
     assert!(has(&findings, "clock-skew", Severity::Warning));
     // Without the key, and with both clocks alike.
-    let findings = bench.database().findings(now_micros(&bench).await).await.expect("findings");
+    let findings = with_clocks_alike(&bench).await;
     assert!(has(&findings, "session-time-zone", Severity::Fine));
     assert!(has(&findings, "clock-skew", Severity::Fine));
 }

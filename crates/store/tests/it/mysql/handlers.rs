@@ -1,5 +1,6 @@
 //! Handlers that end the inbox's transaction themselves: found out before anything of it is taken for committed.
 
+use consign_conformance::waiting::eventually;
 use consign_core::delivery::Message;
 use consign_core::inbox::{Handler, HandlerError, ProcessError, Processed};
 use consign_core::operation::{Compared, Comparison, Operation};
@@ -8,7 +9,7 @@ use consign_core::value::Value;
 use consign_store::mysql::Transaction;
 use sqlx::{AssertSqlSafe, query, raw_sql};
 
-use crate::mysql::server::{Bench, Server};
+use crate::mysql::server::{Bench, PATIENCE, Server};
 
 on_both_servers!(
     a_handler_that_uses_the_transaction_itself_is_committed,
@@ -105,7 +106,7 @@ async fn a_handler_that_commits_is_found_out(server: Server) {
     }
     // The connection serves others afterwards, outside any transaction.
     assert_eq!(process(&bench, "next", &Careless(&[AWARD])).await, Ok(Processed::Applied));
-    assert_eq!(bench.open_transactions().await, 0);
+    eventually(PATIENCE, || async { bench.open_transactions().await == 0 }).await;
 }
 
 async fn a_handler_that_changes_the_schema_is_found_out(server: Server) {
@@ -136,6 +137,10 @@ async fn a_handler_that_goes_on_after_a_deadlock_commits_nothing(server: Server)
         raw_sql(AWARD).execute(&mut *other).await.expect("it is not the victim");
         other
     });
+    // The other one goes first: the inbox's session waits for a lock for two seconds only.
+    let waits =
+        format!("SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info = '{AWARD}'", server.sessions());
+    eventually(PATIENCE, || async { bench.number(&waits).await > 0 }).await;
     // Each waits for the other's row now, or as soon as this statement begins to wait.
     let victim = raw_sql("UPDATE points_account SET points = points + 1 WHERE user_id = 8");
     let deadlock = victim.execute(&mut **live).await;

@@ -130,11 +130,16 @@ async fn a_holder_whose_partitions_were_taken_gets_no_rows_of_them(server: Serve
 async fn a_killed_relays_partitions_are_taken_when_its_lease_ends(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let (killed, other) = (ordered(&bench), ordered(&bench));
-    killed.hold_partitions("killed", Duration::from_secs(3)).await.expect("the look succeeds");
+    killed.hold_partitions("killed", Duration::from_secs(45)).await.expect("the look succeeds");
 
     assert_eq!(hold(&other, "other").await, 0);
     let status = other.order_status().await.expect("a status");
     assert_eq!(status.free, 0);
+    // As much time passes as the lease was asked for.
+    for (table, end) in [("consign_partition", "lease_until"), ("consign_relay", "seen_until")] {
+        let earlier = format!("UPDATE {table} SET {end} = {end} - INTERVAL 45 SECOND WHERE relay = 'killed'");
+        bench.run(&earlier).await;
+    }
     eventually(PATIENCE, || async { hold(&other, "other").await == 16 }).await;
 }
 

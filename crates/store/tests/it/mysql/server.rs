@@ -13,6 +13,9 @@ use consign_store::mysql::{Database, Encryption, Inbox, Options, Outbox, Payload
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlPoolOptions, MySqlSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor, MySql, MySqlConnection, raw_sql};
 
+/// For what only a busy machine makes slow.
+pub const PATIENCE: Duration = Duration::from_mins(1);
+
 /// The outbox exactly as in the contract.
 pub const CONTRACT_OUTBOX: &str = "CREATE TABLE outbox_event (
     event_id VARCHAR(64) PRIMARY KEY, aggregate_id BIGINT, event_type VARCHAR(64), payload JSON,
@@ -151,6 +154,7 @@ impl Bench {
         Options {
             encryption: Encryption::Off,
             unit_timeout,
+            connect_timeout: PATIENCE,
             ..Options::new(format!("{server}/{}", self.name))
         }
     }
@@ -170,7 +174,7 @@ impl Bench {
     /// The outbox through a proxy, without encryption so that bytes can be counted.
     pub async fn behind_proxy(&self, unit_timeout: Duration) -> (Proxy, Outbox) {
         let (proxy, options) = self.proxied().await;
-        let options = Options { unit_timeout, connect_timeout: Duration::from_secs(2), ..options };
+        let options = Options { unit_timeout, connect_timeout: 2 * unit_timeout, ..options };
         let database = Database::open(&options).expect("valid options");
         (proxy, Outbox::new(database, OutboxMapping::default(), "relay-proxied"))
     }
@@ -183,7 +187,7 @@ impl Bench {
         let upstream = address.parse().expect("the servers are named by address");
         let proxy = Proxy::start(upstream).await.expect("a port is free");
         let url = format!("{user}@{}/{name}?ssl-mode=disabled", proxy.address());
-        (proxy, Options::new(url))
+        (proxy, Options { connect_timeout: PATIENCE, ..Options::new(url) })
     }
 
     /// Runs SQL behind the store's back.

@@ -54,7 +54,8 @@ async fn relays_and_a_producer_never_meet_a_locked_database() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_claim_beside_an_open_handler_is_contended_and_then_succeeds() {
     let file = File::migrated().await;
-    let (outbox, inbox) = (file.outbox().await, file.inbox().await);
+    let outbox = Outbox::new(file.hasty_database().await, OutboxMapping::default(), "test");
+    let inbox = file.inbox().await;
     file.run("INSERT INTO outbox_event (event_id, event_type) VALUES ('event', 'OrderPaid')").await;
     let tx = inbox.begin().await.unwrap();
 
@@ -73,7 +74,8 @@ async fn status_does_not_wait_for_a_writer() {
     let (outbox, inbox) = (file.outbox().await, file.inbox().await);
     let tx = inbox.begin().await.unwrap();
 
-    let status = within(Duration::from_secs(5), outbox.status()).await.unwrap();
+    // Shorter than the wait for the lock, which the writer keeps until the end.
+    let status = within(PATIENCE / 2, outbox.status()).await.unwrap();
 
     assert_eq!((status.new, status.sent), (Some(1), Some(0)));
     tx.rollback().await.unwrap();

@@ -73,8 +73,14 @@ impl File {
         self.directory.path().join("store.db")
     }
 
-    /// Connections of their own, as another process has them; they do not wait for long.
+    /// Connections of their own, as another process has them. Their wait for the write lock also bounds how long one of them may
+    /// take to open, so it is long.
     pub async fn database(&self) -> Database {
+        self.database_with(PATIENCE).await
+    }
+
+    /// The same for tests that wait until a lock is given up on.
+    pub async fn hasty_database(&self) -> Database {
         self.database_with(Duration::from_millis(500)).await
     }
 

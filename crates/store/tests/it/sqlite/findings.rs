@@ -1,5 +1,8 @@
 //! What doctor reports.
 
+use std::time::Duration;
+
+use consign_conformance::waiting::promptly;
 use consign_core::finding::{Finding, Severity};
 
 use crate::sqlite::file::{CONTRACT, File};
@@ -21,7 +24,9 @@ async fn a_migrated_file_has_nothing_to_complain_about() {
     let file = File::migrated().await;
     let (outbox, inbox) = (file.outbox().await, file.inbox().await);
 
-    let mut findings = outbox.database().findings(now_micros(&file).await).await.unwrap();
+    // Clocks that are read two seconds apart count as different.
+    let look = async || outbox.database().findings(now_micros(&file).await).await.unwrap();
+    let mut findings = promptly(Duration::from_millis(1900), look).await;
     findings.extend(outbox.findings().await.unwrap());
     findings.extend(inbox.findings().await.unwrap());
 

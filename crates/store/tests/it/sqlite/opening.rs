@@ -4,7 +4,7 @@ use consign_conformance::store::request::request;
 use consign_conformance::waiting::within;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_store::mapping::{Identifier, OutboxMapping};
-use consign_store::sqlite::{Creation, Database, Outbox};
+use consign_store::sqlite::{Creation, Database, Options, Outbox};
 use tokio::task::JoinSet;
 
 use crate::sqlite::file::{File, PATIENCE};
@@ -38,7 +38,8 @@ async fn a_new_file_can_be_opened_by_many_at_once() {
     let mut tasks = JoinSet::new();
     for _ in 0..8 {
         let path = directory.path().join("new.db");
-        tasks.spawn(async move { Database::open(path, Creation::IfMissing).await.map(drop) });
+        let options = Options { creation: Creation::IfMissing, busy_timeout: PATIENCE, ..Options::default() };
+        tasks.spawn(async move { Database::open_with(path, options).await.map(drop) });
     }
 
     let opened = within(PATIENCE, tasks.join_all()).await;

@@ -18,7 +18,7 @@ use consign_core::ports::{InboxTransaction, OutboxStore};
 use consign_core::time::Monotonic;
 use consign_core::value::Value;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
-use consign_store::sqlite::{Creation, Database, Inbox, Outbox};
+use consign_store::sqlite::{Creation, Database, Inbox, Options, Outbox};
 
 use crate::sqlite::file::{File, PATIENCE};
 
@@ -34,7 +34,8 @@ const POISON: &str = "poison";
 #[tokio::test]
 async fn worker() {
     let (Ok(role), Ok(path)) = (std::env::var(ROLE), std::env::var(PATH)) else { return };
-    let database = Database::open(PathBuf::from(path), Creation::Never).await.expect("the file opens");
+    let options = Options { creation: Creation::Never, busy_timeout: PATIENCE, ..Options::default() };
+    let database = Database::open_with(PathBuf::from(path), options).await.expect("the file opens");
     match role.as_str() {
         "relay" => relay(Outbox::new(database, OutboxMapping::default(), "worker")).await,
         "consumer" => consume(Inbox::new(database, MarkerMapping::default())).await,

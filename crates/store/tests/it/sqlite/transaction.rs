@@ -29,15 +29,18 @@ fn order() -> TransactionMessage {
     TransactionMessage::new("orders", "OrderPaid", "{\"orderId\":42}").with_header("traceparent", "00-ab")
 }
 
-async fn answer(markers: &TransactionMarkers) -> Verdict {
+async fn question(markers: &TransactionMarkers) -> Question {
     let hour = i64::try_from(HOUR.as_micros()).unwrap();
-    let question = Question {
+    Question {
         key: key(),
         topic: "orders".into(),
         store: Some("orders".into()),
         begun_at_micros: Some(markers.now().await.unwrap() - hour),
-    };
-    check(markers, &question, &Spans::default()).await
+    }
+}
+
+async fn answer(markers: &TransactionMarkers) -> Verdict {
+    check(markers, &question(markers).await, &Spans::default()).await
 }
 
 #[tokio::test]
@@ -60,7 +63,9 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits_and
     let mut tx = file.eye.begin().await.unwrap();
     assert_eq!(markers.mark(&mut tx, &key(), &order()).await, Ok(Mark::Inserted));
 
-    let verdict = answer(&markers).await;
+    let name = StoreName::new("orders").unwrap();
+    let hasty = TransactionMarkers::new(file.hasty_database().await, name, MarkerKeeping::default());
+    let verdict = check(&hasty, &question(&markers).await, &Spans::default()).await;
     assert!(
         matches!(verdict, Verdict::Unknown(Doubt::Store(StoreError::Contended(_)))),
         "the fence waits for the open transaction: {verdict:?}"
