@@ -134,6 +134,8 @@ pub struct World {
     gone: Option<usize>,
     /// Set once everything has drained: relays that stop are not replaced.
     finishing: bool,
+    /// A relay doubted the table when all were told to stop. What they knew ends with them.
+    stopped_in_doubt: bool,
 }
 
 /// What a seed came to.
@@ -171,6 +173,7 @@ impl World {
             healed_at: None,
             gone: None,
             finishing: false,
+            stopped_in_doubt: false,
             options,
             cut,
         };
@@ -384,12 +387,14 @@ impl World {
         seen.is_some_and(|seen| sent < Some(seen.plus(LATE)) || self.store.jumped())
     }
 
-    /// True when many rows cannot be read, like this one, and none was sent since the faults stopped.
+    /// True when the row cannot be read, and a relay waits for a sent event before it blames the row.
     fn is_unreadable(&self, row: &Row) -> bool {
-        const MANY: usize = 5;
-        let alike = || self.store.rows().iter().filter(|row| row.nature == Nature::Malformed).count() >= MANY;
-        let sent = || self.successes.iter().any(|success| Some(success.at) >= self.healed_at);
-        row.nature == Nature::Malformed && alike() && !sent()
+        row.nature == Nature::Malformed
+            && if self.finishing { self.stopped_in_doubt } else { self.doubts_the_table() }
+    }
+
+    fn doubts_the_table(&self) -> bool {
+        self.slots.iter().any(|slot| slot.alive() && slot.memory.doubts_the_table())
     }
 
     /// Whether another event was sent on the row's way at that moment or later.
@@ -401,7 +406,7 @@ impl World {
     /// Drains every relay.
     fn stop_relays(&mut self) {
         let bound = self.book.now.plus(self.options.settings.drain).plus(Duration::from_mins(1));
-        self.finishing = true;
+        (self.stopped_in_doubt, self.finishing) = (self.doubts_the_table(), true);
         for relay in 0..self.slots.len() {
             if self.sound() {
                 self.drain(relay);

@@ -102,6 +102,10 @@ pub(super) struct Memory {
     pub sent: [Option<Monotonic>; DESTINATIONS.len()],
     /// The aggregates whose rows failed since then, and the rows that have none.
     alike: [BTreeSet<Result<usize, usize>>; DESTINATIONS.len()],
+    /// The rows that it could not read.
+    unreadable: BTreeSet<usize>,
+    /// It has seen an event sent since the first of them.
+    table_works: bool,
 }
 
 impl Memory {
@@ -112,6 +116,12 @@ impl Memory {
             seen.forgotten |= seen.token == token;
             seen.refused = None;
         }
+    }
+
+    /// True when the table may be at fault rather than its rows: many could not be read, and no event was sent since the first.
+    pub fn doubts_the_table(&self) -> bool {
+        const MANY: usize = 5;
+        self.unreadable.len() >= MANY && !self.table_works
     }
 
     /// New routes may have mended everything.
@@ -348,6 +358,7 @@ impl World {
                 let whole =
                     whole.map(|claim| (number(&claim.event().id), Some(from_ref(claim.event()).addr())));
                 let malformed = claimed.malformed.iter().map(|settlement| (number(settlement.id()), None));
+                slot.memory.unreadable.extend(malformed.clone().map(|(row, _)| row));
                 for (row, claim) in whole.chain(malformed) {
                     let (flying, published, landed) = (false, false, None);
                     let read = slot.owning.has_read(row, token);

@@ -214,6 +214,7 @@ impl World {
             self.successes.push(Success { row: flight.row, destination: flight.destination, at: now });
             slot.memory.alike[flight.destination].clear();
             slot.memory.sent[flight.destination] = Some(now);
+            slot.memory.table_works |= !slot.memory.unreadable.is_empty();
             self.paused[flight.destination] = false;
         } else if matches!(landed, Landed::Unroutable | Landed::Rejected | Landed::Unknown) {
             let (row, memory) = (self.store.row(flight.row), &mut slot.memory);
