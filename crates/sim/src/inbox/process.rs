@@ -240,10 +240,14 @@ impl Consumers {
         Some((delivery, Some(wait)))
     }
 
+    fn wants_one_at(&self, process: usize) -> Option<Monotonic> {
+        self.processes[process].worker.as_ref()?.wants_one_at()
+    }
+
     /// While a consumer pauses, it takes one delivery now and then.
     fn wants_one_more(&self, process: usize) -> bool {
         let here = &self.processes[process];
-        let Some(one_at) = here.worker.as_ref().and_then(|worker| worker.wants_one_at()) else {
+        let Some(one_at) = self.wants_one_at(process) else {
             return !here.lanes.full();
         };
         let mut state = self.shared.state();
@@ -262,8 +266,13 @@ impl Consumers {
         });
     }
 
-    /// Looks for parked deliveries that are due.
+    /// Looks for parked deliveries that are due. Like the shipped consumer, one that pauses leases no more than it wants to try:
+    /// the rest is for processes that can judge it.
     fn look(&mut self, process: usize, now_please: bool) {
+        let pauses = self.wants_one_at(process).is_some();
+        if pauses && !self.wants_one_more(process) {
+            return;
+        }
         let here = &mut self.processes[process];
         let now = self.shared.state().book.now;
         if now_please {
@@ -284,7 +293,7 @@ impl Consumers {
         here.looking = true;
         let (store, lease) = (SimInbox(self.shared.clone()), self.options.lease);
         let until = now.plus(lease);
-        let limit = u32::try_from(self.options.settings.batch).unwrap_or(u32::MAX);
+        let limit = if pauses { 1 } else { u32::try_from(self.options.settings.batch).unwrap_or(u32::MAX) };
         self.spawn(process, async move {
             if release {
                 // What fails here comes by itself.

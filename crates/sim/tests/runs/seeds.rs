@@ -75,6 +75,18 @@ fn a_success_is_told_when_the_one_before_it_was_too_close_to_judge_by() {
     assert_breaks_nothing(1_071_005_573_444);
 }
 
+/// A new relay sends what there is, and only then meets five rows that it cannot read. Producers may have broken in between.
+#[test]
+fn what_was_sent_before_the_first_unreadable_row_says_nothing_about_the_table() {
+    assert_breaks_nothing(611_663_972_500);
+}
+
+/// One consumer pauses and can convict nobody, and the other one takes every new message. Four bad deliveries are due in turn.
+#[test]
+fn a_consumer_that_pauses_leaves_parked_deliveries_to_one_that_can_judge_them() {
+    assert_breaks_nothing(4_005_028);
+}
+
 #[test]
 fn the_same_seed_runs_the_same_way() {
     for seed in 0..50 {
