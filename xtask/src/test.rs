@@ -31,8 +31,7 @@ const CHOICES: [&str; 7] =
 
 /// The names of the steps on the command line.
 const STEPS: &str = "fmt tidy deny clippy features test browser sim torture";
-/// A tenth of a busy core, so that tests keep their pace. At 19, the least there is, a thread of RocketMQ that never rests
-/// (`services/rocketmq.rs`) would get as much of what tests leave.
+/// A tenth of a busy core, so that tests keep their pace.
 const GIVING_WAY: i32 = 10;
 /// Events of the torture that is a step.
 const TORTURE_EVENTS: &str = "10000";

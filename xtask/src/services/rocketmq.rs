@@ -144,10 +144,7 @@ pub fn further_proxy(site: &Site, service: Service, program: &Program) -> Result
 }
 
 /// Keeps a broker from taking the cores of the tests while it has nothing to do.
-pub fn calm(site: &Site, broker: i32) -> Result<()> {
-    // It never rests once a transaction has ended (`TransactionalOpBatchService` of 5.5.0: its next turn is always in the past).
-    // The kernel keeps fifteen characters of a thread's name.
-    const SPINNING: &str = "TransactionalOp";
+pub fn calm(broker: i32) -> Result<()> {
     // They look for work every few milliseconds. So does `ReputMessageService`, but what it has not seen cannot be read.
     const POLLING: [&str; 6] =
         ["BrokerFastFail", "GroupTransfer", "Pop", "ScheduleMessage", "Timer", "TransactionFlus"];
@@ -156,10 +153,7 @@ pub fn calm(site: &Site, broker: i32) -> Result<()> {
         let thread = thread?;
         // A thread may end meanwhile.
         let name = fs::read_to_string(thread.path().join("comm")).unwrap_or_default();
-        if name.trim_end() == SPINNING {
-            let reniced = Command::new("renice").args(["-n", "19", "-p"]).arg(thread.file_name()).output()?;
-            ensure!(reniced.status.success(), "renice: {}", String::from_utf8_lossy(&reniced.stderr));
-        } else if !site.flushes && POLLING.iter().any(|polling| name.starts_with(polling)) {
+        if POLLING.iter().any(|polling| name.starts_with(polling)) {
             // Only root may let the kernel wake another's thread late; for others the tests take a little longer.
             let _ = fs::write(
                 Path::new("/proc").join(thread.file_name()).join("timerslack_ns"),
@@ -189,7 +183,8 @@ fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
     // that tests see a check soon. Without the merge buffer, consumers that die lose messages, and without the checksums a broker
     // that dies keeps a torn one; `doctor` says so. What waited for 200 ms would be refused as shipped, and a machine that builds is
     // slower than that. The flush of the timer wheel takes a fifth of a core of an idle broker when it comes every second, as shipped.
-    // `TransactionMetricsFlushService` spins through its first interval.
+    // `TransactionMetricsFlushService` spins through its first interval, and `TransactionalOpBatchService` from one interval behind
+    // its last write on: so that interval never ends, and each end of a transaction fills a batch, which is written at once.
     format!(
         "brokerClusterName=DefaultCluster\n\
          brokerName=broker-a\n\
@@ -213,7 +208,8 @@ fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
          transactionTimeOut=1000\n\
          transactionCheckInterval=1000\n\
          transactionCheckMax=5\n\
-         transactionOpBatchInterval=200\n\
+         transactionOpBatchInterval=2000000000\n\
+         transactionOpMsgMaxSize=1\n\
          transactionMetricFlushInterval=1000\n\
          timerWheelEnable=true\n\
          timerPrecisionMs=100\n\
