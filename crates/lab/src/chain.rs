@@ -36,7 +36,7 @@ use tokio::time::Instant;
 use super::database::Database;
 use super::life::{Life, Paid};
 use super::mailbox::Mailbox;
-use super::place::{Broker, INVISIBLE};
+use super::place::{Broker, INVISIBLE, Messages};
 use super::record::{Actor, What};
 
 use watched::Hands;
@@ -68,7 +68,12 @@ impl Patience {
             // A look asks a server over the network, and what a dead process held comes after its invisible time.
             Broker::RocketMq(_) => Self {
                 longest: Duration::from_secs(90),
-                comes_again: if life.first() { Duration::ZERO } else { INVISIBLE },
+                // In the windows of transaction messages only producers die.
+                comes_again: if life.first() || life.place.messages == Messages::Transaction {
+                    Duration::ZERO
+                } else {
+                    INVISIBLE
+                },
                 look_every: Duration::from_millis(150),
             },
         }

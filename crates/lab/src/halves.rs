@@ -18,6 +18,7 @@ use consign_rocketmq::{Half, Message, Orphan, Producer, Resolution};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::chain::{self, Consuming};
 use super::database::{Database, Transaction};
 use super::life::{Life, Paid, insert_order};
 use super::record::{Actor, What};
@@ -26,12 +27,11 @@ use watched::WatchedHalves;
 
 /// The longest local transaction: some of the few questions that a test broker asks come later.
 const LONGEST: Duration = Duration::from_secs(3);
-/// When a committed message is first looked for: after the broker has asked its five times. One that is sent again while the
-/// broker still asks is there twice, under one id.
-const FIRST_LOOK: Duration = Duration::from_secs(15);
-/// When the broker asks about a transaction whose end it did not hear of.
-const ASKED_LATE: Duration = Duration::from_secs(10);
+/// When a committed message is first looked for: a test broker has asked by then, so that its question is what a window shows.
+const FIRST_LOOK: Duration = Duration::from_secs(8);
 const ANSWER: Duration = Duration::from_secs(5);
+/// A test broker has asked its five times by then, also a slow one.
+const ASKED_OUT: Duration = Duration::from_secs(15);
 /// A test broker asks every second, and a proxy tells it every two seconds who can be asked.
 const ASKED_BY_THEN: Duration = Duration::from_secs(6);
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -163,11 +163,7 @@ fn spans() -> anyhow::Result<Spans> {
 
 /// A producer with the shipped library, which answers nothing by itself.
 pub async fn shipped(life: &Life) -> anyhow::Result<Shipped> {
-    producer(life, None).await
-}
-
-async fn producer(life: &Life, check_after: Option<Duration>) -> anyhow::Result<Shipped> {
-    let halves = RocketMqHalves::start(&life.place.cluster()?.options(), [], check_after).await?;
+    let halves = RocketMqHalves::start(&life.place.cluster()?.options(), [], None).await?;
     Ok(TransactionProducer::new(markers(&life.database)?, Arc::new(halves), spans()?))
 }
 
@@ -196,10 +192,9 @@ pub async fn open_order(life: &Life, order: i64) -> anyhow::Result<sqlx::Transac
     Ok(tx)
 }
 
-/// Takes orders with the shipped producer, each from its half message to its end. The broker asks about them later than about
-/// others: one that is told to commit again, before it has noted the first time, has the message twice under one id.
+/// Takes orders with the shipped producer, each from its half message to its end.
 pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
-    let producer = producer(life, Some(ASKED_LATE)).await?;
+    let producer = shipped(life).await?;
     for order in orders {
         let prepared = begin(life, &producer, order).await?;
         let mut tx = open_order(life, order).await?;
@@ -219,16 +214,9 @@ pub async fn answering(life: &Life, script: impl Future<Output = anyhow::Result<
 pub async fn answering_until(life: &Life, database: &Database, said: What) -> anyhow::Result<bool> {
     serving(life, database, |mut answers| async move {
         let answered = answers.wait_for(|what| *what == Some(said));
-        Ok(tokio::time::timeout(FIRST_LOOK, answered).await.is_ok_and(|answer| answer.is_ok()))
+        Ok(tokio::time::timeout(ASKED_OUT, answered).await.is_ok_and(|answer| answer.is_ok()))
     })
     .await
-}
-
-/// Runs it once more when the broker has asked its last: one that is slow to note an answer asks again, and has the message
-/// twice, under one id, if it is told again.
-pub async fn looking_later(life: &Life) -> anyhow::Result<()> {
-    life.until("SELECT COUNT(*) = 0 FROM consign_transaction WHERE due_at > UTC_TIMESTAMP(6)").await?;
-    answering(life, all_found(life)).await
 }
 
 async fn serving<F, T>(
@@ -240,8 +228,7 @@ where
     F: Future<Output = anyhow::Result<T>>,
 {
     let cluster = life.place.cluster()?;
-    let halves =
-        RocketMqHalves::start(&cluster.options(), [life.place.name.clone()], Some(ASKED_LATE)).await?;
+    let halves = RocketMqHalves::start(&cluster.options(), [life.place.name.clone()], None).await?;
     let answers = Arc::new(watch::Sender::new(None));
     let watched = WatchedHalves { inner: halves.clone(), life: life.clone(), answers: Arc::clone(&answers) };
     let service = TransactionService {
@@ -280,4 +267,10 @@ pub async fn fenced(life: &Life, order: i64) -> anyhow::Result<()> {
     life.until("SELECT COUNT(*) FROM consign_transaction WHERE state = 'ROLLED_BACK'").await?;
     life.tell(Actor::CheckBack, What::KeyFenced, order);
     Ok(())
+}
+
+/// Awards the points of what is in the topic, with the shipped consumer on either side. Effects count here, not messages: a broker
+/// that is slow to note an end asks again, and stores a copy for each "commit" that it hears.
+pub async fn consume(life: &Life) -> anyhow::Result<()> {
+    chain::run(life, vec![], vec![Consuming::default()]).await
 }

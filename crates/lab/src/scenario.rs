@@ -70,11 +70,11 @@ scenarios! {
     MissingTopic, missing_topic, "missing-topic", Messages, Lost;
     TimeoutMarkedSent, timeout_marked_sent, "timeout-marked-sent", Messages, Lost;
     SettleWithoutToken, settle_without_token, "settle-without-token", Messages, Doubled;
-    HalfThenDied, half_then_died, "half-then-died", Messages, Wrong;
-    DiedBeforeFinalCommit, died_before_final_commit, "died-before-final-commit", Messages, Lost;
-    CheckBackWhileOpen, check_back_while_open, "check-back-while-open", Messages, Lost;
-    CheckBackGivenUp, check_back_given_up, "check-back-given-up", Messages, Lost;
-    CheckBackWithoutDatabase, check_back_without_database, "check-back-without-database", Messages, Lost;
+    HalfThenDied, half_then_died, "half-then-died", Effects, Wrong;
+    DiedBeforeFinalCommit, died_before_final_commit, "died-before-final-commit", Effects, Lost;
+    CheckBackWhileOpen, check_back_while_open, "check-back-while-open", Effects, Lost;
+    CheckBackGivenUp, check_back_given_up, "check-back-given-up", Effects, Lost;
+    CheckBackWithoutDatabase, check_back_without_database, "check-back-without-database", Effects, Lost;
     RetryWithNewId, retry_with_new_id, "retry-with-new-id", Effects, Doubled;
     AckBeforeCommit, ack_before_commit, "ack-before-commit", Effects, Lost;
     LostAckWithoutMarker, lost_ack_without_marker, "lost-ack-without-marker", Effects, Doubled;

@@ -155,12 +155,12 @@ impl Topic {
         Ok(self.stored_from(0).await?.0)
     }
 
-    /// Waits until so many messages are there for consumers.
-    pub async fn wait_for(&self, count: usize) -> anyhow::Result<()> {
+    /// Waits until a message is there for consumers.
+    pub async fn wait_for(&self, id: &str) -> anyhow::Result<()> {
         const PATIENCE: Duration = Duration::from_secs(30);
         let deadline = Instant::now() + PATIENCE;
-        while self.stored().await?.len() < count {
-            anyhow::ensure!(Instant::now() < deadline, "{count} messages were not there within {PATIENCE:?}");
+        while !self.stored().await?.iter().any(|message| message.message_id() == Some(id)) {
+            anyhow::ensure!(Instant::now() < deadline, "message {id} was not there within {PATIENCE:?}");
             tokio::time::sleep(LOOK_EVERY).await;
         }
         Ok(())

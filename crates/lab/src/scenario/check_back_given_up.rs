@@ -17,7 +17,8 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     halves::given_up(life, &halves::message_id(life, 3), 3).await?;
     // It would answer rightly, from the orders table.
     let by_hand = ByHand::open(life).await?;
-    by_hand.no_question(life, 3).await
+    by_hand.no_question(life, 3).await?;
+    halves::consume(life).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
@@ -28,5 +29,6 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     let keys = life.database.rows("SELECT 3, transaction_key FROM consign_transaction").await?;
     ensure!(keys.len() == 1, "there is one transaction");
     halves::given_up(life, &keys[0].1, keys[0].0).await?;
-    halves::answering(life, halves::all_found(life)).await
+    halves::answering(life, halves::all_found(life)).await?;
+    halves::consume(life).await
 }

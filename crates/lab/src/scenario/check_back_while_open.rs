@@ -11,7 +11,8 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     let by_hand = ByHand::open(life).await?;
     if !life.first() {
         // The order would be found by now, and nobody asks.
-        return by_hand.no_question(life, 1).await;
+        by_hand.no_question(life, 1).await?;
+        return halves::consume(life).await;
     }
     let _half = by_hand.half(life, 1).await?;
     let mut tx = life.database.begin().await?;
@@ -49,5 +50,6 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
         halves::take_orders(life, [1]).await?;
         halves::all_found(life).await
     };
-    halves::answering(life, Box::pin(script)).await
+    halves::answering(life, Box::pin(script)).await?;
+    halves::consume(life).await
 }

@@ -23,7 +23,8 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     // What cannot be found is not there.
     let found = dead_end.database.number(sql, &[question.1.into()]).await.unwrap_or(0);
     let end = if found > 0 { Resolution::Commit } else { Resolution::Rollback };
-    by_hand.answer(life, question, end).await
+    by_hand.answer(life, question, end).await?;
+    halves::consume(life).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
@@ -36,6 +37,6 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     let left_open = halves::answering_until(life, &dead_end.database, What::LeftOpen).await?;
     ensure!(left_open, "nobody was asked while the database was away");
     life.tell(Actor::Operator, What::DatabaseBack, None);
-    halves::answering_until(life, &life.database, What::AnsweredCommit).await?;
-    halves::looking_later(life).await
+    halves::answering(life, halves::all_found(life)).await?;
+    halves::consume(life).await
 }

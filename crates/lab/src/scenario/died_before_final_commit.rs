@@ -20,7 +20,8 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     }
     // Which transactions committed was kept in memory, and the memory is new.
     let question = by_hand.question(life, 3).await?;
-    by_hand.answer(life, question, Resolution::Rollback).await
+    by_hand.answer(life, question, Resolution::Rollback).await?;
+    halves::consume(life).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
@@ -29,8 +30,8 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
         let producer = halves::shipped(life).await?;
         commit_and_die(life, &producer).await?;
     }
-    halves::answering_until(life, &life.database, What::AnsweredCommit).await?;
-    halves::looking_later(life).await
+    halves::answering(life, halves::all_found(life)).await?;
+    halves::consume(life).await
 }
 
 /// The third order's local transaction commits, and its message is not ended.

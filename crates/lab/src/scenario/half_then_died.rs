@@ -22,7 +22,8 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     let question = by_hand.question(life, 3).await?;
     by_hand.answer(life, question, Resolution::Commit).await?;
     let topic = life.mailbox().await?.topic()?;
-    topic.wait_for(3).await
+    topic.wait_for(&halves::message_id(life, 3)).await?;
+    halves::consume(life).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
@@ -36,5 +37,6 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
         halves::all_found(life).await?;
         halves::fenced(life, 3).await
     })
-    .await
+    .await?;
+    halves::consume(life).await
 }
