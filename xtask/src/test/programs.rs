@@ -26,14 +26,15 @@ const SIDE_BY_SIDE: usize = 2;
 const WAITING: [&str; 6] =
     ["consign-amqp", "consign-broker", "consign-cli", "consign-filter", "consign-rocketmq", "consign-store"];
 const WAITING_THREADS: &str = "4";
-/// Those that take longest begin, and those that mostly wait: the last ones have nobody to leave the cores to.
+/// The longest begins, and beside it those that mostly wait, while the simulator can use what they leave. The last of these fills
+/// both cores by itself.
 const FIRST: [&str; 6] = [
     "consign-cli chain",
-    "consign-store it",
     "consign-broker it",
     "consign-cli lab",
     "consign it",
     "consign-rocketmq it",
+    "consign-store it",
 ];
 /// It breaks servers, so it has some of its own. It waits for them most of the time, and runs beside all others.
 const BREAKING: &str = "consign-cli outage";
