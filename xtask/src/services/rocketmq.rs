@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::fs::statvfs;
@@ -145,21 +146,25 @@ pub fn further_proxy(site: &Site, service: Service, program: &Program) -> Result
 
 /// Keeps a broker from taking the cores of the tests while it has nothing to do.
 pub fn calm(broker: i32) -> Result<()> {
-    // They look for work every few milliseconds. So does `ReputMessageService`, but what it has not seen cannot be read.
+    // They look for work every few milliseconds. The kernel keeps fifteen characters of a thread's name.
     const POLLING: [&str; 6] =
         ["BrokerFastFail", "GroupTransfer", "Pop", "ScheduleMessage", "Timer", "TransactionFlus"];
-    const LATE_NANOSECONDS: &str = "20000000";
+    // It looks every millisecond, and what it has not seen cannot be read.
+    const INDEXING: &str = "ReputMessage";
     for thread in fs::read_dir(format!("/proc/{broker}/task"))? {
         let thread = thread?;
         // A thread may end meanwhile.
         let name = fs::read_to_string(thread.path().join("comm")).unwrap_or_default();
-        if POLLING.iter().any(|polling| name.starts_with(polling)) {
-            // Only root may let the kernel wake another's thread late; for others the tests take a little longer.
-            let _ = fs::write(
-                Path::new("/proc").join(thread.file_name()).join("timerslack_ns"),
-                LATE_NANOSECONDS,
-            );
-        }
+        let late = if name.starts_with(INDEXING) {
+            Duration::from_millis(4)
+        } else if POLLING.iter().any(|polling| name.starts_with(polling)) {
+            Duration::from_millis(20)
+        } else {
+            continue;
+        };
+        // Only root may let the kernel wake another's thread late; for others the tests take a little longer.
+        let slack = Path::new("/proc").join(thread.file_name()).join("timerslack_ns");
+        let _ = fs::write(slack, late.as_nanos().to_string());
     }
     Ok(())
 }
