@@ -51,7 +51,8 @@ fn ask(toolchain: &str, url: &str, requests: &str) -> String {
             "/usr/share/java/mariadb-java-client.jar",
             "Order.java",
         ]),
-        "go" => command.args(["run", "order.go"]).envs([
+        // Go compiles its standard library first, which is quicker without optimisation.
+        "go" => command.args(["run", "-gcflags=all=-N -l", "order.go"]).envs([
             ("GO111MODULE", "off"),
             ("GOPATH", "/usr/share/gocode"),
             ("CGO_ENABLED", "0"),

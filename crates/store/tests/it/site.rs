@@ -265,9 +265,13 @@ impl Site {
 
     /// Bytes as an expression.
     pub fn bytes(bytes: &[u8]) -> String {
-        let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-        let hex: String = digits.map(|digit| char::from(b"0123456789ABCDEF"[usize::from(digit)])).collect();
-        format!("X'{hex}'")
+        const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
+        // Payloads of megabytes come this way, and a chain of iterators that is not optimised takes seconds for each.
+        let mut hex = vec![0; 2 * bytes.len()];
+        for (byte, pair) in bytes.iter().zip(hex.as_chunks_mut::<2>().0) {
+            *pair = [DIGITS[*byte as usize / 16], DIGITS[*byte as usize % 16]];
+        }
+        format!("X'{}'", String::from_utf8(hex).expect("digits are text"))
     }
 
     /// The date so many milliseconds from now, as an expression.
