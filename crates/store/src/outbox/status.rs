@@ -24,6 +24,9 @@ use crate::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows};
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
 
+/// The statuses of rows that may be pending.
+const OPEN: [&str; 2] = ["SENDING", "NEW"];
+
 impl<D: Backend> Outbox<D> {
     /// Counts rows by status, and settlements that came too late: all that are recorded, for a database with one outbox.
     ///
@@ -48,7 +51,7 @@ impl<D: Backend> Outbox<D> {
     /// The database cannot be reached, the table does not fit, or the server gave up on it.
     pub async fn oldest_pending(&self) -> Result<Option<Duration>, StoreError> {
         let prepared = self.noting(self.prepared().await)?;
-        let text = Text::new(self.dialect(), OUTBOX_PENDING, self.mapping().names(), &prepared.shape);
+        let text = self.pending(&prepared.shape);
         let statuses = self.mapping().statuses().clone();
         let reading = self.store().read(move |session| oldest(session, text, statuses).boxed());
         self.noting(reading.await)
@@ -77,11 +80,18 @@ impl<D: Backend> Outbox<D> {
         self.noting(reading.await)
     }
 
+    /// The statement for [`oldest`].
+    fn pending(&self, shape: &TableShape) -> Text {
+        let (dialect, present) = (self.dialect(), shape.present());
+        let rendering = dialect.rendering().names(self.mapping().names()).present(&present);
+        Text::rendered(dialect, &rendering.rows(OPEN.len()), OUTBOX_PENDING)
+    }
+
     async fn count_all(&self, several: bool) -> Result<OutboxStatus, StoreError> {
         let prepared = self.prepared().await?;
         let (dialect, names, statuses) = (self.dialect(), self.mapping().names(), self.mapping().statuses());
         let rows = Text::new(dialect, OUTBOX_STATUS, names, &prepared.shape);
-        let pending = Text::new(dialect, OUTBOX_PENDING, names, &prepared.shape);
+        let pending = self.pending(&prepared.shape);
         let expired = Text::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
         let mut counter = Counter::new(self.store());
         let mut status = OutboxStatus {
@@ -174,13 +184,12 @@ async fn oldest(
     text: Text,
     statuses: Statuses,
 ) -> Result<Option<Duration>, UnitError> {
+    let select =
+        OPEN.iter().fold(query(&text), |select, status| select.bind(statuses.word(status)).bind(PENDING_MAX));
     let mut oldest = None;
-    for status in ["SENDING", "NEW"] {
-        let select = query(&text).bind(statuses.word(status)).bind(PENDING_MAX);
-        for row in select.fetch_all(session).await? {
-            if row.get("pending")? {
-                oldest = oldest.max(row.get::<Option<i64>>("age_micros")?);
-            }
+    for row in select.fetch_all(session).await? {
+        if row.get("pending")? {
+            oldest = oldest.max(row.get::<Option<i64>>("age_micros")?);
         }
     }
     Ok(oldest.map(|micros| Duration::from_micros(count(micros))))

@@ -1,8 +1,10 @@
--- Purpose: the ages of the first rows of one status, and which of them should be on their way.
+-- Purpose: the ages of the first rows of a status, and which of them should be on their way.
 -- Locks: none.
 -- Index: `idx_pending`, the beginning of that status.
 -- Why: a row nobody tried yet and that is not due is waiting as its producer wished, so it is not pending. A limit, since
---   millions may wait when somebody asks.
+--   millions may wait when somebody asks. One statement for all statuses: two would miss a row that a relay claims between them.
+-- @row UNION ALL
+SELECT * FROM (
 SELECT CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000 AS age_micros,
     COALESCE("available_at" <= strftime('%Y-%m-%d %H:%M:%f000', 'now') OR "attempts" > 0
 -- ? last_outcome: OR "last_outcome" IS NOT NULL
@@ -10,4 +12,7 @@ SELECT CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS 
 FROM "outbox_event"
 WHERE "status" = ?
 ORDER BY "available_at", "event_id"
-LIMIT ?;
+LIMIT ?
+)
+-- @end
+;

@@ -1,5 +1,6 @@
 //! Numbers that are asked for all the time.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::ports::{DeadDelivery, InboxStore, Parking, StoreError};
@@ -10,6 +11,7 @@ use crate::site::{Place, Site};
 
 on_every_database!(
     rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known,
+    the_oldest_row_is_seen_while_it_is_claimed_and_given_back,
     deliveries_are_counted_by_consumer_until_they_are_done_with,
 );
 
@@ -43,6 +45,27 @@ async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(pla
 
         assert!(young < HOUR && old >= HOUR, "{young:?}, {old:?}");
     }
+}
+
+/// A gauge that falls to zero for one look starts the wait of its alert anew.
+async fn the_oldest_row_is_seen_while_it_is_claimed_and_given_back(place: Place) {
+    let site = Site::migrated(place).await;
+    site.insert("a").await;
+    let (outbox, done) = (site.outbox().await, AtomicBool::new(false));
+
+    let relay = async {
+        while !done.load(Ordering::Relaxed) {
+            site.run("UPDATE outbox_event SET status = CASE status WHEN 'NEW' THEN 'SENDING' ELSE 'NEW' END")
+                .await;
+        }
+    };
+    let sampler = async {
+        for look in 0..50 {
+            assert!(outbox.oldest_pending().await.unwrap().is_some(), "look {look}");
+        }
+        done.store(true, Ordering::Relaxed);
+    };
+    tokio::join!(relay, sampler);
 }
 
 async fn deliveries_are_counted_by_consumer_until_they_are_done_with(place: Place) {
