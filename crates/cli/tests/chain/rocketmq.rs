@@ -20,17 +20,6 @@ const DEADLINE: Duration = Duration::from_mins(3);
 /// The environment of a relay that takes rows again soon after their lease has ended.
 const SOON_AGAIN: [(&str, &str); 1] = [("CONSIGN__RELAY__SWEEP_DELAY_SECONDS", "1")];
 
-/// Spares the wait for the leases of relays that are dead.
-async fn end_leases(site: &Site) {
-    let held = "SELECT event_id FROM outbox_event WHERE status = 'SENDING'";
-    let held: Vec<String> = sqlx::query_scalar(held).fetch_all(&site.world.pool).await.unwrap();
-    // One at a time and by its key, so that there is no deadlock with a relay that runs.
-    for id in held {
-        let end = "UPDATE outbox_event SET locked_until = locked_until - INTERVAL 1 HOUR WHERE event_id = ?";
-        sqlx::query(end).bind(id).execute(&site.world.pool).await.unwrap();
-    }
-}
-
 /// The event of an order.
 fn event(order: u32) -> String {
     format!("e-{order:06}")
@@ -64,7 +53,7 @@ async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() 
             children[victim] = Child::start(commands[victim], &site.config, &SOON_AGAIN);
         }
     }
-    end_leases(&site).await;
+    site.world.pass_leases().await;
 
     site.world.eventually_finished(DEADLINE, PURCHASES).await;
     site.assert_whole(PURCHASES).await;
@@ -109,7 +98,7 @@ async fn a_relay_that_dies_after_a_confirm_repeats_the_same_message_ids() {
     crash("relay", &site, "publish.after_outcome=abort").await;
 
     assert_eq!(site.world.count("SENT").await, 0);
-    end_leases(&site).await;
+    site.world.pass_leases().await;
     let _relay = Child::start("relay", &site.config, &SOON_AGAIN);
     let _consumers = Child::start("consume", &site.config, &[]);
     site.world.eventually_finished(DEADLINE, ORDERS).await;
