@@ -148,16 +148,19 @@ impl<'a> Rendering<'a> {
     /// Renders all but the lengths.
     pub(crate) fn draft(&self, text: &str) -> Draft {
         let mut out = Draft::default();
-        let mut row: Option<(Draft, &str)> = None;
+        let mut row: Option<(Draft, String)> = None;
         for line in text.lines() {
             let trimmed = line.trim();
             if let Some(joiner) = trimmed.strip_prefix("-- @row") {
-                row = Some((Draft::default(), if joiner.is_empty() { "," } else { joiner }));
+                row = Some((
+                    Draft::default(),
+                    if joiner.is_empty() { ",".into() } else { format!("{joiner} ") },
+                ));
             } else if trimmed == "-- @end" {
                 let (section, joiner) = row.take().unwrap_or_default();
                 // Nothing is joined when none of its lines is taken.
                 if !section.text.is_empty() {
-                    out.repeat(Repeat::Row { section, joiner: joiner.to_owned() });
+                    out.repeat(Repeat::Row { section, joiner });
                 }
             } else {
                 self.line(line, row.as_mut().map_or(&mut out, |(section, _)| section));
@@ -355,7 +358,7 @@ mod tests {
 
     #[test]
     fn one_draft_gives_every_length_also_of_a_list_in_a_row() {
-        let draft = Rendering::new('`').draft("SELECT 1\n-- @row OR\n k IN (?)\n-- @end\n;\n");
+        let draft = Rendering::new('`').draft("SELECT 1\n-- @row OR\nk IN (?)\n-- @end\n;\n");
 
         assert_eq!(one_line(&draft.sized(2, 2)), "SELECT 1 k IN (?, ?) OR k IN (?, ?)");
         assert_eq!(one_line(&draft.sized(1, 1)), "SELECT 1 k IN (?)");

@@ -2,7 +2,7 @@
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
 -- Index: the unique index on event_id for the head, then `idx_aggregate` up to LIMIT.
 -- @row UNION ALL
-    SELECT * FROM (
+SELECT * FROM (
 SELECT follower."event_id" AS event_id,
     head."event_id" AS head,
     EXISTS (SELECT 1 FROM "outbox_event" AS sending
