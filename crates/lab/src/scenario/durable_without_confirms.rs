@@ -39,8 +39,11 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
 /// Two events go through, then the line loses whatever the relay sends, until an attempt has come to its end.
 pub async fn lose_three_messages(life: &Life) -> anyhow::Result<()> {
     let mut line = Line::open(life).await?;
-    let relay =
-        Relaying { through: line.port(), deadline: Duration::from_millis(2500), ..Relaying::default() };
+    let relay = match line.port() {
+        // A server that is slow has its usual time: what it stores and confirms too late is sent again, and there twice.
+        Some(port) => Relaying { through: Some(port), ..Relaying::default() },
+        None => Relaying { deadline: Duration::from_millis(2500), ..Relaying::default() },
+    };
     chain::run_beside(life, vec![relay], vec![], async {
         shop::take_orders(life, 1..=2).await?;
         life.until("SELECT COUNT(*) = 2 FROM outbox_event WHERE status = 'SENT'").await?;
