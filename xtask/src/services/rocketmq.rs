@@ -67,7 +67,7 @@ pub fn configure(site: &Site, service: Service) -> Result<()> {
     fs::create_dir_all(data.join("conf"))?;
     let name_server = format!("bindAddress=127.0.0.1\nlistenPort={}\n", ports.name_server);
     fs::write(data.join("namesrv.conf"), name_server)?;
-    fs::write(data.join("broker.conf"), broker(service, ports, &data))?;
+    fs::write(data.join("broker.conf"), broker(site, service, ports, &data))?;
     let proxy = proxy(site, service, ports);
     fs::write(data.join("proxy.json"), format!("{proxy:#}\n"))?;
     let store = data.join("store/config");
@@ -145,8 +145,10 @@ pub fn further_proxy(site: &Site, service: Service, program: &Program) -> Result
 }
 
 /// Keeps a broker from taking the cores of the tests while it has nothing to do.
-pub fn calm(broker: i32) -> Result<()> {
-    // They look for work every few milliseconds. The kernel keeps fifteen characters of a thread's name.
+pub fn calm(site: &Site, broker: i32) -> Result<()> {
+    // See `ends`. The kernel keeps fifteen characters of a thread's name.
+    const SPINNING: &str = "TransactionalOp";
+    // They look for work every few milliseconds.
     const POLLING: [&str; 6] =
         ["BrokerFastFail", "GroupTransfer", "Pop", "ScheduleMessage", "Timer", "TransactionFlus"];
     // It looks every millisecond, and what it has not seen cannot be read.
@@ -155,6 +157,14 @@ pub fn calm(broker: i32) -> Result<()> {
         let thread = thread?;
         // A thread may end meanwhile.
         let name = fs::read_to_string(thread.path().join("comm")).unwrap_or_default();
+        if site.flushes {
+            if name.trim_end() == SPINNING {
+                let reniced =
+                    Command::new("renice").args(["-n", "19", "-p"]).arg(thread.file_name()).output()?;
+                ensure!(reniced.status.success(), "renice: {}", String::from_utf8_lossy(&reniced.stderr));
+            }
+            continue;
+        }
         let late = if name.starts_with(INDEXING) {
             Duration::from_millis(4)
         } else if POLLING.iter().any(|polling| name.starts_with(polling)) {
@@ -169,7 +179,19 @@ pub fn calm(broker: i32) -> Result<()> {
     Ok(())
 }
 
-fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
+/// How a broker notes that transactions have ended. `TransactionalOpBatchService` of 5.5.0 never rests from one interval behind its
+/// last write on.
+const fn ends(site: &Site) -> &'static str {
+    if site.flushes {
+        // Benchmarks need batches: the thread spins, behind all others.
+        "transactionOpBatchInterval=200\n"
+    } else {
+        // Tests would starve it there. The interval never ends, and each end fills a batch, which is written at once.
+        "transactionOpBatchInterval=2000000000\ntransactionOpMsgMaxSize=1\n"
+    }
+}
+
+fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> String {
     let safety = match service {
         // Alone, SYNC_MASTER waits for nobody: since 5.0 the broker counts itself among the replicas in sync.
         Service::Rocketmqsync => {
@@ -188,8 +210,7 @@ fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
     // that tests see a check soon. Without the merge buffer, consumers that die lose messages, and without the checksums a broker
     // that dies keeps a torn one; `doctor` says so. What waited for 200 ms would be refused as shipped, and a machine that builds is
     // slower than that. The flush of the timer wheel takes a fifth of a core of an idle broker when it comes every second, as shipped.
-    // `TransactionMetricsFlushService` spins through its first interval, and `TransactionalOpBatchService` from one interval behind
-    // its last write on: so that interval never ends, and each end of a transaction fills a batch, which is written at once.
+    // `TransactionMetricsFlushService` spins through its first interval.
     format!(
         "brokerClusterName=DefaultCluster\n\
          brokerName=broker-a\n\
@@ -213,8 +234,7 @@ fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
          transactionTimeOut=1000\n\
          transactionCheckInterval=1000\n\
          transactionCheckMax=5\n\
-         transactionOpBatchInterval=2000000000\n\
-         transactionOpMsgMaxSize=1\n\
+         {ends}\
          transactionMetricFlushInterval=1000\n\
          timerWheelEnable=true\n\
          timerPrecisionMs=100\n\
@@ -227,6 +247,7 @@ fn broker(service: Service, ports: RocketmqPorts, data: &Path) -> String {
          enabledAppendPropCRC=true\n\
          forceVerifyPropCRC=true\n\
          {accounts}",
+        ends = ends(site),
         port = ports.broker,
         name_server = ports.name_server,
         folder = data.display(),
