@@ -511,6 +511,8 @@ async fn ids_are_found_by_their_index(place: Place) {
         // No status and no date is rare enough to be found by.
         let status = "ELT(1 + CRC32(id) % 4, 'NEW', 'SENDING', 'SENT', 'DEAD')";
         bench.run(&format!("UPDATE outbox_events SET status = {status}")).await;
+        // Built anew: the plans' numbers are estimates from pages, which the purge of that UPDATE would be changing meanwhile.
+        bench.run("ALTER TABLE outbox_events FORCE").await;
         bench.run("ANALYZE TABLE outbox_events").await;
         for (name, file) in files::files().into_iter().filter(|(_, file)| file.contains("`outbox_event`")) {
             let text = files::bare(&file);
@@ -549,7 +551,8 @@ async fn ids_are_found_by_their_index(place: Place) {
             Bound::Text(text) => claim.bind(text),
         };
         let plan = claim.bind(&place).bind(100_i64).fetch_all(&bench.pool).await.expect("a plan");
-        assert!(rows_read(&plan[0]) < 100, "{form:?}: the claim reads the whole date");
+        let read = rows_read(&plan[0]);
+        assert!(read < 100, "{form:?}: the claim reads {read} rows of the date");
     }
 }
 
