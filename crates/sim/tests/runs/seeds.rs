@@ -87,6 +87,12 @@ fn a_consumer_that_pauses_leaves_parked_deliveries_to_one_that_can_judge_them() 
     assert_breaks_nothing(4_005_028);
 }
 
+/// A claim from before the end of the faults is answered just before its relay must stop, and an older settle is still under way.
+#[test]
+fn a_row_without_a_route_may_be_left_to_the_sweep_by_a_relay_that_stops() {
+    assert_breaks_nothing(682_914_535_302);
+}
+
 #[test]
 fn the_same_seed_runs_the_same_way() {
     for seed in 0..50 {
