@@ -391,9 +391,9 @@ async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
         begun_at_micros: markers.now().await.unwrap(),
         message,
     };
-    // Nobody ends it: the marker's answer does. A broker that asks again meanwhile stores a third copy.
+    // Nobody ends it: the marker's answer does.
     drop(halves.send_half(&again).await.unwrap());
-    let twice = async || site.copies_in(&topic, sent.key.as_str()).await >= 2;
+    let twice = async || site.copies_in(&topic, sent.key.as_str()).await == 2;
     site.world.eventually(DEADLINE, "the topic has the message twice", twice).await;
 
     let mut consumers = Child::start("consume", &site.config, &[]);
