@@ -262,7 +262,7 @@ impl World {
             self.work_off();
             let open: Vec<bool> = self.store.rows().iter().map(|row| !row.ended()).collect();
             self.stop_relays();
-            if !self.sound() || !self.has_freed(&open) {
+            if !self.sound() || !(self.has_freed(&open) || self.has_left_a_stray()) {
                 break;
             }
             self.finishing = false;
@@ -278,6 +278,12 @@ impl World {
     fn has_freed(&self, open: &[bool]) -> bool {
         let mut waiting = (0..open.len()).filter(|&number| !self.store.ended(number));
         waiting.any(|number| self.store.before(number).any(|row| row.ended() && open[row.number]))
+    }
+
+    /// True when a relay had to stop before it could give a row without a route back: a further relay must sweep that.
+    fn has_left_a_stray(&self) -> bool {
+        let left = |row: &Row| row.nature == Nature::Stray && row.status == Status::Sending;
+        self.store.rows().iter().any(|row| left(row) && !self.is_stranded(row.number))
     }
 
     /// Runs until nothing more can become of any row or delivery.

@@ -280,8 +280,7 @@ impl World {
             let row = self.store.row(number);
             let (status, at) = (row.status, Some(number));
             // A stranded row may still be leased: a relay that is slow to give it back leaves it to the sweep of another.
-            // So may one without a route, which relays claim and give back to the last.
-            let stranded = self.is_stranded(number) || row.nature == Nature::Stray;
+            let stranded = self.is_stranded(number);
             // Whoever is at fault may be given up in the last moment, and then others are fewer, or free.
             let judged = row.is_at_fault() || self.store.before(number).any(Row::is_at_fault);
             let ended = self.store.ended(number) || stranded || judged;
