@@ -74,6 +74,7 @@ where
         }
         let mut draining = false;
         let mut claiming = false;
+        let mut standing_by = false;
         loop {
             while let Some(command) = relay.next_command() {
                 match command {
@@ -93,6 +94,10 @@ where
                     Command::Report(report) => self.log(&report),
                     Command::Stopped => return relay.totals(),
                 }
+            }
+            if relay.standing_by_for().is_some() != standing_by {
+                standing_by = !standing_by;
+                self.stand_by(relay.standing_by_for());
             }
             let timer = relay.next_timer();
             tokio::select! {
@@ -125,6 +130,17 @@ where
                 }
                 () = self.clock.sleep_until(timer) => relay.handle(self.clock.now(), Input::Timer),
             }
+        }
+    }
+
+    /// The relay begins to stand by for another one that has the `missing` route, or ends that.
+    fn stand_by(&self, missing: Option<&str>) {
+        self.store.stand_by(missing.is_some());
+        let outbox = self.name.as_str();
+        if let Some(missing) = missing {
+            tracing::info!(outbox, missing, "standing by: another relay has a route that this relay lacks");
+        } else {
+            tracing::info!(outbox, "standby ended: this relay claims events again");
         }
     }
 

@@ -79,6 +79,12 @@ pub trait OutboxStore: Send + Sync {
         let _ = notes;
         async { Err(StoreError::Schema("this store shares no trouble".into())) }
     }
+
+    /// Says whether the relay stands by for another one that has a route which it lacks. A store that reserves rows for its relay,
+    /// by partitions or as their owner, gives that up meanwhile.
+    fn stand_by(&self, standing_by: bool) {
+        let _ = standing_by;
+    }
 }
 
 /// Which way a publish takes inside a destination.

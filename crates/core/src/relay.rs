@@ -8,6 +8,7 @@ mod chains;
 mod circuit;
 mod claimer;
 mod drain;
+mod handover;
 mod judge;
 mod notices;
 mod outlet;
@@ -39,6 +40,7 @@ pub use settings::{DeadHead, Order, RelaySettings};
 
 use backoff::Backoff;
 use chains::Chains;
+use handover::Handover;
 use notices::Notices;
 use outlet::Outlet;
 use returns::Returns;
@@ -136,6 +138,7 @@ pub struct Relay<D> {
     sweep_due: Monotonic,
     sweep_backoff: Backoff,
     ways: Ways,
+    handover: Handover,
     unreadable: Unreadable,
     /// When the store last took an event for SENT.
     sent_at: Option<Monotonic>,
@@ -179,6 +182,7 @@ impl<D: Draw> Relay<D> {
             sweep_due: now,
             sweep_backoff: Backoff::default(),
             ways: Ways::new(now),
+            handover: Handover::default(),
             unreadable: Unreadable::default(),
             sent_at: None,
             strays: BTreeMap::new(),
@@ -206,7 +210,9 @@ impl<D: Draw> Relay<D> {
             Input::SettleFailed(batch, error) => self.settle_failed(now, batch, error),
             Input::Swept(swept) => self.swept(now, swept),
             Input::SweepFailed(error) => self.sweep_failed(now, error),
-            Input::Trouble(troubles) => {
+            Input::Trouble(known) => {
+                let (entries, troubles): (Vec<_>, _) = known.into_iter().partition(Trouble::is_handover);
+                self.handover.read(now, &self.routes, &entries);
                 for way in self.ways.hear(now, troubles) {
                     self.report(Report::Resumed(way));
                 }
@@ -235,6 +241,7 @@ impl<D: Draw> Relay<D> {
             None if self.has_room() => probe.map(|at| at.max(self.claim_due)),
             None => None,
         };
+        let claim = self.handover.standby().map_or(claim, |(_, until)| Some(*until));
         let drain = match self.phase {
             Phase::Draining { until } => Some(until),
             Phase::Running | Phase::Abandoning | Phase::Stopped => None,
@@ -285,10 +292,15 @@ impl<D: Draw> Relay<D> {
         self.pump(now);
         self.settle(now);
         self.sweep(now);
+        self.handover.expire(now);
         self.claim(now);
+        if let Some(at) = self.handover.exchange_at() {
+            self.ways.ask_by(at);
+        }
         if self.phase == Phase::Running
-            && let Some(notes) = self.ways.ask(now)
+            && let Some(mut notes) = self.ways.ask(now)
         {
+            notes.extend(self.handover_entries(now));
             self.commands.push_back(Command::ShareTrouble(notes));
         }
         let busy = self.claiming || self.sweeping || self.held() > 0;

@@ -58,6 +58,8 @@ safeguards! {
     ChainStopsAtDead "chain-stops-at-dead" "What follows a dead event waits for people.",
     DrainReleases "drain-releases" "A relay that is told to stop gives back what it has not published.",
     SweepCap "sweep-cap" "A sweep gives up a row only after its last attempt.",
+    Handover "handover" "A relay stands by while another one offers a route that it lacks.",
+    HandoverTurns "handover-turns" "Relays that each lack a route of the other take turns.",
     FirstClaims "first-claims" "After an owner that did not take leave, the first rows are claimed, and as repeats.",
     HeldIsNotRead "held-is-not-read" "An owner does not read again what it has in its hands.",
     DoubtAge "doubt-age" "A doubtful effect is sent again only while its provider remembers the key.",

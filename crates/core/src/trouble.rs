@@ -9,6 +9,10 @@ use std::time::Duration;
 /// The longest scope in characters; see [`scope`].
 const SCOPE_CHARS_MAX: usize = 512;
 
+/// The first character of scopes that are no failures, but entries of the handover between relays with different routes. No
+/// destination's name begins with it, and it sorts last, so these entries do not push failures out of a limited answer.
+pub(crate) const HANDOVER_MARK: char = '~';
+
 /// What one process found out about a scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TroubleNote {
@@ -58,9 +62,13 @@ pub struct Trouble {
 }
 
 impl Trouble {
-    /// True when nothing has succeeded there since it began.
+    /// True when work fails there, and nothing has succeeded since that began.
     pub fn is_open(&self) -> bool {
-        self.succeeded.is_none_or(|ago| ago > self.since)
+        !self.is_handover() && self.succeeded.is_none_or(|ago| ago > self.since)
+    }
+
+    pub(crate) fn is_handover(&self) -> bool {
+        self.scope.starts_with(HANDOVER_MARK)
     }
 }
 

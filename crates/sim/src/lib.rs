@@ -6,7 +6,7 @@
 //! - [`options`]: what a seed decides before it runs. [`world`]: what then happens.
 //! - [`inbox`]: the consumers. [`store`], [`broker`]: the outbox's database and the broker. [`queue`], [`draw`]: the schedule and its randomness.
 //! - [`transactions`]: the check-back of transaction messages. [`panics`]: engines that panic.
-//! - [`effects`]: one effect at a provider.
+//! - [`effects`]: one effect at a provider. [`handover`]: relays with different routes.
 //! - [`book`], [`trace`], [`situation`]: what is written down.
 //! - [`run`]: many seeds. [`report`]: what they came to. [`shrink`], [`render`]: a failure made small, as a table.
 //! - [`guard`]: the store's guards, for the mutants of the feature `mutants`.
@@ -16,6 +16,7 @@ pub mod broker;
 pub mod draw;
 pub mod effects;
 pub mod guard;
+pub mod handover;
 pub mod inbox;
 #[cfg(feature = "mutants")]
 pub mod mutants;

@@ -248,6 +248,7 @@ impl World {
 
     /// Runs through the faults, on until everything has drained, and to the end of every relay.
     pub fn run(&mut self) {
+        crate::handover::run(self.options.seed, &mut self.book);
         transactions::run(self.options.seed, &mut self.book);
         crate::effects::run(self.options.seed, &mut self.book);
         if !self.sound() {

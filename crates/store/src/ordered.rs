@@ -1,6 +1,7 @@
 //! The outbox in order: claims that never put an event before an earlier one of its aggregate.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
@@ -47,6 +48,7 @@ struct Shared {
     settings: OrderSettings,
     texts: Kept<Texts>,
     held: Mutex<Held>,
+    standing_by: AtomicBool,
 }
 
 /// The partitions this relay believes to hold; each claim asks the table.
@@ -85,7 +87,8 @@ impl<D: Backend> Outbox<D> {
     pub fn ordered(&self, settings: OrderSettings) -> OrderedOutbox<D> {
         let partitions = if self.dialect().locks_all() { 0 } else { settings.partitions };
         let settings = OrderSettings { partitions, ..settings };
-        let shared = Shared { settings, texts: Kept::default(), held: Mutex::default() };
+        let shared =
+            Shared { settings, texts: Kept::default(), held: Mutex::default(), standing_by: false.into() };
         OrderedOutbox { outbox: self.clone(), shared: Arc::new(shared) }
     }
 }
@@ -148,6 +151,10 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
 
     async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
         self.outbox.share_trouble(notes).await
+    }
+
+    fn stand_by(&self, standing_by: bool) {
+        self.shared.standing_by.store(standing_by, Ordering::Relaxed);
     }
 }
 

@@ -5,6 +5,7 @@
 //! - `storm`: consumers killed at random under thousands of deliveries, and what else may go wrong beside them
 //! - `reported`: what users of other systems reported and nothing above has
 //! - `declared`: what a consumer may declare beyond key and statements
+//! - `deployment`: relays with different routes on one outbox
 //! - `ordered`: the order of aggregates
 //! - `brokers`: what is advised about brokers, followed
 //! - `clock`: clocks that are wrong; `held`: rows that another client holds
@@ -28,6 +29,7 @@ mod commands;
 mod consumer;
 mod crash;
 mod declared;
+mod deployment;
 mod exclusive;
 mod harness;
 mod held;

@@ -6,7 +6,6 @@ mod ids;
 mod messages;
 mod pausing;
 mod producer;
-mod releases;
 mod ring;
 mod signals;
 mod tables;

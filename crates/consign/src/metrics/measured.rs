@@ -139,6 +139,10 @@ impl<S: OutboxStore> OutboxStore for MeasuredStore<S> {
     async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
         self.store.share_trouble(notes).await
     }
+
+    fn stand_by(&self, standing_by: bool) {
+        self.store.stand_by(standing_by);
+    }
 }
 
 /// A destination whose publishes are counted.

@@ -120,6 +120,14 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
     async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
         self.table().share_trouble(notes).await
     }
+
+    fn stand_by(&self, standing_by: bool) {
+        match self {
+            Self::Competing(_) => {}
+            Self::Ordered(ordered, _) => ordered.stand_by(standing_by),
+            Self::Exclusive(exclusive) => exclusive.stand_by(standing_by),
+        }
+    }
 }
 
 impl<D: Backend> Partitioned for RelayOutbox<D> {

@@ -56,7 +56,7 @@ impl<D: Draw> Relay<D> {
     }
 
     pub(super) fn claim(&mut self, now: Monotonic) {
-        if now < self.claim_due {
+        if now < self.claim_due || self.handover.standby().is_some() {
             return;
         }
         let Some(limit) = self.claim_size(now) else { return };
@@ -127,6 +127,7 @@ impl<D: Draw> Relay<D> {
             Err(error) => {
                 if self.notices.is_news(now, None, &claim.event().event_type) {
                     self.report(Report::NoRoute(claim.event().id.clone(), error.to_string()));
+                    self.handover.request(now, &error);
                 }
                 let delay = self.stray(now, unrouted_delay(claim.age));
                 self.push_settlement(now, claim.release(delay, error.to_string()));
@@ -167,7 +168,8 @@ impl<D: Draw> Relay<D> {
     }
 }
 
-/// A relay of another release may have a route, and is to get the event soon. One that nobody takes is to cost little in the end.
+/// Short while the event is young, so that a relay with its route gets it soon after a handover. It grows with the event's age, so that
+/// events for which no relay has a route cost little.
 fn unrouted_delay(age: Duration) -> Duration {
-    Duration::from_secs(1 << age.as_secs().max(1).ilog2()).min(NO_ROUTE_DELAY)
+    Duration::from_secs(1 << (age.as_secs() / 4).max(1).ilog2()).min(NO_ROUTE_DELAY)
 }

@@ -158,8 +158,13 @@ impl Ways {
 
     fn tell(&mut self, now: Monotonic, note: TroubleNote) {
         self.notes.insert(note.scope().to_owned(), (now, note));
+        self.ask_by(now.plus(LINGER));
+    }
+
+    /// Moves the next exchange forward to `at`, unless the last one failed.
+    pub(super) fn ask_by(&mut self, at: Monotonic) {
         if !self.alone {
-            self.due = self.due.min(now.plus(LINGER));
+            self.due = self.due.min(at);
         }
     }
 
@@ -219,7 +224,7 @@ impl Ways {
         self.due = now.plus(if lasting { ASK_EVERY.2 } else { ASK_EVERY.1 });
     }
 
-    fn any_pause(&self) -> bool {
+    pub(super) fn any_pause(&self) -> bool {
         self.known.values().flat_map(BTreeMap::values).any(|way| way.pause.is_some())
     }
 }

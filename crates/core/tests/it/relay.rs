@@ -5,6 +5,7 @@ mod circuit;
 mod claiming;
 mod doubt;
 mod drain;
+mod handover;
 mod losses;
 mod ordering;
 mod outcome;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use consign_core::ports::StoreError;
@@ -68,7 +69,8 @@ impl<D: Backend> OrderedOutbox<D> {
 
     /// Looks at all partitions once: keeps this relay's, takes free ones up to its share, gives up what is above it.
     /// `relay` must be unique for each life of a process, such as its name with random bits. What is held is claimed
-    /// from until `lease` is over; call it several times per lease. Without partitions it does nothing.
+    /// from until `lease` is over; call it several times per lease. Without partitions it does nothing. A relay that
+    /// stands by gives up all partitions.
     ///
     /// Surplus goes at once: rows in flight are SENDING and hold their aggregates up for the next holder by themselves.
     ///
@@ -78,6 +80,9 @@ impl<D: Backend> OrderedOutbox<D> {
         let partitions = self.settings().partitions;
         if partitions == 0 {
             return Ok(Holdings::default());
+        }
+        if self.shared.standing_by.load(Ordering::Relaxed) {
+            return self.release_partitions().await.map(|()| Holdings::default());
         }
         let key = Key::new(self.outbox.mapping(), partitions);
         let before = self.held();

@@ -5,6 +5,7 @@
 mod take;
 pub(super) mod unclaimed;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -43,6 +44,7 @@ struct Shared {
     table: Mutex<Option<Arc<Table>>>,
     /// Held for a whole claim, so that none is under way once the relay is leaving.
     turn: tokio::sync::Mutex<Turn>,
+    standing_by: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -75,6 +77,7 @@ impl<D: Backend> Outbox<D> {
             owner: Owner::new(held_max).into(),
             table: Mutex::default(),
             turn: Turn::default().into(),
+            standing_by: false.into(),
         };
         ExclusiveOutbox { outbox: self, shared: Arc::new(shared) }
     }
@@ -172,11 +175,19 @@ impl<D: Backend> ExclusiveOutbox<D> {
         Ok(answers)
     }
 
+    /// While the relay stands by for one with a route that it lacks, [`hold`](Self::hold) releases the outbox.
+    pub fn stand_by(&self, standing_by: bool) {
+        self.shared.standing_by.store(standing_by, Ordering::Relaxed);
+    }
+
     /// Renews the lease where it has one, and takes part again after [`release`](Self::release). Call it several times per lease.
     ///
     /// # Errors
     /// The database cannot be reached: the lease lasts until its end.
     pub async fn hold(&self) -> Result<(), StoreError> {
+        if self.shared.standing_by.load(Ordering::Relaxed) {
+            return self.release().await;
+        }
         // A claim under way says that it takes part, or the next call will.
         if let Ok(mut turn) = self.shared.turn.try_lock() {
             turn.leaving = false;

@@ -267,7 +267,7 @@ fn a_contended_claim_is_repeated_within_milliseconds() {
 fn an_event_without_a_route_waits_and_is_reported() {
     let mut harness = Harness::with_defaults();
 
-    harness.claimed([row("lost", "nowhere").age(seconds(60)), row("found", "a")]);
+    harness.claimed([row("lost", "nowhere").age(seconds(600)), row("found", "a")]);
 
     assert_eq!(harness.flying(), ["found"]);
     assert!(matches!(&harness.reports[..], [Report::NoRoute(id, _)] if id.as_str() == "lost"));
@@ -281,7 +281,7 @@ fn an_event_without_a_route_waits_and_is_reported() {
 fn a_young_event_without_a_route_is_soon_offered_to_other_relays() {
     let mut harness = Harness::with_defaults();
 
-    let ages = [0, 1, 3, 9, 40];
+    let ages = [0, 7, 8, 40, 130];
     harness.claimed(ages.map(|age| row(format!("lost-{age}"), "nowhere").age(seconds(age))));
 
     let delays = harness.settle_all().into_iter().map(|(_, to)| match to {

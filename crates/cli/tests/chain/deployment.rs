@@ -1,0 +1,70 @@
+//! Relays with old and new routes that run side by side during a rolling deployment.
+
+use std::collections::BTreeMap;
+
+use crate::harness::{Broker, Child, World, url};
+use crate::operations::site::drain;
+use crate::post::{SOON, catch_all, must, run, write};
+
+const EVENTS: usize = 300;
+
+/// The old relay starts first, so it has the partitions or owns the outbox, and it polls more often than the new one.
+async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec<(i64, i64)> {
+    let world = World::unmigrated().await;
+    let new = catch_all(&world, &url(Broker::RabbitMq), "");
+    let new = new.replace("[relay]\n", &format!("[relay]\nmode = \"{mode}\"\n"));
+    let old = new.replace("event_type = \"*\"", "event_type = \"OrderCreated\"");
+    assert_ne!(old, new);
+    let (old, new) = (write(&world, "old.toml", &old), write(&world, "new.toml", &new));
+    must(&["migrate"], &new);
+    must(&["topology", "apply"], &new);
+    let old_relay = Child::start("relay", &old, &[]);
+    world.insert("created", "OrderCreated", "{}").await;
+    world.eventually(SOON, "the old relay works", async || world.count("SENT").await == 1).await;
+    let seldom = ["CONSIGN__RELAY__POLL_MIN_MILLISECONDS", "CONSIGN__RELAY__POLL_MAX_MILLISECONDS"]
+        .map(|key| (key, "700"));
+    let new_relay = Child::start("relay", &new, &seldom);
+
+    for step in 0..EVENTS / 30 {
+        let row =
+            |order| format!("('e-{order}-{step}', {order}, 'OrderPaid', '{{}}', 'NEW', NOW(6), NOW(6))");
+        let rows: Vec<String> = (0..30).map(row).collect();
+        let columns = "event_id, aggregate_id, event_type, payload, status, available_at, created_at";
+        world.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
+    }
+
+    let handed_over = async || old_relay.log().contains("standing by") && world.count("SENT").await == 301;
+    world.eventually(2 * SOON, "the new relay has sent all events", handed_over).await;
+    let status = run(&["status", "--json"], &new);
+    assert!(status.code == 0 && !status.stdout.contains("wanted"), "{}{}", status.stdout, status.stderr);
+
+    // A rollback: the old relay is alone again.
+    drain(new_relay).await;
+    world.insert("created-later", "OrderCreated", "{}").await;
+    world.eventually(SOON, "the old relay works again", async || world.count("SENT").await == 302).await;
+    drain(old_relay).await;
+
+    let copies = world.audit().await;
+    let paid = copies.iter().filter_map(|copy| copy.event_id.strip_prefix("e-")?.split_once('-'));
+    let paid: Vec<_> = paid.map(|(order, step)| (order.parse().unwrap(), step.parse().unwrap())).collect();
+    assert_eq!(paid.len(), EVENTS);
+    paid
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn competing_relays_leave_a_new_event_type_to_the_relay_with_its_route() {
+    the_old_relay_leaves_a_new_event_type_to_the_new_one("competing").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_leaves_a_new_event_type_to_the_relay_with_its_route() {
+    the_old_relay_leaves_a_new_event_type_to_the_new_one("exclusive").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ordered_relays_leave_a_new_event_type_to_the_relay_with_its_route_in_order() {
+    let mut last = BTreeMap::new();
+    for (order, step) in the_old_relay_leaves_a_new_event_type_to_the_new_one("ordered").await {
+        assert_eq!(last.insert(order, step).unwrap_or(-1) + 1, step, "order {order}");
+    }
+}

@@ -1,0 +1,167 @@
+//! Hands an outbox over to the relays that have a route for its events.
+//!
+//! During a rolling deployment, relays with old and new routes share an outbox. A relay with the old routes would hold up a new event
+//! type for as long as it has the partitions, owns the outbox, or wins the claims. Relays therefore exchange two kinds of expiring
+//! entries through the table of shared failures:
+//!
+//! 1. A relay that claims an event without a route writes a *request* for that event type or destination.
+//! 2. Each healthy relay that has the route answers with an *offer*, and renews it every second.
+//! 3. A relay stands by, and claims nothing, while there is an offer for a route that it lacks.
+//!
+//! When several routes are offered, they take turns, and only the current one counts. The relay that offers the current route
+//! does not stand by, so relays that each lack a route of the other alternate and never all stop.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::route::{DestinationName, NoRoute, RouteTable};
+use crate::safeguard::{Safeguard, stands};
+use crate::time::{Draw, Monotonic};
+use crate::trouble::{HANDOVER_MARK, Trouble, TroubleNote, scope};
+
+use super::Relay;
+use super::circuit::Admission;
+
+const REQUEST: &str = "wanted: ";
+const OFFER: &str = "offered: ";
+const EVENT_TYPE: &str = "event type ";
+const DESTINATION: &str = "destination ";
+
+/// A relay that stands by claims nothing and cannot renew its request. It tries the outbox again after this long.
+const REQUEST_LIFE: Duration = Duration::from_mins(10);
+/// The outbox is idle for at most this long after the last relay that offers a route was killed.
+const OFFER_LIFE: Duration = Duration::from_secs(5);
+/// How often entries are exchanged while there is a request.
+const EXCHANGE_EVERY: Duration = Duration::from_secs(1);
+/// How long one offered route counts before the next one does. Moving partitions or ownership takes up to two seconds of it.
+const TURN: Duration = Duration::from_secs(5);
+/// Limit of the requests that wait to be written, since a producer can make up any number of event types.
+const UNWRITTEN_MAX: usize = 100;
+
+/// One relay's part in the handover. Routes are named `event type T` or `destination D`.
+#[derive(Debug, Default)]
+pub(super) struct Handover {
+    /// Requests that are not known to be written. The value is true once the exchange in progress carries the request.
+    unwritten: BTreeMap<String, bool>,
+    /// The routes that any relay requested, as of the last exchange.
+    requested: Vec<String>,
+    exchange_at: Option<Monotonic>,
+    /// The route that this relay lacks and another one offers, and when that offer expires.
+    standby: Option<(String, Monotonic)>,
+}
+
+impl Handover {
+    /// Asks the other relays for a route that this one lacks.
+    pub(super) fn request(&mut self, now: Monotonic, missing: &NoRoute) {
+        let route = match missing {
+            NoRoute::NoRule { event_type } => format!("{EVENT_TYPE}{event_type}"),
+            NoRoute::UnknownDestination { name } => format!("{DESTINATION}{name}"),
+        };
+        if self.unwritten.len() < UNWRITTEN_MAX {
+            self.unwritten.entry(route).or_default();
+            self.exchange_at = Some(now);
+        }
+    }
+
+    /// When the next exchange is needed; `None` leaves it to the relay's usual interval.
+    pub(super) const fn exchange_at(&self) -> Option<Monotonic> {
+        self.exchange_at
+    }
+
+    /// The route for which this relay stands by, and until when at the latest.
+    pub(super) const fn standby(&self) -> Option<&(String, Monotonic)> {
+        self.standby.as_ref()
+    }
+
+    /// Ends the standby when its offer has expired.
+    pub(super) fn expire(&mut self, now: Monotonic) {
+        self.standby.take_if(|(_, until)| *until <= now);
+    }
+
+    /// The entries to write in the exchange that begins. Only a `healthy` relay offers its routes.
+    fn entries(&mut self, routes: &RouteTable, healthy: bool) -> Vec<TroubleNote> {
+        self.exchange_at = None;
+        self.unwritten.values_mut().for_each(|carried| *carried = true);
+        let requests = self.unwritten.keys().map(|route| entry(REQUEST, route, REQUEST_LIFE));
+        let offered = self.requested.iter().filter(|route| healthy && has(routes, route));
+        requests.chain(offered.map(|route| entry(OFFER, route, OFFER_LIFE))).collect()
+    }
+
+    /// Takes the entries of all relays from the answer to an exchange, and decides whether to stand by.
+    pub(super) fn read(&mut self, now: Monotonic, routes: &RouteTable, entries: &[Trouble]) {
+        self.unwritten.retain(|_, carried| !*carried);
+        let requested: Vec<String> =
+            live(entries, REQUEST, REQUEST_LIFE).map(|(route, _)| route.into()).collect();
+        let is_new = |route: &String| !self.requested.contains(route) && has(routes, route);
+        self.exchange_at = if !self.unwritten.is_empty() || requested.iter().any(is_new) {
+            Some(now)
+        } else {
+            (!requested.is_empty()).then(|| now.plus(EXCHANGE_EVERY))
+        };
+        self.requested = requested;
+
+        let mut offers: Vec<_> = live(entries, OFFER, OFFER_LIFE).collect();
+        offers.sort_by_key(|(route, _)| *route);
+        // The age of an entry comes from the database's clock, so all relays agree on whose turn it is.
+        let turns = offers.first().map_or(0, |(_, offer)| offer.since.as_secs() / TURN.as_secs());
+        let turns = usize::try_from(turns).ok().filter(|_| stands(Safeguard::HandoverTurns));
+        let current = turns.and_then(|turns| turns.checked_rem(offers.len())).unwrap_or_default();
+        self.standby = offers
+            .get(current)
+            .filter(|(route, _)| !has(routes, route) && stands(Safeguard::Handover))
+            .map(|(route, offer)| ((*route).to_owned(), now.plus(offer.paused.unwrap_or_default())));
+    }
+}
+
+fn entry(kind: &str, route: &str, life: Duration) -> TroubleNote {
+    TroubleNote::Failed {
+        scope: scope(&format!("{HANDOVER_MARK}{kind}{route}")),
+        ago: Duration::ZERO,
+        reason: "not a failure: relays with different routes agree on which of them publishes".into(),
+        pause: Some(life),
+    }
+}
+
+/// The unexpired entries of one kind, by route. An entry with more than its `life` left was written before the database's clock was
+/// set back, and does not count.
+fn live<'e>(
+    entries: &'e [Trouble],
+    kind: &'static str,
+    life: Duration,
+) -> impl Iterator<Item = (&'e str, &'e Trouble)> {
+    entries.iter().filter_map(move |entry| {
+        let route = entry.scope.strip_prefix(HANDOVER_MARK)?.strip_prefix(kind)?;
+        entry.paused.filter(|left| !left.is_zero() && *left <= life).map(|_| (route, entry))
+    })
+}
+
+/// Whether the table has the named route.
+fn has(routes: &RouteTable, route: &str) -> bool {
+    let configured = |name: &DestinationName| routes.destinations().contains(name);
+    match (route.strip_prefix(EVENT_TYPE), route.strip_prefix(DESTINATION)) {
+        (Some(event_type), _) => {
+            let rule = routes.rules().iter().find(|rule| rule.takes(event_type));
+            rule.is_some_and(|rule| configured(&rule.destination))
+        }
+        (None, Some(name)) => configured(&DestinationName::new(name)),
+        (None, None) => false,
+    }
+}
+
+impl<D: Draw> Relay<D> {
+    /// The route (`event type T` or `destination D`) for which this relay leaves the outbox to another relay that has it. While
+    /// there is one the engine claims nothing, and the driver must pass that on: [`crate::ports::OutboxStore::stand_by`].
+    pub fn standing_by_for(&self) -> Option<&str> {
+        self.handover.standby().map(|(route, _)| route.as_str())
+    }
+
+    /// This relay's requests and offers. Others stop for an offer, so a relay with any fault makes none: its new config may be the
+    /// broken one.
+    pub(super) fn handover_entries(&mut self, now: Monotonic) -> Vec<TroubleNote> {
+        let healthy = self.outlets.values().all(|outlet| outlet.circuit.admission(now) == Admission::Full)
+            && !self.claim_backoff.failing()
+            && !self.settle_backoff.failing()
+            && !self.ways.any_pause();
+        self.handover.entries(&self.routes, healthy)
+    }
+}

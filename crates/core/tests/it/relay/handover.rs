@@ -1,0 +1,91 @@
+//! Relays with different routes on one outbox.
+
+use consign_core::relay::Input;
+use consign_core::trouble::{Trouble, TroubleNote};
+
+use crate::harness::{Harness, millis, row, seconds};
+
+/// An entry that was first written `since` seconds ago and lives for `left` more.
+fn entry(scope: &str, since: u64, left: u64) -> Trouble {
+    Trouble { scope: scope.into(), since: seconds(since), paused: Some(seconds(left)), ..Trouble::default() }
+}
+
+fn scopes(notes: &[TroubleNote]) -> Vec<&str> {
+    notes.iter().map(TroubleNote::scope).collect()
+}
+
+/// A relay with a route for the event type `a` only, which reaches the shared table.
+fn relay() -> Harness {
+    let mut harness = Harness::with_defaults();
+    harness.heard(Vec::new());
+    harness
+}
+
+#[test]
+fn a_missing_route_is_requested_until_the_request_is_written() {
+    let mut harness = relay();
+    harness.claimed([row("first", "new"), row("second", "new")]);
+
+    assert_eq!(scopes(&harness.shares[0]), ["~wanted: event type new"]);
+    harness.alone();
+    assert_eq!(scopes(&harness.heard(Vec::new())), ["~wanted: event type new"]);
+    assert!(harness.heard(Vec::new()).is_empty());
+}
+
+#[test]
+fn a_relay_offers_the_requested_routes_that_it_has_while_it_is_healthy() {
+    let wanted = ["event type a", "event type new", "destination a", "destination new"];
+    let requests = || wanted.map(|route| entry(&format!("~wanted: {route}"), 1, 500)).to_vec();
+    let mut harness = relay();
+
+    harness.heard(requests());
+    let offers = harness.heard(requests());
+    assert_eq!(scopes(&offers), ["~offered: event type a", "~offered: destination a"]);
+
+    harness.unavailable("a");
+    assert!(harness.heard(requests()).is_empty());
+}
+
+#[test]
+fn a_request_that_no_relay_answers_stops_no_relay() {
+    let mut harness = relay();
+
+    harness.heard(vec![entry("~wanted: event type new", 30, 500), entry("~offered: event type new", 30, 0)]);
+
+    assert_eq!(harness.relay.standing_by_for(), None);
+}
+
+#[test]
+fn a_relay_claims_nothing_until_the_offer_of_a_route_that_it_lacks_expires() {
+    let mut harness = relay();
+    harness.heard(vec![entry("~offered: event type new", 0, 4)]);
+    harness.claimed([]);
+
+    harness.feed(Input::Wakeup);
+    harness.pass(millis(3_999));
+    assert_eq!((harness.relay.standing_by_for(), harness.claims.len()), (Some("event type new"), 0));
+
+    harness.pass(millis(1));
+    assert_eq!((harness.relay.standing_by_for(), harness.claims.len()), (None, 1));
+}
+
+#[test]
+fn an_offer_from_before_the_database_clock_was_set_back_stops_no_relay() {
+    let mut harness = relay();
+
+    harness.heard(vec![entry("~offered: event type new", 0, 3_600)]);
+
+    assert_eq!(harness.relay.standing_by_for(), None);
+}
+
+#[test]
+fn relays_that_each_lack_a_route_take_turns() {
+    let mut harness = relay();
+
+    let turns = [0, 4, 5, 9, 10].map(|since| {
+        harness.heard(vec![entry("~offered: event type a", since, 4), entry("~offered: event type b", 0, 4)]);
+        harness.relay.standing_by_for().is_some()
+    });
+
+    assert_eq!(turns, [false, false, true, true, false]);
+}
