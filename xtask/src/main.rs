@@ -1,4 +1,4 @@
-//! The task runner of this repository: `cargo xtask services|test|tidy|model|mutants|fuzz|torture`.
+//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture`.
 //!
 //! - [`services`]: real servers for the tests, unpacked privately from Debian packages
 //! - [`test`]: everything CI runs, in one command
@@ -46,6 +46,8 @@ usage: cargo xtask <command>
         --keep leaves running the servers that this run started
   model [--ci | --full] [--json] [--trace GUARD]
         looks at every state of the protocol models, and takes each of their guards away once
+  explore [--seeds N] [--from SEED]
+        runs the simulator on new seeds, a million by default; `test` always runs the same ones
   mutants [--json]
         takes the guards of the engines away, one at a time: the simulator must notice each
   tidy                         dependency arrows, file length, banned names and words, SQL file sets
@@ -66,6 +68,7 @@ fn main() -> ExitCode {
         [test::LAUNCH, rest @ ..] => test::launch(rest),
         ["tidy"] => tidy::run(),
         ["model", rest @ ..] => model::run(rest),
+        ["explore", rest @ ..] => simulate::explore(rest),
         ["mutants", rest @ ..] => simulate::mutants(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),
         ["torture", rest @ ..] => torture::run(rest),

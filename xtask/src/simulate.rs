@@ -1,24 +1,52 @@
-//! The simulator: 100,000 seeds that no commit before has run, and the guards taken away one at a time.
+//! The simulator: fixed seeds for the tests, new seeds on request, and the guards taken away one at a time.
 
 use std::fmt::Write as _;
+use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{ExitCode, Stdio};
 
 use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
 use crate::workspace;
 
-/// Seeds of one run.
-const SEEDS: u64 = 100_000;
+/// The seeds of every test run. They are fixed, so that the same code always gets the same verdict.
+const TEST_SEEDS: Range<u64> = 0..100_000;
+/// How many seeds `cargo xtask explore` runs by default.
+const EXPLORED_SEEDS: u64 = 1_000_000;
 
-/// Runs the simulator in its profile, over seeds that move with the commit.
+/// The step `sim` of `cargo xtask test`: the fixed seeds, every seed that ever failed, and the guards.
 pub fn run() -> Result<()> {
-    let seeds = seeds(&commit())?;
-    println!("seeds {seeds:?}, by the commit; one alone: consign sim --replay SEED");
+    simulate(&TEST_SEEDS, None)
+}
+
+/// Runs `cargo xtask explore`.
+pub fn explore(words: &[&str]) -> Result<ExitCode> {
+    let seeds = explored(words, RandomState::new().hash_one(()) >> 32)?;
+    let advice = "fix the cause, and add each failing seed to crates/sim/tests/runs/seeds.rs";
+    simulate(&seeds, Some("seeds::every_seed_is_safe")).context(advice)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The seeds to explore. By default they are the million that has this random `block` number.
+fn explored(words: &[&str], block: u64) -> Result<Range<u64>> {
+    let (mut first, mut count) = (block * EXPLORED_SEEDS, EXPLORED_SEEDS);
+    for pair in words.chunks(2) {
+        match (pair[0], pair.get(1).and_then(|number| number.parse().ok())) {
+            ("--from", Some(number)) => first = number,
+            ("--seeds", Some(number @ 1..)) => count = number,
+            _ => bail!("cannot use `{}`: `xtask explore` takes --seeds N and --from SEED", pair.join(" ")),
+        }
+    }
+    Ok(first..first.checked_add(count).context("the last seed is too large: lower --from or --seeds")?)
+}
+
+/// Runs the simulator's tests, or the one that matches `only`, in the simulator's profile.
+fn simulate(seeds: &Range<u64>, only: Option<&str>) -> Result<()> {
+    println!("seeds {seeds:?}; to see one of them: consign sim --replay SEED");
     let mut cargo = workspace::cargo();
     cargo.args(["test", "-p", "consign-sim", "--test", "runs", "--profile", "sim", "--features", "mutants"]);
-    cargo.args(["--", "--nocapture"]);
+    cargo.args(["--", "--nocapture"]).args(only);
     cargo.env("CONSIGN_SIM_SEEDS", format!("{}..{}", seeds.start, seeds.end));
     let status = cargo.status().context("cannot run the simulator")?;
     if !status.success() {
@@ -100,22 +128,6 @@ fn table(document: &Value) -> String {
     text
 }
 
-/// The commit; that of an export without a history is all zeros.
-fn commit() -> String {
-    let mut git = Command::new("git");
-    let output = git.args(["rev-parse", "HEAD"]).current_dir(workspace::root()).output();
-    let found = output.ok().filter(|output| output.status.success());
-    found.map_or_else(|| "0".repeat(40), |output| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-}
-
-/// The seeds of a commit: two commits share none, but for one in sixteen million.
-fn seeds(commit: &str) -> Result<Range<u64>> {
-    let digits =
-        commit.get(..6).with_context(|| format!("`{commit}` is no commit: run this in a checkout"))?;
-    let base = u64::from_str_radix(digits, 16).with_context(|| format!("`{commit}` is no commit"))? * SEEDS;
-    Ok(base..base + SEEDS)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -139,9 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn seeds_move_with_the_commit() {
-        assert_eq!(seeds("00000a9f13").unwrap(), 1_000_000..1_100_000);
-        assert_ne!(seeds("abcdef").unwrap(), seeds("abcdee").unwrap());
-        assert!(seeds("").is_err() && seeds("no commit").is_err());
+    fn each_exploration_has_new_seeds_unless_they_are_given() {
+        assert_eq!(explored(&[], 7).unwrap(), 7_000_000..8_000_000);
+        assert_eq!(explored(&[], 8).unwrap(), 8_000_000..9_000_000);
+        assert_eq!(explored(&["--seeds", "5", "--from", "20"], 7).unwrap(), 20..25);
+        for wrong in
+            [&["--seeds"][..], &["--seeds", "0"], &["--from", "x"], &["--from", "18446744073709551615"]]
+        {
+            assert!(explored(wrong, 7).is_err(), "{wrong:?}");
+        }
     }
 }

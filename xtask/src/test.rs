@@ -35,6 +35,8 @@ const STEPS: &str = "fmt tidy deny clippy features test browser sim torture";
 const GIVING_WAY: i32 = 10;
 /// Events of the torture that is a step.
 const TORTURE_EVENTS: &str = "10000";
+/// Fixed, so that every run has the same faults in the same order. `cargo xtask torture` draws a new one.
+const TORTURE_SEED: &str = "1";
 /// What it breaks. It takes them over from the tests that break servers, also where the other tests use those of the environment.
 const TORTURED: [Service; 2] = [Service::Mysql, Service::Rabbitmq4];
 
@@ -336,7 +338,9 @@ fn browser() -> Result<()> {
 
 fn torture(build: Build, site: &Site) -> Result<()> {
     let mut torture = torture::command(build, site)?;
-    succeeds(torture.args(["--short", "--events", TORTURE_EVENTS]).env(FLUSH, "never"))
+    succeeds(
+        torture.args(["--short", "--events", TORTURE_EVENTS, "--seed", TORTURE_SEED]).env(FLUSH, "never"),
+    )
 }
 
 fn succeeds(command: &mut Command) -> Result<()> {

@@ -32,6 +32,7 @@ mod tests {
 
     use super::*;
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     fn named(prefix: &str, consumer: &str, business: &str) -> String {
         let operation = Operation { consumer: consumer.into(), key: business.into(), ..Operation::default() };
@@ -80,6 +81,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn different_operations_have_different_keys(
             one in ("[a:]{0,4}", "[a:]{0,4}", "[a:]{0,4}"),

@@ -7,6 +7,7 @@ use std::io::IoSlice;
 use bytes::{BufMut, BytesMut};
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::command::Call;
@@ -215,7 +216,7 @@ fn returned(message_id: &str) -> Bytes {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1500, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 1500, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn session_says_no_more_than_it_knows(steps in vec(step(), 1..60)) {

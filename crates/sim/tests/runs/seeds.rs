@@ -1,11 +1,11 @@
-//! Ranges of seeds.
+//! Ranges of seeds, and every seed that ever failed.
 
 use std::ops::Range;
 use std::time::Instant;
 
 use consign_sim::run::{Report, run_range, run_seed};
 
-/// The seeds of every plain test run; `cargo xtask test` runs 100,000 others in a faster profile.
+/// The seeds of every plain test run; `cargo xtask test` runs the first 100,000 in a faster profile.
 const SEEDS: Range<u64> = 0..4_000;
 
 fn run(seeds: Range<u64>, threads: usize) -> Report {
@@ -91,6 +91,12 @@ fn a_consumer_that_pauses_leaves_parked_deliveries_to_one_that_can_judge_them() 
 #[test]
 fn a_row_without_a_route_may_be_left_to_the_sweep_by_a_relay_that_stops() {
     assert_breaks_nothing(682_914_535_302);
+}
+
+/// These failed with earlier versions of the simulator, where they drew other worlds.
+#[test]
+fn the_other_seeds_that_ever_failed_break_nothing() {
+    [360_723, 5_584_439, 749_451_123_576].into_iter().for_each(assert_breaks_nothing);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use consign_core::inbox::{HandlerError, Inbox, ProcessError, Processed, Unit};
 use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::memory::{Award, Fault, Handle, Memory, Step, run};
 use super::{contended, operation, refused};
@@ -358,6 +359,8 @@ fn one_by_one(memory: &Memory, draws: &[Draw]) -> Results {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     /// The heart of batches: the same results, effects, markers and versions as without them.
     #[test]
     fn a_batch_comes_to_what_its_operations_come_to_alone(
