@@ -2,6 +2,7 @@
 
 mod events;
 mod format1;
+mod format2;
 
 use std::time::Duration;
 

@@ -11,7 +11,7 @@ const SQLITE: &str = include_str!("format1/sqlite.sql");
 const QUEUE: &str = include_str!("format1/queue.sql");
 
 /// What the test plays the old relay with: claim, mark, log, settle.
-struct OldRelay {
+pub struct OldRelay {
     statements: Vec<&'static str>,
     /// A lease that no slow machine outlives, as the claim and as the log say it.
     lease: [&'static str; 2],
@@ -19,12 +19,12 @@ struct OldRelay {
     short_lease: &'static str,
 }
 
-const ON_MYSQL: fn() -> OldRelay = || OldRelay {
+pub const ON_MYSQL: fn() -> OldRelay = || OldRelay {
     statements: statements(include_str!("format1/relay.mysql.sql")),
     lease: ["600000000", "600000000"],
     short_lease: "1000000",
 };
-const ON_SQLITE: fn() -> OldRelay = || OldRelay {
+pub const ON_SQLITE: fn() -> OldRelay = || OldRelay {
     statements: statements(include_str!("format1/relay.sqlite.sql")),
     lease: ["'+600 seconds'", "'-600 seconds'"],
     short_lease: "'+1 seconds'",
@@ -69,7 +69,7 @@ async fn copies(site: &Site) -> Vec<String> {
 const SENT: &str = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
 const MARKERS: &str = "SELECT COUNT(*) FROM consumed_operation";
 
-async fn nothing_is_lost_or_doubled(site: Site, old: OldRelay) {
+pub async fn nothing_is_lost_or_doubled(site: Site, old: OldRelay) {
     must(&["topology", "apply"], &site.config);
     // What the parked delivery has waited for.
     site.run("INSERT INTO points_account (user_id, points) VALUES (10, 0)").await;

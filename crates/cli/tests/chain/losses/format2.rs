@@ -1,0 +1,69 @@
+//! Data of version 973a144, the second that counts as released: today's program continues with it, with or without a migration.
+
+use consign_stub::Stub;
+
+use super::format1::{ON_MYSQL, ON_SQLITE, OldRelay, nothing_is_lost_or_doubled};
+use crate::harness::Child;
+use crate::operations::site::{Site, drain};
+use crate::post::must;
+
+const MYSQL: &str = include_str!("format2/mysql.sql");
+const SQLITE: &str = include_str!("format2/sqlite.sql");
+const QUEUE: &str = include_str!("format2/queue.sql");
+
+/// The idempotency key under which version 973a144 sent the call `call-keyed`.
+const KEY: &str = "7bf53056-8b02-850d-b468-bc3b132c47f7";
+
+/// The events are those of format 1, in the same states.
+async fn events_and_calls_continue(site: Site, old: OldRelay, migrate: bool) {
+    let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
+    let provider = |name: &str, path: &str, second_copy: &str| {
+        format!(
+            "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n\
+             [destination.{name}]\ntype = 'http'\nurl = 'http://{}/{path}'\nallow_networks = ['127.0.0.1']\n\
+             second_copy = {second_copy}\nanswer = [{{ status = ['2xx'], outcome = 'confirmed', reference = '/id' }}]\n",
+            stub.address
+        )
+    };
+    let calls = site.config_with("calls.toml", |text| {
+        let outbox = "[[outbox]]\nname = 'calls'\ntable = 'provider_call'\n".to_owned();
+        let keyed = provider("keyed", "refunds", "'recognised'\nkey_hours = 24");
+        [outbox, keyed, provider("blind", "messages", "'harmful'"), text].concat()
+    });
+    if migrate {
+        must(&["migrate"], &site.config);
+        must(&["migrate"], &calls);
+    }
+    // As a restored backup would: the call that was done is due again.
+    site.run("UPDATE provider_call SET status = 'NEW' WHERE event_id = 'call-done'").await;
+
+    let relay = Child::start("relay", &calls, &[]);
+    site.until("SELECT COUNT(*) FROM provider_call WHERE status IN ('NEW', 'SENDING')", 0).await;
+    drain(relay).await;
+
+    // Orders 1 to 4: done; in doubt where a repeat is harmful; in doubt where the provider knows the key; never sent.
+    assert_eq!([1, 2, 3, 4].map(|order| stub.requests(order).0), [0, 0, 1, 1]);
+    assert!(stub.requests(3).1.contains(KEY), "{}", stub.requests(3).1);
+    assert_eq!(site.texts("SELECT event_id FROM provider_call WHERE status = 'DEAD'").await, ["call-blind"]);
+    nothing_is_lost_or_doubled(site, old).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mysql_data_continues_without_a_migration() {
+    events_and_calls_continue(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL(), false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn migrated_mysql_data_continues() {
+    events_and_calls_continue(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL(), true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sqlite_data_continues_without_a_migration() {
+    events_and_calls_continue(Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await, ON_SQLITE(), false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn migrated_sqlite_data_continues() {
+    events_and_calls_continue(Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await, ON_SQLITE(), true).await;
+}
