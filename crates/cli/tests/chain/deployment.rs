@@ -21,9 +21,6 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
     let old_relay = Child::start("relay", &old, &[]);
     world.insert("created", "OrderCreated", "{}").await;
     world.eventually(SOON, "the old relay works", async || world.count("SENT").await == 1).await;
-    let seldom = ["CONSIGN__RELAY__POLL_MIN_MILLISECONDS", "CONSIGN__RELAY__POLL_MAX_MILLISECONDS"]
-        .map(|key| (key, "700"));
-    let new_relay = Child::start("relay", &new, &seldom);
 
     for step in 0..EVENTS / 30 {
         let row =
@@ -32,6 +29,12 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
         let columns = "event_id, aggregate_id, event_type, payload, status, available_at, created_at";
         world.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
     }
+
+    let has_claimed = async || old_relay.log().contains("event has no route and waits");
+    world.eventually(SOON, "the old relay has claimed an event of the new type", has_claimed).await;
+    let seldom = ["CONSIGN__RELAY__POLL_MIN_MILLISECONDS", "CONSIGN__RELAY__POLL_MAX_MILLISECONDS"]
+        .map(|key| (key, "700"));
+    let new_relay = Child::start("relay", &new, &seldom);
 
     let handed_over = async || old_relay.log().contains("standing by") && world.count("SENT").await == 301;
     world.eventually(2 * SOON, "the new relay has sent all events", handed_over).await;
