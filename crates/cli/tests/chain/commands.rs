@@ -221,12 +221,11 @@ async fn the_readmes_plain_sql_works_as_written_on_the_contracts_tables() {
     let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
     must(&["topology", "apply"], &config);
     world.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0)").await;
-    world.run("REPLACE INTO purchase_order (id, status) VALUES (42, 'CREATED')").await;
 
     let everything = Child::start("run", &config, &[]);
     for readme in ["README.md", "README.zh-CN.md", "examples/points/README.md"] {
         world.run("DELETE FROM outbox_event").await;
-        world.run("DELETE FROM consumed_operation").await;
+        world.run("DELETE FROM consumed_operation; DELETE FROM purchase_order").await;
         let before = world.number("SELECT points FROM points_account WHERE user_id = 7").await;
 
         sqlx::raw_sql(AssertSqlSafe(statements_of(readme))).execute(&world.pool).await.unwrap();
@@ -246,8 +245,8 @@ async fn the_readmes_plain_sql_works_as_written_on_the_contracts_tables() {
                 .await,
             1
         );
+        assert_eq!(cell(&world, "SELECT status FROM purchase_order").await, "PAID", "{readme}");
     }
-    assert_eq!(cell(&world, "SELECT status FROM purchase_order WHERE id = 42").await, "PAID");
     drop(everything);
 }
 
