@@ -10,6 +10,7 @@ use consign_core::outcome::{Doubt, Outcome};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_failpoint as failpoint;
+use consign_store::status::route_name;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use tokio::time::{Instant, timeout_at};
 
@@ -197,7 +198,7 @@ where
             ),
             Report::Paused(way, why) => tracing::error!(
                 outbox,
-                way,
+                way = route_name(way),
                 why,
                 "events of many aggregates fail alike, so all of them wait while one at a time is tried: mend the \
                  destination or the route, they go on by themselves; see `consign status`"
@@ -209,7 +210,7 @@ where
                 "many events cannot be read and none was sent since, so they wait: look at the columns in the config; \
                  others are not logged for a minute"
             ),
-            Report::Resumed(way) => tracing::info!(outbox, way, "events are sent again"),
+            Report::Resumed(way) => tracing::info!(outbox, way = route_name(way), "events are sent again"),
             Report::CircuitOpened(destination, why) => {
                 tracing::warn!(outbox, %destination, why, "destination keeps failing and is left alone for a while");
             }

@@ -130,7 +130,7 @@ async fn rows(
         return Ok(vec![Finding::fine(
             "outbox-rows",
             table,
-            "relays take every row that waits, within a day",
+            "every waiting row has a status, a date and an id that relays can claim",
         )]);
     }
     Ok(untaken.into_iter().map(|rows| rows.finding).collect())

@@ -35,6 +35,7 @@ mod ownership;
 pub(crate) mod prepared;
 mod replay;
 mod retention;
+mod sample;
 mod settle;
 pub(crate) mod status;
 mod sweep;

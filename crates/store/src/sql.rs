@@ -50,6 +50,7 @@ files! {
     ATTEMPT_SETTLE = "attempt_settle";
     ATTEMPT_SWEEP = "attempt_sweep";
     ATTEMPT_FIND = "attempt_find";
+    ATTEMPT_ERRORS = "attempt_errors";
     ATTEMPT_PAGE = "attempt_page";
     ATTEMPT_PURGE = "attempt_purge";
     SENT_PAGE = "sent_page";
@@ -66,6 +67,7 @@ files! {
     OUTBOX_PENDING = "outbox_pending";
     OUTBOX_EXPIRED = "outbox_expired";
     OUTBOX_WAITING = "outbox_waiting";
+    OUTBOX_SAMPLE = "outbox_sample";
     UNTAKEN_ROWS = "untaken_rows";
     UNTAKEN_WORD = "untaken_word";
     MARKER_INSERT = "marker_insert";
@@ -102,6 +104,8 @@ files! {
     PARKED_COUNT = "parked_count";
     PARKED_GIVE_BACK = "parked_give_back";
     PARKED_HELD = "parked_held";
+    PARKED_CONSUMERS = "parked_consumers";
+    PARKED_SAMPLE = "parked_sample";
     PARKED_RELEASE = "parked_release";
     UNPARK = "unpark";
     TRANSACTION_CONFIRM = "transaction_confirm";

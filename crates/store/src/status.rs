@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use consign_core::finding::Finding;
+use consign_core::ports::ParkReason;
 
 /// The outbox in numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,10 +47,72 @@ pub struct UnsentRows {
     pub dead: u64,
 }
 
-/// Events that fail alike, as all relays know it.
+/// A sample of the events that are NEW or SENDING.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WaitingEvents {
+    /// The oldest first.
+    pub events: Vec<WaitingEvent>,
+    /// The limit was reached, so more events may wait.
+    pub truncated: bool,
+    /// The table has the column `last_error`. Without it, errors come from the attempt log where there is one.
+    pub keeps_errors: bool,
+}
+
+/// An event that is NEW or SENDING.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WaitingEvent {
+    /// Its id, as `consign trace` takes it.
+    pub event_id: String,
+    /// Its type.
+    pub event_type: String,
+    /// The destination that the row itself names.
+    pub destination: Option<String>,
+    /// The time since it was created.
+    pub age: Duration,
+    /// When it may be claimed.
+    pub due: Due,
+    /// Its status is SENDING.
+    pub claimed: bool,
+    /// It is claimed, and the lease has not expired.
+    pub leased: bool,
+    /// The row shows that a relay has claimed it and put it back.
+    pub tried: bool,
+    /// Why a relay last put it back, cut to 1,024 characters.
+    pub last_error: Option<String>,
+}
+
+/// When an event may be claimed, by the database's clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Due {
+    /// It has been due for this long.
+    Since(Duration),
+    /// It becomes due after this long.
+    In(Duration),
+}
+
+/// A message that waits in its consumer's database.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ParkedMessage {
+    /// The consumer.
+    pub consumer: String,
+    /// Its message id, or else its business key.
+    pub trace_id: Option<String>,
+    /// What it waits for.
+    pub reason: ParkReason,
+    /// Its last error.
+    pub detail: String,
+    /// The time since it was first parked.
+    pub age: Duration,
+}
+
+/// A route on which events fail, as all relays know it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stuck {
-    /// Their destination, type and route key.
+    /// Their destination, type and route key, separated by spaces. `*` stands for a part of the key that differs between
+    /// events.
     pub way: String,
     /// How long ago that began.
     pub since: Duration,
@@ -118,3 +181,28 @@ pub const PENDING_MAX: u32 = 1_000;
 
 /// Rows that no relay takes are counted up to here for each reason.
 pub const UNTAKEN_MAX: u32 = 1_000;
+
+/// The name of a route for operators. Relays name a route by destination, event type and the *template* of its route key; here the event
+/// type is filled in, and `*` stands for the placeholders that differ between events.
+pub fn route_name(scope: &str) -> String {
+    let event_type = scope.split_once(' ').and_then(|(_, rest)| rest.rsplit_once(' ')).unwrap_or_default().0;
+    let varying = ["{aggregate_type}", "{aggregate_id}", "{business_key}"];
+    varying.iter().fold(scope.replace("{event_type}", event_type), |name, part| name.replace(part, "*"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_route_has_no_placeholders() {
+        for (scope, name) in [
+            ("bus order.cancelled {event_type}", "bus order.cancelled order.cancelled"),
+            ("bus Order Paid v2.{event_type}.{aggregate_id}", "bus Order Paid v2.Order Paid.*"),
+            ("bus OrderPaid {aggregate_type}/{business_key}", "bus OrderPaid */*"),
+            ("bus OrderPaid orders", "bus OrderPaid orders"),
+        ] {
+            assert_eq!(route_name(scope), name);
+        }
+    }
+}

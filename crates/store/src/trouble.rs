@@ -18,6 +18,7 @@ use crate::settling::{count, micros};
 use crate::sql::{
     OUTBOX_WAITING, TROUBLE_FAILED, TROUBLE_FORGET, TROUBLE_PROBE, TROUBLE_SELECT, TROUBLE_SUCCEEDED,
 };
+use crate::status::route_name;
 use crate::text::Text;
 use crate::unit::UnitError;
 
@@ -132,24 +133,26 @@ async fn all_waiting(
 
 fn finding(trouble: &Trouble) -> Finding {
     let Trouble { scope, since, reason, .. } = trouble;
-    let seconds = since.as_secs();
+    let (route, seconds) = (format!("route {}", route_name(scope)), since.as_secs());
     if trouble.paused.is_some() {
         return Finding::error(
             "way-paused",
-            scope,
+            route,
             format!(
-                "events of many aggregates have failed alike for {seconds} s, so all of them wait: {reason}"
+                "its circuit breaker is open, because events of several aggregates have failed for {seconds} s: {reason}"
             ),
-            "remove the cause that the text names, as with `consign topology apply` for a queue that is not bound; \
-             the events go on by themselves, none is lost",
+            "fix the cause that the error names, such as a missing binding; the events are then sent without a restart, \
+             and none is lost",
         );
     }
     Finding::warning(
         "event-unjudged",
-        scope,
-        format!("an event has failed for {seconds} s and no other one was sent there since: {reason}"),
-        "remove the cause that the text names, or put the event aside with `consign dead discard outbox:EVENT_ID`; \
-         if it is at fault itself, it goes DEAD after the next event that is sent there",
+        route,
+        format!(
+            "an event has failed for {seconds} s, and no other event was sent on this route since: {reason}"
+        ),
+        "fix the cause that the error names, or discard the event with `consign dead discard outbox:EVENT_ID`; \
+         if the event itself is at fault, it becomes DEAD after another event is sent on this route",
     )
 }
 

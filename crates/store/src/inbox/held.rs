@@ -1,17 +1,50 @@
-//! Deliveries that wait though nothing speaks against them alone.
+//! Parked messages, for operators. A *held* message failed while no other message succeeded, so its consumer cannot tell yet
+//! whether the message is at fault.
 
 use std::time::Duration;
 
 use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
 
+use crate::database::Backend;
+use crate::diagnostic::counted;
 use crate::failure::migrated;
-use crate::session::{Session, query};
+use crate::inbox::Inbox;
+use crate::record::draft::reason_of;
+use crate::session::{Row, Session, query};
 use crate::settling::count;
-use crate::sql::PARKED_HELD;
-use crate::status::HeldDeliveries;
+use crate::sql::{PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
+use crate::status::{HeldDeliveries, ParkedMessage};
+use crate::text::Text;
 use crate::unit::UnitError;
 
-/// Those of each consumer.
+impl<D: Backend> Inbox<D> {
+    /// Reads up to `limit` parked messages of each consumer, those that are due first.
+    ///
+    /// # Errors
+    /// The database cannot be reached, the table is missing, or a statement timed out.
+    pub async fn parked_messages(&self, limit: u32) -> Result<Vec<ParkedMessage>, StoreError> {
+        let own = |file| Text::own(self.store().dialect(), file);
+        let name = |row: &Row| row.get::<String>("consumer_name");
+        let mut messages = Vec::new();
+        for consumer in self.store().list(query(&own(PARKED_CONSUMERS)), name).await? {
+            let message = |row: &Row| {
+                Ok(ParkedMessage {
+                    consumer: consumer.clone(),
+                    trace_id: row.get("trace_id")?,
+                    reason: reason_of(&row.get::<String>("reason")?),
+                    detail: row.get("detail")?,
+                    age: Duration::from_micros(row.get::<Option<i64>>("age_micros")?.map_or(0, count)),
+                })
+            };
+            let select = query(&own(PARKED_SAMPLE)).bind(&consumer).bind(limit);
+            messages.extend(self.store().list(select, message).await?);
+        }
+        Ok(messages)
+    }
+}
+
+/// The held messages of each consumer.
 pub(crate) async fn held(session: &mut Session<'_>) -> Result<Vec<HeldDeliveries>, UnitError> {
     let rows = query(&session.own(PARKED_HELD)).fetch_all(session).await.map_err(migrated)?;
     let held = rows.iter().map(|row| {
@@ -26,26 +59,29 @@ pub(crate) async fn held(session: &mut Session<'_>) -> Result<Vec<HeldDeliveries
     Ok(held.collect::<Result<_, _>>()?)
 }
 
-/// What an operator is told about them.
+/// What `doctor` reports about them.
 pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
     let HeldDeliveries { consumer, deliveries, age, reason } = held;
-    let minutes = age.as_secs() / 60;
+    let (messages, seconds) = (counted(*deliveries, "message"), age.as_secs());
     if *deliveries == 1 {
         return Finding::warning(
             "delivery-held",
             consumer,
             format!(
-                "a delivery has been refused for {minutes} minutes, and no other one was applied since: {reason}"
+                "{messages} has failed for {seconds} s, and no other message was applied since: {reason}"
             ),
-            "mend what the reason says, and it is applied within seconds; if it is at fault itself, it becomes a dead \
-             delivery as soon as another one was applied",
+            "fix the cause that the error names, and the message is applied within seconds; if the message itself is at \
+             fault, it becomes a dead letter after another message is applied",
         );
     }
     Finding::error(
         "deliveries-held",
         consumer,
-        format!("{deliveries} deliveries have waited for up to {minutes} minutes, refused alike: {reason}"),
-        "mend what the reason says (a migration, a right, the handler, the payload's new form): one of them is tried every \
-         few seconds, and then all of them; nothing has to be requeued or restarted",
+        format!(
+            "{messages} have failed for up to {seconds} s, and no other message was applied since; one of the errors is: \
+             {reason}"
+        ),
+        "fix the causes that `consign status` lists (a migration, a privilege, the handler, a new payload format); the \
+         consumer retries every few seconds, so nothing has to be requeued or restarted",
     )
 }

@@ -20,7 +20,7 @@ use crate::sql::{
     ATTEMPT_COUNT, EVENTS_STANDING, OUTBOX_EXPIRED, OUTBOX_PENDING, OUTBOX_STATUS, OUTBOX_WAITING,
 };
 use crate::statement::{lists, padded};
-use crate::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows};
+use crate::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows, route_name};
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
 
@@ -131,7 +131,7 @@ impl<D: Backend> Outbox<D> {
         let types = if open.is_empty() { Some(Vec::new()) } else { counter.types(waiting).await? };
         let stuck = open.into_iter().map(|trouble| Stuck {
             waiting: types.as_ref().map(|types| waiting_for(&trouble.scope, types)),
-            way: trouble.scope,
+            way: route_name(&trouble.scope),
             since: trouble.since,
             paused: trouble.paused.is_some(),
             reason: trouble.reason,

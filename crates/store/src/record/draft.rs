@@ -9,6 +9,7 @@ use consign_core::event::{EventId, Headers};
 use consign_core::json::Json;
 use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::ports::{DeadDelivery, ParkDelivery, ParkReason, StoreError};
+use consign_core::value::{Value, ValueType};
 use sha2::{Digest, Sha256};
 
 use crate::diagnostic::cut;
@@ -278,9 +279,25 @@ fn existing_text(comparison: &Comparison, existing: &StoredMarker) -> String {
     let Comparison::Columns(compared) = comparison else {
         return format!("fingerprint={}", existing.fingerprint.as_deref().unwrap_or_default());
     };
-    let text = |column: &str| existing.columns.get(column).and_then(Option::as_deref).unwrap_or_default();
-    let texts = compared.iter().map(|compared| format!("{}={}", compared.column, text(&compared.column)));
+    let texts = compared.iter().map(|compared| {
+        let stored = existing.columns.get(&compared.column).and_then(Option::as_deref);
+        format!("{}={}", compared.column, stored_text(&compared.value, stored.unwrap_or_default()))
+    });
     texts.collect::<Vec<_>>().join(", ")
+}
+
+/// A marker's value, written like the message's `value` beside it, so that the two differ only where the values do: the column
+/// gives `100.000000000000000000` for 100, and `1` for true.
+fn stored_text(value: &Value, stored: &str) -> String {
+    let read = |kind| Value::read(&Json::parse(stored.as_bytes()).ok()?, kind).ok();
+    let alike = match value {
+        _ if value.same_as_stored(Some(stored)) => Some(value.clone()),
+        Value::Integer(_) | Value::Decimal(_) => read(ValueType::Decimal),
+        Value::Json(_) => read(ValueType::Json),
+        Value::Boolean(_) => matches!(stored, "0" | "1").then(|| Value::Boolean(stored == "1")),
+        Value::Null | Value::Text(_) | Value::Timestamp(_) => None,
+    };
+    alike.map_or_else(|| stored.to_owned(), |value| value.text())
 }
 
 /// Headers as a JSON object; of a repeated name the values are listed, as in HTTP.
@@ -308,4 +325,24 @@ fn digest<const N: usize>(parts: [&[u8]; N]) -> String {
         let _ = write!(text, "{byte:02x}");
         text
     })
+}
+
+#[cfg(test)]
+mod stored_values {
+    use super::*;
+
+    #[test]
+    fn a_markers_value_is_written_like_the_value_that_it_conflicts_with() {
+        for (value, stored, shown) in [
+            (Value::Decimal("999".into()), "100.000000000000000000", "100"),
+            (Value::Decimal("19.9".into()), "-0.500000000000000000", "-0.5"),
+            (Value::Integer(7), "7.00", "7"),
+            (Value::Boolean(false), "1", "true"),
+            (Value::Json("{}".into()), r#"{"b": 1, "a": 2}"#, r#"{"a":2,"b":1}"#),
+            (Value::Text("1.1".into()), "1.10", "1.10"),
+            (Value::Decimal("1".into()), "no number", "no number"),
+        ] {
+            assert_eq!(stored_text(&value, stored), shown);
+        }
+    }
 }

@@ -43,6 +43,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("outbox_status", (Index("idx_pending"), 0)),
         ("outbox_expired", (Index("idx_pending"), 0)),
         ("outbox_pending", (Index("idx_pending"), 0)),
+        ("outbox_sample", (Index("idx_pending"), 0)),
         // The plan begins with the rows it has read.
         ("outbox_waiting", (Any, 0)),
         // The rows looked at come second in the plan; the tests of untaken rows count what is read.
@@ -52,6 +53,8 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("attempt_count", (Index("idx_outcome"), 0)),
         ("attempt_doubts", (Index("idx_event"), 0)),
         ("attempt_find", (Index("idx_event"), 0)),
+        // The plan begins with the rows it has read.
+        ("attempt_errors", (Any, 0)),
         ("marker_find", (Index("PRIMARY"), 0)),
         ("conflict_find", (Index("PRIMARY"), 0)),
         ("dead_delivery_find", (Index("PRIMARY"), 0)),
@@ -122,6 +125,8 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("parked_count", (Any, 0)),
         ("parked_give_back", (Index("PRIMARY"), 1)),
         ("parked_held", (Any, 0)),
+        ("parked_consumers", (Any, 0)),
+        ("parked_sample", (Index("idx_due"), 0)),
         ("parked_release", (Index("idx_due"), 0)),
         ("parked_fetch", (Index("PRIMARY"), 1)),
         ("parked_lease", (Index("PRIMARY"), 3)),

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use consign_core::ports::{DeadDelivery, InboxStore, Parking, StoreError};
+use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking, StoreError};
 use consign_store::status::{OpenDeliveries, UnsentRows};
 
 use super::parked::{message, parked};
@@ -13,6 +13,9 @@ on_every_database!(
     rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known,
     the_oldest_row_is_seen_while_it_is_claimed_and_given_back,
     deliveries_are_counted_by_consumer_until_they_are_done_with,
+    an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_scheduled_events,
+    without_an_error_column_the_error_comes_from_the_attempt_log,
+    many_parked_messages_of_one_consumer_hide_none_of_another,
 );
 
 async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(place: Place) {
@@ -92,4 +95,76 @@ async fn deliveries_are_counted_by_consumer_until_they_are_done_with(place: Plac
     let bare = Site::contract(place).await;
     let missing = bare.inbox().await.open_deliveries().await;
     assert!(matches!(missing, Err(StoreError::Schema(_))), "{missing:?}");
+}
+
+async fn an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_scheduled_events(place: Place) {
+    let site = Site::migrated(place).await;
+    for id in
+        ["due-1", "due-2", "due-3", "due-4", "due-5", "failed", "later-1", "later-2", "later-3", "requeued"]
+    {
+        site.insert(id).await;
+    }
+    let (soon, tomorrow) = (site.at(3_600_000), site.at(86_400_000));
+    site.run(&format!(
+        "UPDATE outbox_event SET available_at = {tomorrow} WHERE event_id LIKE 'later%';
+         UPDATE outbox_event SET available_at = {soon}, last_outcome = 'retry', last_error = 'full' WHERE event_id = 'failed';
+         UPDATE outbox_event SET status = 'SENDING', attempts = 1, last_outcome = 'requeued', last_error = 'given up'
+         WHERE event_id = 'requeued'"
+    ))
+    .await;
+    let outbox = site.outbox().await;
+
+    let (some, all) = (outbox.waiting(2).await.unwrap(), outbox.waiting(100).await.unwrap());
+
+    let mut seen: Vec<_> = some
+        .events
+        .iter()
+        .map(|event| (&*event.event_id, event.tried, event.last_error.as_deref()))
+        .collect();
+    seen.sort_unstable();
+    let plain = |id| (id, false, None);
+    let failed = ("failed", true, Some("full"));
+    assert_eq!(
+        seen,
+        [
+            plain("due-1"),
+            plain("due-2"),
+            plain("due-4"),
+            plain("due-5"),
+            failed,
+            plain("later-1"),
+            plain("requeued")
+        ]
+    );
+    assert_eq!((some.truncated, all.truncated, all.events.len()), (true, false, 10));
+}
+
+async fn without_an_error_column_the_error_comes_from_the_attempt_log(place: Place) {
+    let site = Site::migrated(place).await;
+    site.insert("failed").await;
+    let (now, soon) = (site.at(0), site.at(3_600_000));
+    site.run(&format!(
+        "ALTER TABLE outbox_event DROP COLUMN last_error;
+         UPDATE outbox_event SET available_at = {soon};
+         INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome, detail)
+         VALUES ('failed', 'a', 'r', {now}, 'retry', 'first'), ('failed', 'b', 'r', {now}, 'released', 'second')"
+    ))
+    .await;
+
+    let waiting = site.outbox().await.waiting(10).await.unwrap();
+
+    assert_eq!((waiting.keeps_errors, waiting.events[0].last_error.as_deref()), (false, Some("second")));
+}
+
+async fn many_parked_messages_of_one_consumer_hide_none_of_another(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    for (consumer, id) in [("points", "m-1"), ("points", "m-2"), ("points", "m-3"), ("sms", "m-4")] {
+        inbox.park(&ParkDelivery { consumer, ..parked(&message(id)) }).await.unwrap();
+    }
+
+    let sampled = inbox.parked_messages(2).await.unwrap();
+
+    assert_eq!(sampled.iter().map(|it| &*it.consumer).collect::<Vec<_>>(), ["points", "points", "sms"]);
+    assert_eq!((sampled[2].trace_id.as_deref(), &*sampled[2].detail), (Some("m-4"), "no such account"));
 }

@@ -60,7 +60,13 @@ async fn plan(file: &File, name: &str) -> String {
 #[tokio::test]
 async fn claims_and_sweeps_read_the_pending_index_in_order() {
     for file in [File::contract().await, File::migrated().await] {
-        for name in ["claim_select.sql", "sweep_select.sql", "untaken_rows.sql", "outbox_pending.sql"] {
+        for name in [
+            "claim_select.sql",
+            "sweep_select.sql",
+            "untaken_rows.sql",
+            "outbox_pending.sql",
+            "outbox_sample.sql",
+        ] {
             let plan = plan(&file, name).await;
             assert!(plan.contains("SEARCH") && plan.contains("idx_pending"), "{name}: {plan}");
             assert!(!plan.contains("TEMP B-TREE"), "{name}: {plan}");

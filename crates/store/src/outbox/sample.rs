@@ -1,0 +1,119 @@
+//! A bounded sample of the events that wait, taken where stuck events collect.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use consign_core::ports::StoreError;
+
+use crate::database::Backend;
+use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
+use crate::session::{Row, query};
+use crate::settling::count;
+use crate::sql::{ATTEMPT_ERRORS, OUTBOX_SAMPLE};
+use crate::statement::{lists, padded};
+use crate::status::{Due, WaitingEvent, WaitingEvents};
+use crate::text::{ListText, Text};
+
+/// Without the column `last_error`, the errors of this many events are read from the attempt log.
+const LOGGED_ERRORS_MAX: usize = 1_024;
+
+impl<D: Backend> Outbox<D> {
+    /// Reads up to `limit` events of each of four kinds: claimed, due for longest, due most recently, and due next. Neither a
+    /// backlog nor many scheduled events therefore hide an event that waits for its retry.
+    ///
+    /// # Errors
+    /// The database cannot be reached, the table does not fit, or the statement timed out.
+    pub async fn waiting(&self, limit: u32) -> Result<WaitingEvents, StoreError> {
+        let prepared = self.noting(self.prepared().await)?;
+        let mut events = self.sample(&prepared, &["SENDING", "NEW"], None, limit).await?;
+        let claimed = events.iter().flatten().filter(|event| event.claimed).count();
+        let truncated = claimed.max(events.len() - claimed) >= limit as usize;
+        if truncated {
+            for part in ["later", "recent"] {
+                events.extend(self.sample(&prepared, &["NEW"], Some(part), limit).await?);
+            }
+        }
+        let mut seen = HashSet::new();
+        let mut events: Vec<_> =
+            events.into_iter().flatten().filter(|event| seen.insert(event.event_id.clone())).collect();
+        events.sort_by_key(|event| std::cmp::Reverse(event.age));
+        let keeps_errors = prepared.shape.has("last_error");
+        if !keeps_errors && prepared.log.exists() {
+            self.add_logged_errors(&mut events).await?;
+        }
+        Ok(WaitingEvents { events, truncated, keeps_errors })
+    }
+
+    /// `part` is a word of `outbox_sample.sql`.
+    async fn sample(
+        &self,
+        prepared: &Prepared,
+        statuses: &[&str],
+        part: Option<&str>,
+        limit: u32,
+    ) -> Result<Vec<Option<WaitingEvent>>, StoreError> {
+        let (dialect, mut present) = (self.dialect(), prepared.shape.present());
+        present.extend(part.map(str::to_owned));
+        let rendering = dialect.rendering().names(&prepared.names).present(&present);
+        let text = Text::rendered(dialect, &rendering.rows(statuses.len()), OUTBOX_SAMPLE);
+        let select = statuses
+            .iter()
+            .fold(query(&text), |select, status| select.bind(prepared.statuses.word(status)).bind(limit));
+        self.noting(self.store().list(select, |row| event(row, prepared)).await)
+    }
+
+    async fn add_logged_errors(&self, events: &mut [WaitingEvent]) -> Result<(), StoreError> {
+        // An event that a relay has put back became due after it was created, which sets it apart from a backlog.
+        let was_put_back =
+            |event: &&WaitingEvent| !matches!(event.due, Due::Since(overdue) if overdue >= event.age);
+        let ids: Vec<&str> = events
+            .iter()
+            .filter(was_put_back)
+            .take(LOGGED_ERRORS_MAX)
+            .map(|event| &*event.event_id)
+            .collect();
+        let texts = ListText::rendered(self.dialect(), &self.dialect().rendering(), ATTEMPT_ERRORS);
+        let mut errors: HashMap<String, Option<String>> = HashMap::new();
+        for list in lists(&ids) {
+            let select = query(texts.sized(list.len())).bind_all(padded(list).copied());
+            errors.extend(
+                self.store().list(select, |row| Ok((row.get("event_id")?, row.get("detail")?))).await?,
+            );
+        }
+        for event in events {
+            event.last_error = errors.remove(&event.event_id).flatten().filter(|error| !error.is_empty());
+        }
+        Ok(())
+    }
+}
+
+/// `None` for a row without an id or a due date, which `findings::untaken` reports.
+fn event(row: &Row, prepared: &Prepared) -> Result<Option<WaitingEvent>, sqlx::Error> {
+    // A producer may have written bytes that are not UTF-8, and one such row must not hide all others.
+    let text = |column: &str| {
+        let bytes: Option<Vec<u8>> = if row.has(column) { row.get(column)? } else { None };
+        Ok::<_, sqlx::Error>(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    };
+    let span = |micros: i64| Duration::from_micros(count(micros));
+    let (Some(event_id), Some(overdue)) =
+        (prepared.ids.find(row, "event_id")?, row.get::<Option<i64>>("overdue_micros")?)
+    else {
+        return Ok(None);
+    };
+    let (claimed, outcome): (bool, _) = (row.get("claimed")?, text("last_outcome")?);
+    // A claim counts its attempt in advance.
+    let has_attempts = row.get::<Option<i64>>("attempts")? > Some(claimed.into());
+    let is_requeued = matches!(outcome.as_deref(), Some("requeued" | "replayed"));
+    Ok(Some(WaitingEvent {
+        event_id,
+        event_type: text("event_type")?.unwrap_or_default(),
+        destination: text("destination")?,
+        age: span(row.get::<Option<i64>>("age_micros")?.unwrap_or(overdue)),
+        due: if overdue < 0 { Due::In(span(-overdue)) } else { Due::Since(span(overdue)) },
+        claimed,
+        leased: claimed && row.get("leased")?,
+        tried: !is_requeued && (has_attempts || outcome.is_some()),
+        last_error: text("last_error")?.filter(|error| !is_requeued && !error.is_empty()),
+    }))
+}
