@@ -1,5 +1,7 @@
 //! SIGHUP: routes, retry policies and the relay's limits are read again while everything runs, and tables looked at.
 
+use std::sync::Arc;
+
 use anyhow::{Context, bail};
 use consign::reload::{Changes, ReloadTrigger};
 use tokio::signal::unix::{SignalKind, signal};
@@ -8,6 +10,7 @@ use tokio::sync::watch;
 use crate::supervisor;
 use consign_config::parts::Providers;
 use consign_config::{Config, ConfigArguments, Difference, Written};
+use consign_dashboard::Dashboard;
 
 /// Changes with each SIGHUP, since an operator may have migrated the tables; holds the last config that was taken.
 pub type Reloads = watch::Receiver<Option<Config>>;
@@ -17,6 +20,15 @@ pub async fn rotate(providers: Providers, mut reloads: Reloads) {
     while reloads.changed().await.is_ok() {
         if let Some(config) = &*reloads.borrow_and_update() {
             providers.rotate(config);
+        }
+    }
+}
+
+/// Gives the dashboard each config that is taken.
+pub async fn reconfigure(dashboard: Arc<Dashboard>, mut reloads: Reloads) {
+    while reloads.changed().await.is_ok() {
+        if let Some(config) = &*reloads.borrow_and_update() {
+            dashboard.reloaded(config);
         }
     }
 }

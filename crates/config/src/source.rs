@@ -174,14 +174,33 @@ fn index(value: &Spanned<DeValue<'_>>, path: String, places: &mut BTreeMap<Strin
     places.insert(path, value.span().start);
 }
 
+/// Serde's message in TOML's terms, without the names of Rust types.
 fn wrong_type(message: &str) -> String {
-    discreet(message)
-        .replace("invalid type: ", "wrong type: ")
-        .replace("invalid value: ", "wrong value: ")
-        .replace("u64", "a whole number from 0 up")
-        .replace("i64", "a whole number")
-        .replace("a boolean", "true or false")
-        .replace("struct ", "the table ")
+    let message = discreet(message);
+    let Some((found, expected)) = message.rsplit_once(", expected ") else { return message };
+    let found = match found {
+        "invalid type: map" => "wrong type: a table".into(),
+        "invalid type: sequence" => "wrong type: an array".into(),
+        _ => found.replacen("invalid type: ", "wrong type: ", 1).replacen(
+            "invalid value: ",
+            "wrong value: ",
+            1,
+        ),
+    };
+    let expected = match expected {
+        "u8" => "a whole number from 0 to 255",
+        "u16" => "a whole number from 0 to 65535",
+        "u32" => "a whole number from 0 to 4294967295",
+        "u64" | "usize" => "a whole number from 0 up",
+        "i32" | "i64" => "a whole number",
+        "f32" | "f64" => "a number",
+        "a boolean" => "true or false",
+        "a sequence" => "an array",
+        "a map" => "a table",
+        _ if expected.starts_with("struct ") => "a table such as { key = \"value\" }",
+        _ => expected,
+    };
+    format!("{found}, expected {expected}")
 }
 
 /// The message with a text that stood in the wrong place left out, unless it is a plain word: it may be a url with its

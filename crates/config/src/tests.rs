@@ -22,6 +22,7 @@ mod security;
 mod sharing;
 mod transactions;
 mod watching;
+mod wrong_types;
 
 /// The smallest config that can be used.
 const LEAST: &str = "[store]\nurl = \"sqlite:points.db\"\n";

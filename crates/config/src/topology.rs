@@ -2,8 +2,9 @@
 
 use anyhow::Context;
 use consign_broker::rocketmq::without_name_server;
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use consign_core::route::DestinationName;
+use consign_store::diagnostic::counted;
 use consign_store::sqlite::place;
 
 use crate::{Config, DestinationConfig, parts};
@@ -49,7 +50,11 @@ pub async fn check_destination(config: &Config, name: &DestinationName) -> anyho
         Some(DestinationConfig::Embedded(file)) => {
             findings.push(match parts::open_queues(file).await {
                 Ok(queue) => {
-                    let text = format!("{} queues in {}", queue.counts().await?.len(), file.path.display());
+                    let text = format!(
+                        "{} in {}",
+                        counted(queue.counts().await?.len(), "queue"),
+                        file.path.display()
+                    );
                     Finding::fine("embedded-queues", name.as_str(), text)
                 }
                 Err(error) => Finding::error(
@@ -69,7 +74,54 @@ pub async fn check_destination(config: &Config, name: &DestinationName) -> anyho
     Ok(findings)
 }
 
-/// Makes every destination fit the config.
+/// Why this process cannot connect to a broker or a provider; `None` when it can, or when there is nothing to connect to.
+pub async fn unreachable(config: &Config, name: &DestinationName) -> Option<String> {
+    let findings = match config.destinations.get(name)? {
+        DestinationConfig::RabbitMq(broker) => {
+            let connect = parts::connect_options(&broker.url, &broker.tls).ok()?;
+            consign_broker::rabbitmq::Topology::default().check(&connect).await
+        }
+        DestinationConfig::RocketMq(cluster) => {
+            return parts::rocketmq::admin(cluster)
+                .ok()??
+                .masters()
+                .await
+                .err()
+                .map(|error| error.to_string());
+        }
+        DestinationConfig::Http(options) => vec![parts::providers::finding(name, options).await],
+        DestinationConfig::Embedded(_) => return None,
+    };
+    findings.into_iter().find(|finding| finding.severity == Severity::Error).map(|finding| finding.text)
+}
+
+/// The errors that [`check`] would report about what [`apply`] creates. Changes nothing.
+///
+/// # Errors
+/// A broker cannot be asked.
+pub async fn errors_if_applied(config: &Config) -> anyhow::Result<Vec<Finding>> {
+    let mut errors = Vec::new();
+    for (name, destination) in &config.destinations {
+        let place = || format!("destination {name}");
+        match destination {
+            DestinationConfig::RabbitMq(broker) => {
+                let connect = parts::connect_options(&broker.url, &broker.tls)?;
+                let planned = rabbitmq::planned_exchanges(config, &connect);
+                errors
+                    .extend(broker.topology.errors_if_applied(&connect, &planned).await.with_context(place)?);
+            }
+            DestinationConfig::RocketMq(cluster) => {
+                let Some(admin) = parts::rocketmq::admin(cluster)? else { continue };
+                let topology = parts::rocketmq::topology(config, name, cluster);
+                errors.extend(topology.errors_if_applied(&admin).await.with_context(place)?);
+            }
+            DestinationConfig::Http(_) | DestinationConfig::Embedded(_) => {}
+        }
+    }
+    Ok(errors)
+}
+
+/// Makes every destination fit the config, whatever [`errors_if_applied`] says about it.
 pub async fn apply(config: &Config) -> anyhow::Result<()> {
     for (name, destination) in &config.destinations {
         match destination {
@@ -78,9 +130,9 @@ pub async fn apply(config: &Config) -> anyhow::Result<()> {
                 let topology = &broker.topology;
                 topology.apply(&connect).await.with_context(|| format!("destination {name}"))?;
                 eprintln!(
-                    "topology: {name}: {} exchanges and {} queues are as configured",
-                    topology.exchanges.len(),
-                    topology.queues.len()
+                    "topology: {name}: {} and {} are as configured",
+                    counted(topology.exchanges.len(), "exchange"),
+                    counted(topology.queues.len(), "queue")
                 );
             }
             DestinationConfig::RocketMq(cluster) => {
@@ -90,9 +142,9 @@ pub async fn apply(config: &Config) -> anyhow::Result<()> {
                 let topology = parts::rocketmq::topology(config, name, cluster);
                 let applied = topology.apply(&admin).await.with_context(|| format!("destination {name}"))?;
                 eprintln!(
-                    "topology: {name}: {} topics and {} groups are as configured, {} and {} of them new on a broker",
-                    topology.topics.len(),
-                    topology.groups.len(),
+                    "topology: {name}: {} and {} are as configured, {} and {} of them new on a broker",
+                    counted(topology.topics.len(), "topic"),
+                    counted(topology.groups.len(), "group"),
                     applied.topics,
                     applied.groups
                 );
@@ -100,7 +152,10 @@ pub async fn apply(config: &Config) -> anyhow::Result<()> {
             DestinationConfig::Http(_) => {}
             DestinationConfig::Embedded(file) => {
                 parts::open_file(file).await?;
-                eprintln!("topology: {name}: {} queues are as configured", file.queues.len());
+                eprintln!(
+                    "topology: {name}: the file has {} as configured",
+                    counted(file.queues.len(), "queue")
+                );
             }
         }
     }

@@ -14,6 +14,7 @@ use consign::metrics::{Gauge, Registry};
 use consign::shutdown::Shutdown;
 use consign_config::parts::{self, Reach, Store};
 use consign_config::{Config, OutboxConfig};
+use consign_operations::stuck::Groups;
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 
@@ -56,12 +57,16 @@ pub struct Dashboard {
     /// What turns, and what is not ready.
     pub health: Health,
     config: Arc<Config>,
+    /// The config of the last reload, whose routes decide which events have none.
+    latest: Mutex<Arc<Config>>,
     /// This life of this process.
     id: String,
     /// The databases that this process works on, and whether they answer.
     stores: BTreeMap<String, Arc<Gauge>>,
     /// The databases and brokers that do not answer, and the Unix time since which they have not.
     away: Mutex<BTreeMap<String, Duration>>,
+    /// The stuck events of each outbox, as the sampler last found them.
+    stuck: Mutex<BTreeMap<String, Groups>>,
     store: OnceCell<Store>,
     board: Board,
     schedule: Schedule,
@@ -83,8 +88,10 @@ impl Dashboard {
             registry,
             health: Health::new(shutdown),
             config: Arc::clone(config),
+            latest: Mutex::new(Arc::clone(config)),
             id: uuid::Uuid::new_v4().to_string(),
             away: Mutex::default(),
+            stuck: Mutex::default(),
             store: OnceCell::new(),
             board: Board::new(&process_name(), part.command),
             schedule: Schedule::default(),
@@ -106,6 +113,15 @@ impl Dashboard {
             otlp::start(self, tasks).await?;
         }
         Ok(())
+    }
+
+    /// Takes the config that the process has reloaded.
+    pub fn reloaded(&self, config: &Config) {
+        *lock(&self.latest) = Arc::new(config.clone());
+    }
+
+    fn latest_config(&self) -> Arc<Config> {
+        Arc::clone(&lock(&self.latest))
     }
 
     /// Whether anybody can learn what the sampler finds.

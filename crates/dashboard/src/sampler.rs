@@ -5,27 +5,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign::metrics::catalog::{
-    BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, QUEUE_CONSUMERS,
-    QUEUE_MESSAGES,
+    BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING,
+    QUEUE_CONSUMERS, QUEUE_MESSAGES, UNROUTED_EVENTS,
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
 use consign_config::parts::{AnyQueueCounter, Broker};
 use consign_config::{Config, strays};
 use consign_core::ports::StoreError;
+use consign_operations::stuck::{self, Cause};
 use consign_store::status::{OpenDeliveries, UnsentRows};
 use consign_store::{Inbox, OrderedOutbox, Outbox};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use super::health::Health;
-use super::{Dashboard, HOME, real, store_of};
+use super::{Dashboard, HOME, lock, real, store_of};
 
 /// How long a question rests at least, and how many times as long as its answers take: asking costs about a hundredth of a
 /// connection at most.
 const REST: (Duration, u32) = (Duration::from_secs(5), 100);
 /// The same while something is not ready, which does not last, and which a deployment waits for.
 const REST_UNREADY: (Duration, u32) = (Duration::from_secs(1), 1);
+
+/// Stuck events are counted among this many rows of each kind. Commands read more, since they ask only once.
+const SAMPLED_MAX: u32 = 1_000;
 
 /// What waits in the consumer's database.
 const KINDS: [&str; 3] = ["dead", "conflict", "parked"];
@@ -55,6 +59,8 @@ enum Ask {
     /// Of the outbox with this name.
     OldestPending(Outbox, String),
     Unsent(Outbox),
+    /// Of the outbox with this name: events without a route, then the failing events of each destination.
+    Stuck(Outbox, String, Arc<Dashboard>),
     /// At the provider with this name.
     Effects(Outbox, String),
     Order(OrderedOutbox),
@@ -101,6 +107,13 @@ pub fn ask_stores(
         let oldest = Ask::OldestPending(opened.table().clone(), name.clone());
         of_store.push(Question::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
         of_store.push(Question::new(Ask::Unsent(opened.table().clone()), events.into()));
+        let failing =
+            config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
+        let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
+        of_store.push(Question::new(
+            Ask::Stuck(opened.table().clone(), name.clone(), Arc::clone(dashboard)),
+            stuck,
+        ));
         for (provider, _) in config.providers() {
             let open = ["doubtful", "doubled"]
                 .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
@@ -228,6 +241,15 @@ impl Ask {
                 let UnsentRows { new, sending, dead } = outbox.unsent().await?;
                 [new, sending, dead].map(number).into()
             }
+            Self::Stuck(outbox, name, dashboard) => {
+                let config = dashboard.latest_config();
+                let stuck = stuck::events(&config, outbox, SAMPLED_MAX).await;
+                lock(&dashboard.stuck).insert(name.clone(), stuck.clone().unwrap_or_default());
+                let stuck = stuck?;
+                let failing =
+                    config.destinations.keys().map(|to| stuck.count(Cause::Failed, Some(to.as_str())));
+                std::iter::once(stuck.count(Cause::NoRoute, None)).chain(failing).map(number).collect()
+            }
             Self::Effects(outbox, provider) => {
                 let open = outbox.open_effects(provider, Duration::ZERO, 0).await?;
                 [open.doubtful, open.doubled].map(number).into()
@@ -279,7 +301,7 @@ impl Ask {
                 }
                 is_ready
             }
-            Self::Unsent(_) | Self::Effects(..) | Self::Order(_) | Self::Open(..) => true,
+            Self::Unsent(_) | Self::Stuck(..) | Self::Effects(..) | Self::Order(_) | Self::Open(..) => true,
         }
     }
 }

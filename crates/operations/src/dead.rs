@@ -24,7 +24,7 @@ pub async fn find(store: &Store, config: &Config, id: &LetterId) -> anyhow::Resu
         LetterId::Event { outbox, event_id } => {
             let outbox = letter::outbox(config, outbox.as_deref())?;
             let event = store.outbox(outbox)?.dead_event(&EventId::stored(event_id.as_str())).await?;
-            event.map(|event| Letter::Event { id: id.clone(), outbox: outbox.name.clone(), event })
+            event.map(|event| Letter::of_event(config, id.clone(), outbox, event))
         }
         LetterId::Delivery(id) => store.inbox(config)?.dead_delivery(*id).await?.map(Letter::Delivery),
     })

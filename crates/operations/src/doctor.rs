@@ -1,20 +1,33 @@
 //! Everything that a config names, inspected.
 
+use consign_config::parts::Store;
 use consign_config::{Config, parts, topology};
 use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use consign_store::diagnostic::counted;
+
+use crate::stuck::{self, Cause, GRACE, Group, Groups, SAMPLED_MAX};
 
 /// What is fine and what is not, each with its fix.
 pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
-    let summary = format!(
-        "{} outboxes, {} destinations, {} consumers",
-        config.outboxes.len(),
-        config.destinations.len(),
-        config.consumers.len()
-    );
-    let mut findings = vec![Finding::fine("config", "config", summary)];
+    let summary = [
+        counted(config.outboxes.len(), "outbox"),
+        counted(config.destinations.len(), "destination"),
+        counted(config.consumers.len(), "consumer"),
+    ];
+    let mut findings = vec![Finding::fine("config", "config", summary.join(", "))];
     findings.extend(config.findings.iter().cloned());
+    let mut failing = Vec::new();
     match parts::open_store(config).await {
-        Ok(store) => findings.extend(store.findings(config).await?),
+        Ok(store) => {
+            findings.extend(store.findings(config).await?);
+            failing = stuck_events(config, &store, &mut findings).await?;
+            if config.consumes() {
+                let parked = looked_at(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
+                findings
+                    .extend(parked.shown().iter().filter_map(|group| of_messages(group, parked.truncated)));
+            }
+        }
         Err(error) => findings.push(Finding::error(
             "store-unavailable",
             "store",
@@ -23,5 +36,100 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
         )),
     }
     findings.extend(topology::check(config).await?);
+    // A provider that accepts connections and fails the requests is not fine.
+    findings.retain(|finding| finding.code != "provider" || !failing.contains(&finding.subject));
     Ok(findings)
+}
+
+/// Adds the findings about stuck events, and returns the destinations at which events fail.
+async fn stuck_events(
+    config: &Config,
+    store: &Store,
+    findings: &mut Vec<Finding>,
+) -> anyhow::Result<Vec<String>> {
+    let mut failing = Vec::new();
+    for outbox in &config.outboxes {
+        let mut stuck = looked_at(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
+        // Whatever else happens in the outbox beside a service that only consumes concerns another service's relay.
+        stuck.groups.retain(|group| config.produces() || group.cause == Cause::NoRoute);
+        findings.extend(stuck.shown().iter().map(|group| of_events(&outbox.name, group, stuck.truncated)));
+        let failed = stuck.groups.into_iter().filter(|group| group.cause == Cause::Failed);
+        failing.extend(failed.filter_map(|group| group.target));
+    }
+    Ok(failing)
+}
+
+/// A missing table or index and an unreachable database have findings of their own.
+fn looked_at(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
+    match groups {
+        Err(StoreError::Schema(_) | StoreError::Unavailable(_) | StoreError::Contended(_)) => {
+            Ok(Groups::default())
+        }
+        groups => groups,
+    }
+}
+
+fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
+    let subject = match &group.target {
+        Some(destination) => format!("outbox {outbox:?}, destination {destination}"),
+        None => format!("outbox {outbox:?}"),
+    };
+    let text = describe(group, "event", truncated);
+    let graded = if group.age >= GRACE { Finding::error } else { Finding::warning };
+    match group.cause {
+        Cause::NoRoute => Finding::error(
+            "events-without-route",
+            subject,
+            text,
+            "add the route or the destination to the config of the relays, then send them SIGHUP for a route or restart \
+             them for a destination; the events wait until then",
+        ),
+        Cause::Failed | Cause::Held if group.error.contains("unroutable") => graded(
+            "events-failing",
+            subject,
+            text,
+            "add the route key to the `bindings` of a queue in the config and run `consign topology apply`, or correct \
+             the `key` of the route; the relay retries by itself",
+        ),
+        Cause::Failed | Cause::Held => graded(
+            "events-failing",
+            subject,
+            text,
+            "fix the cause that the error names; the relay retries by itself, and `consign trace ID` lists an event's \
+             attempts",
+        ),
+        // No error: `doctor` may run as a check before the relay is started.
+        Cause::Unclaimed | Cause::Queued => Finding::warning(
+            "events-waiting",
+            subject,
+            text,
+            "start `consign relay` or `consign run`; if a relay is running, look in `consign status` for an unreachable \
+             destination, a backlog, or an earlier event of the same aggregate",
+        ),
+        Cause::Unrecorded => Finding::warning(
+            "events-waiting",
+            subject,
+            text,
+            "read the relay's log, or run `consign migrate` so that the table records errors",
+        ),
+    }
+}
+
+/// The store reports held messages, and a message that was parked a moment ago is no finding.
+fn of_messages(group: &Group, truncated: bool) -> Option<Finding> {
+    (group.cause != Cause::Held && group.age >= GRACE).then(|| {
+        Finding::warning(
+            "messages-parked",
+            group.target.as_deref().unwrap_or_default(),
+            describe(group, "message", truncated),
+            "fix the cause that the error names, and make sure that the consumer is running; it retries by itself",
+        )
+    })
+}
+
+fn describe(group: &Group, noun: &str, truncated: bool) -> String {
+    let example = group.example.as_ref().map(|id| format!(", such as {id:?}")).unwrap_or_default();
+    let (members, seconds) = (counted(group.count, noun), group.age.as_secs());
+    let at_least = if truncated { "at least " } else { "" };
+    format!("{at_least}{members} waiting for up to {seconds} s{example}: {}", group.error)
 }

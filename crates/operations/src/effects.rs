@@ -32,7 +32,7 @@ pub struct Open {
 impl Open {
     /// Those that were named, the doubled first.
     pub fn all(config: &Config, open: &OpenEffects) -> Vec<Self> {
-        let doubts = open.doubts.iter().filter_map(|record| Self::doubtful(config, record));
+        let doubts = open.doubts.iter().filter_map(|record| Self::doubtful(config, record, None));
         open.doubles.iter().map(Self::doubled).chain(doubts).collect()
     }
 
@@ -54,13 +54,20 @@ impl Open {
         }
     }
 
-    pub(crate) fn doubtful(config: &Config, record: &DoubtRecord) -> Option<Self> {
+    /// `status` is that of the event, where the caller has read it.
+    pub(crate) fn doubtful(config: &Config, record: &DoubtRecord, status: Option<&str>) -> Option<Self> {
         let doubt = record.doubt.as_ref()?;
         let heard = doubt.heard.as_ref();
         let next = match provider(config, &record.destination) {
             _ if heard.is_some() => "its answer came late, and is recorded at the next attempt",
             Some(options) if options.lookup.is_some() => "the next attempt looks it up",
             Some(_) | None => "the next attempt sends it under the same key",
+        };
+        let next = match status {
+            Some("DEAD") => format!("after `consign dead requeue`, {next}"),
+            Some("DISCARDED") => "the event was discarded, so no further attempt is made".into(),
+            Some(_) => next.into(),
+            None => format!("{next} (if the event is DEAD, requeue it first)"),
         };
         Some(Self {
             event_id: record.event_id.clone(),
@@ -72,12 +79,8 @@ impl Open {
                 .into_iter()
                 .chain(record.second_reference.clone())
                 .collect(),
-            text: needs_people(config, record).unwrap_or_else(|| {
-                format!(
-                    "may have been done at {} UTC; {next}, which a DEAD event gets by a requeue",
-                    doubt.at
-                )
-            }),
+            text: needs_people(config, record)
+                .unwrap_or_else(|| format!("may have been done at {} UTC; {next}", doubt.at)),
         })
     }
 }

@@ -7,6 +7,7 @@ use anyhow::{Context, ensure};
 use consign_config::Config;
 use consign_core::event::EventId;
 use consign_store::Outbox;
+use consign_store::diagnostic::counted;
 use consign_store::record::Audit;
 
 const DAY: u64 = 86_400;
@@ -15,7 +16,7 @@ const DAY: u64 = 86_400;
 pub fn refusal(config: &Config, oldest: &str) -> String {
     let kept = config.inbox.retention.map_or_else(
         || "are kept for ever unless somebody purges them".to_owned(),
-        |retention| format!("are kept for {} days", retention.as_secs() / DAY),
+        |retention| format!("are kept for {}", counted(retention.as_secs() / DAY, "day")),
     );
     format!(
         "{oldest}, and replay_horizon_days is {}: markers {kept}, and an event that comes after its marker is gone is \
@@ -36,7 +37,10 @@ pub async fn replay(
     ensure!(
         found.age.is_some_and(|age| age <= horizon),
         "{}; see whether its consumers have applied it, and use `consign replay --force` if not",
-        refusal(config, &format!("the event is older than {} days, or has no date", horizon.as_secs() / DAY)),
+        refusal(
+            config,
+            &format!("the event is older than {}, or has no date", counted(horizon.as_secs() / DAY, "day"))
+        ),
     );
     if let Some(why) =
         crate::effects::withheld(config, outbox, std::slice::from_ref(&found.event.id)).await?.values().next()

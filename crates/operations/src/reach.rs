@@ -5,8 +5,8 @@ use std::sync::Arc;
 use consign_broker::rabbitmq::{Binding, ExchangeKind};
 use consign_broker::rocketmq::Filter;
 use consign_config::{Config, DestinationConfig, RabbitMqConfig};
-use consign_core::event::Event;
-use consign_core::route::Route;
+use consign_core::event::{Aggregate, Event, EventId};
+use consign_core::route::{DestinationName, NoRoute, Route};
 
 use crate::places::Receiver;
 
@@ -70,6 +70,26 @@ pub fn queues(config: &Config, route: &Route, event_type: &str) -> Vec<String> {
     }
     let gets = |queue: &&str| matches!(of(config, route, event_type, queue), Reach::Gets | Reach::Shares);
     destination.queue_names().into_iter().filter(gets).map(str::to_owned).collect()
+}
+
+/// Where the routes send events of this type, whose rows may name a destination themselves.
+pub fn destination(
+    config: &Config,
+    event_type: &str,
+    named: Option<&str>,
+) -> Result<DestinationName, NoRoute> {
+    let event = Event {
+        id: EventId::stored(""),
+        aggregate: Aggregate::default(),
+        event_type: event_type.into(),
+        business_key: None,
+        payload: None,
+        headers: Vec::new(),
+        destination: named.map(str::to_owned),
+        route_key: None,
+        created_at_micros: None,
+    };
+    Ok(config.routes.resolve(&event)?.destination)
 }
 
 /// Whether a queue of the route's destination gets events of this type.

@@ -14,6 +14,7 @@ use consign_core::guard::{Guard, Verdict};
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_store::Inbox;
+use consign_store::diagnostic::counted;
 
 /// What the message would come to.
 #[derive(Debug, PartialEq, Eq)]
@@ -120,7 +121,8 @@ async fn steps<Tx: InboxTransaction>(
         let expected = statement.expect_rows;
         ran.push(Ran { rows, expected });
         if !expected.accepts(rows) {
-            let text = format!("statement {} matched {rows} rows, expected {expected}", index + 1);
+            let text =
+                format!("statement {} matched {}, expected {expected}", index + 1, counted(rows, "row"));
             return Ok(Some(Outcome::Refused(text)));
         }
     }

@@ -96,12 +96,21 @@ impl Tracer<'_> {
             copies = if copies == Copies::None { Copies::Perhaps } else { copies };
         }
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
-        if let (Err(no_route), Copies::None, false) = (route, copies, config.routes.is_empty()) {
+        if let (Err(no_route), Copies::None, true) = (route, copies, config.produces())
+            && !lines.mention(&no_route.to_string())
+        {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
         }
         if config.providers().any(|(name, _)| name.as_str() == destination) {
             let records = ask(store.effects(std::slice::from_ref(&event.id))).await;
-            return provider::tell(&mut lines, config, (event_id, destination), &records, self.contents);
+            return provider::tell(
+                &mut lines,
+                config,
+                (event_id, destination),
+                Some(&traced.status),
+                &records,
+                self.contents,
+            );
         }
         let mut asked = Vec::new();
         for receiver in &self.places.receivers {

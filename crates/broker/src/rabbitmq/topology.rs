@@ -99,9 +99,7 @@ impl Topology {
     /// The broker is unavailable, refuses something, or has something else under a name. Everything else is declared all the
     /// same; this is the first failure, and the others are in the log.
     pub async fn apply(&self, connect: &ConnectOptions) -> Result<(), TopologyError> {
-        let mut broker = Broker::open(connect).await.map_err(|error| {
-            TopologyError::Unavailable(format!("{}; {}", with_causes(&error), way_in(&error)))
-        })?;
+        let mut broker = open(connect).await?;
         let server = broker.server();
         let mut failures = Vec::new();
         for exchange in &self.exchanges {
@@ -115,6 +113,23 @@ impl Topology {
         failures
             .for_each(|error| tracing::error!(%error, "a further part of the topology could not be applied"));
         Err(first)
+    }
+
+    /// The errors that [`check`](Self::check) would report about what [`apply`](Self::apply) creates on this broker. Exchanges
+    /// in `planned` count as existing. Changes nothing.
+    ///
+    /// # Errors
+    /// The broker is unavailable.
+    pub async fn errors_if_applied(
+        &self,
+        connect: &ConnectOptions,
+        planned: &[&str],
+    ) -> Result<Vec<Finding>, TopologyError> {
+        let mut broker = open(connect).await?;
+        let mut errors = rules::judge(self, &broker.server());
+        errors.retain(|finding| finding.severity == Severity::Error);
+        errors.extend(self.missing_elsewhere(&mut broker, planned).await?);
+        Ok(errors)
     }
 
     /// Compares with the broker and judges the topology by the broker's version: durability, replication, what the
@@ -177,7 +192,26 @@ impl Topology {
                     .unwrap_or_else(|| compared_finding("queue", &queue.name, queue.external, compared)),
             );
         }
-        for name in self.exchanges_elsewhere() {
+        findings.extend(self.missing_elsewhere(broker, &[]).await?);
+        if self.queues.iter().any(|queue| queue.bound_exchanges().next().is_some()) {
+            findings.push(Finding::fine(
+                "bindings-not-visible",
+                "bindings",
+                "AMQP shows no bindings: consign topology apply makes them again, and an unbound route is reported \
+                 as unroutable by the first publish",
+            ));
+        }
+        Ok(())
+    }
+
+    /// An error for each exchange that a queue names, and that neither the topology, `planned` nor the broker has.
+    async fn missing_elsewhere(
+        &self,
+        broker: &mut Broker,
+        planned: &[&str],
+    ) -> Result<Vec<Finding>, TopologyError> {
+        let mut findings = Vec::new();
+        for name in self.exchanges_elsewhere().into_iter().filter(|name| !planned.contains(name)) {
             if broker.compare_exchange(&others(name)).await? == Compared::Missing {
                 findings.push(Finding::error(
                     "exchange-missing",
@@ -188,15 +222,7 @@ impl Topology {
                 ));
             }
         }
-        if self.queues.iter().any(|queue| queue.bound_exchanges().next().is_some()) {
-            findings.push(Finding::fine(
-                "bindings-not-visible",
-                "bindings",
-                "AMQP shows no bindings: consign topology apply makes them again, and an unbound route is reported \
-                 as unroutable by the first publish",
-            ));
-        }
-        Ok(())
+        Ok(findings)
     }
 
     /// Exchanges that queues name and that are not in the list: bound to, or dead-lettered to.
@@ -213,6 +239,11 @@ impl Topology {
         names.dedup();
         names
     }
+}
+
+async fn open(connect: &ConnectOptions) -> Result<Broker, TopologyError> {
+    let opened = Broker::open(connect).await;
+    opened.map_err(|error| TopologyError::Unavailable(format!("{}; {}", with_causes(&error), way_in(&error))))
 }
 
 /// Keeps a failure for later, unless nothing else can succeed either.

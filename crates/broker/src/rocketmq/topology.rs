@@ -151,6 +151,24 @@ impl Topology {
         differing.map_or(Ok(applied), Err)
     }
 
+    /// The errors that [`check`](Self::check) would report about the topics that [`apply`](Self::apply) creates: those of a type
+    /// whose messages a master refuses. Changes nothing.
+    ///
+    /// # Errors
+    /// The cluster cannot be asked.
+    pub async fn errors_if_applied(&self, admin: &Admin) -> Result<Vec<Finding>, TopologyError> {
+        let mut errors = Vec::new();
+        if self.transactions.is_none() && self.topics.iter().all(|topic| topic.kind != TopicKind::Delay) {
+            return Ok(errors);
+        }
+        for broker in admin.masters().await? {
+            let settings = admin.settings(&broker.address).await?;
+            errors.extend(topics::delays(&self.topics, &broker.name, &settings));
+            errors.extend(self.transactions.and_then(|_| check_back::refused(&broker.name, &settings)));
+        }
+        Ok(errors)
+    }
+
     /// Compares with every master and judges what the brokers are configured to do: durability, release, topics
     /// created by accident, the check-back budget, and where groups start. Changes nothing.
     pub async fn check(&self, admin: &Admin) -> Vec<Finding> {

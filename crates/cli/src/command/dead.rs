@@ -174,13 +174,25 @@ fn table(letters: &[Letter]) -> Table {
 }
 
 async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
+    const ATTEMPTS_READ: u32 = 10;
     let id = LetterId::meant(config, id)?;
     let store = parts::open_store(config).await?;
     let letter = find(&store, config, &id).await?.with_context(|| missing(&id))?;
     let mut facts = letter.facts();
     if let Letter::Event { outbox, event, .. } = &letter {
         let outbox = store.outbox(letter::outbox(config, Some(outbox))?)?;
-        let maybe_sent = !outbox.maybe_sent(&[EventId::stored(event.event_id.as_str())]).await?.is_empty();
+        let id = EventId::stored(event.event_id.as_str());
+        let maybe_sent = !outbox.maybe_sent(std::slice::from_ref(&id)).await?.is_empty();
+        // The reason may only say why no further attempt is safe; the failure that led to it is in the attempt log.
+        let mut earlier: Vec<String> = Vec::new();
+        for error in
+            outbox.attempts(&id, ATTEMPTS_READ).await?.into_iter().flatten().filter_map(|it| it.detail)
+        {
+            if !earlier.contains(&error) && !letter.reason().is_some_and(|reason| reason.contains(&error)) {
+                earlier.push(error);
+            }
+        }
+        facts.insert("earlier_errors".into(), earlier.into());
         facts.insert("maybe_sent".into(), maybe_sent.into());
     }
     match form {
@@ -204,6 +216,8 @@ fn page(letter: &Letter, facts: Map<String, Value>) -> String {
         let text = match fact {
             Value::Null => "-".into(),
             Value::String(text) => text,
+            Value::Array(texts) if texts.is_empty() => "-".into(),
+            Value::Array(texts) => texts.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" | "),
             other => other.to_string(),
         };
         table.row([name.replace('_', " "), text]);

@@ -4,6 +4,7 @@ use consign_config::ConfigArguments;
 use consign_core::finding::{Finding, Severity};
 use consign_operations::doctor::findings;
 use consign_output::{self as output, Exit};
+use consign_store::diagnostic::counted;
 use serde_json::json;
 
 /// What `consign doctor` is asked to do.
@@ -47,23 +48,19 @@ pub fn print(findings: &[Finding], json: bool) -> anyhow::Result<()> {
         return Ok(());
     }
     for finding in &sorted {
-        output::print(format!(
-            "{:<8}{}: {} [{}]\n",
-            word(finding.severity),
-            output::printable(&finding.subject),
-            output::printable(&finding.text),
-            finding.code
-        ))?;
-        if !finding.fix.is_empty() {
-            output::print(format!("        fix: {}\n", output::printable(&finding.fix)))?;
-        }
+        output::print(lines(finding))?;
     }
-    output::print(format!(
-        "{} errors, {} warnings\n",
-        count(findings, Severity::Error),
-        count(findings, Severity::Warning)
-    ))?;
+    let (errors, warnings) = (count(findings, Severity::Error), count(findings, Severity::Warning));
+    output::print(format!("{}, {}\n", counted(errors, "error"), counted(warnings, "warning")))?;
     Ok(())
+}
+
+/// One finding as text, with its fix on a second line.
+pub fn lines(finding: &Finding) -> String {
+    let [subject, text, fix] =
+        [&finding.subject, &finding.text, &finding.fix].map(|text| output::printable(text));
+    let fix = if fix.is_empty() { fix } else { format!("        fix: {fix}\n") };
+    format!("{:<8}{subject}: {text} [{}]\n{fix}", word(finding.severity), finding.code)
 }
 
 fn count(findings: &[Finding], severity: Severity) -> usize {

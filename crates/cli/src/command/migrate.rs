@@ -2,6 +2,7 @@
 
 use consign_config::{ConfigArguments, parts};
 use consign_output::{self as output, Exit};
+use consign_store::diagnostic::counted;
 
 /// What `consign migrate` is asked to do.
 #[derive(Debug, clap::Args)]
@@ -43,6 +44,6 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 fn report(statements: &[String]) {
     match statements.len() {
         0 => eprintln!("migrate: everything is in place"),
-        count => eprintln!("migrate: ran {count} statements"),
+        count => eprintln!("migrate: ran {}", counted(count, "statement")),
     }
 }

@@ -11,6 +11,7 @@ use consign::shutdown::shutdown;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_operations::age;
 use consign_output::{self as output, Exit};
+use consign_store::diagnostic::counted;
 use consign_store::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use futures_util::FutureExt;
 use serde_json::json;
@@ -160,13 +161,20 @@ async fn purge(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Res
             "undated": undated, "batches": pages, "finished": finished,
         }))?;
     } else {
-        output::print(format!("purged {purged} of {examined} markers in {pages} batches\n"))?;
+        output::print(format!(
+            "purged {purged} of {} in {}\n",
+            counted(examined, "marker"),
+            counted(pages, "batch")
+        ))?;
     }
     tell_undated(undated);
     if finished {
         return Ok(Exit::Fine);
     }
-    eprintln!("stopped after {purged} markers, between two batches; start it again for the rest");
+    eprintln!(
+        "stopped after {}, between two batches; start it again for the rest",
+        counted(purged, "marker")
+    );
     Ok(Exit::Failed)
 }
 

@@ -3,6 +3,7 @@
 //! - `window`: which events, by date, and where a stopped replay goes on.
 
 use consign_store::Outbox;
+use consign_store::diagnostic::counted;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -316,7 +317,10 @@ impl Replay {
                 (Some(oldest), Some(newest)) => format!(", {} from {oldest} to {newest}", self.dated_by),
                 _ => String::new(),
             };
-            output::print(format!("{} events would be replayed in {seconds:.1} s{span}\n", plan.events))?;
+            output::print(format!(
+                "{} would be replayed in {seconds:.1} s{span}\n",
+                counted(plan.events, "event")
+            ))?;
             if let Some(refusal) = refusal {
                 output::print_note(format_args!("without --force it would be refused: {refusal}"));
             }
@@ -333,7 +337,7 @@ impl Replay {
                 "dated_by": self.dated_by,
             }))?;
         } else {
-            output::print(format!("replayed {} of {} events\n", done.replayed, plan.events))?;
+            output::print(format!("replayed {} of {}\n", done.replayed, counted(plan.events, "event")))?;
         }
         if done.passed_over > 0 {
             eprintln!("{} were no longer SENT when their turn came: they were passed over", done.passed_over);
@@ -348,7 +352,7 @@ impl Replay {
 
 fn tell_key(done: &Done) {
     match &done.key {
-        Some(key) => eprintln!("stopped after {} events; go on with --after {key}", done.replayed),
+        Some(key) => eprintln!("stopped after {}; go on with --after {key}", counted(done.replayed, "event")),
         None => eprintln!("stopped before the first batch: nothing was done"),
     }
 }

@@ -27,7 +27,7 @@ use consign_core::relay::Totals;
 use consign_core::route::DestinationName;
 use tokio::task::JoinSet;
 
-use crate::reload::{Reloads, rotate};
+use crate::reload::{Reloads, reconfigure, rotate};
 use crate::{retention, signals, supervisor};
 use consign_config::parts::{AnyFilter, Broker, running};
 use consign_config::{Config, ConfigArguments, ConsumerConfig, OnConflict, TransactionConfig};
@@ -106,6 +106,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let Opened { store, outboxes, inbox } = opened;
     store.warn_of_exposure();
     telling.spawn(rotate(broker.providers().clone(), asked.tables.clone()));
+    telling.spawn(reconfigure(Arc::clone(&dashboard), asked.tables.clone()));
     dashboard.join_others(&mut telling);
     if dashboard.is_heard() || supervisor::listens() {
         sampler::ask_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut telling);

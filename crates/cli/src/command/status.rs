@@ -1,4 +1,4 @@
-//! `consign status`: counts, as the databases have them at this moment.
+//! `consign status`: current counts from the databases, and stuck events and messages grouped by their last error.
 
 use consign_core::transaction::marker::MarkerStore;
 use std::time::Duration;
@@ -8,10 +8,13 @@ use consign_config::{Config, ConfigArguments, DestinationConfig, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::effects::Open;
 use consign_output::{self as output, Exit, Table};
+use consign_store::diagnostic::counted;
 use consign_store::order::OrderStatus;
-use consign_store::status::{HeldDeliveries, UntakenRows};
+use consign_store::status::{HeldDeliveries, Stuck, UntakenRows};
 use serde_json::{Value, json};
 use tokio::time::MissedTickBehavior;
+
+mod waiting;
 
 /// What `consign status` is asked to do.
 #[derive(Debug, clap::Args)]
@@ -60,7 +63,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let mut outboxes = Vec::new();
     let mut orders = Vec::new();
     let mut notes = Vec::new();
-    let (mut stuck, mut effects) = (Vec::new(), Vec::new());
+    let (mut stuck, mut effects, mut waiting_events) = (Vec::new(), Vec::new(), Vec::new());
     for outbox in &config.outboxes {
         let name = &outbox.name;
         let status = match store.outbox_status(config, outbox).await {
@@ -84,12 +87,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             "untaken": status.untaken.iter().map(untaken_document).collect::<Vec<_>>(),
         }));
         effects.extend(effect_documents(config, store, outbox, &mut notes).await?);
-        stuck.extend(status.stuck.iter().map(|stuck| {
-            json!({
-                "outbox": name, "way": stuck.way, "since_seconds": stuck.since.as_secs_f64(),
-                "paused": stuck.paused, "waiting": stuck.waiting, "reason": stuck.reason,
-            })
-        }));
+        stuck.extend(status.stuck.iter().map(|stuck| route_document(name, stuck)));
+        waiting_events.extend(waiting::events(config, store, outbox, &mut notes).await?);
         notes.extend(gave_up(&format!("outbox {name:?}"), &status.gave_up));
         match store.order_status(config, outbox).await {
             Ok(None) => {}
@@ -111,6 +110,10 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let inbox = store.inbox(config)?.status().await?;
     notes.extend(gave_up("inbox", &inbox.gave_up));
     notes.extend(inbox.held.iter().map(held_note));
+    let has_parked =
+        inbox.parked.is_some_and(|parked| parked > 0) || inbox.gave_up.contains(&"parked_deliveries");
+    let waiting_messages =
+        if has_parked { waiting::messages(config, store, &mut notes).await? } else { Vec::new() };
     let held = inbox.held.iter().map(|held| {
         json!({
             "consumer": held.consumer, "deliveries": held.deliveries, "seconds": held.age.as_secs_f64(),
@@ -139,6 +142,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     Ok(json!({
         "outbox": outboxes,
         "order": orders,
+        "waiting_events": waiting_events,
+        "waiting_messages": waiting_messages,
         "stuck": stuck,
         "effects": effects,
         "inbox": {
@@ -150,6 +155,17 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "queues": queues,
         "notes": notes,
     }))
+}
+
+/// A route on which events fail.
+fn route_document(outbox: &str, stuck: &Stuck) -> Value {
+    let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
+    let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
+    json!({
+        "outbox": outbox, "way": stuck.way, "destination": destination, "event_type": event_type,
+        "route_key": route_key, "since_seconds": stuck.since.as_secs_f64(), "paused": stuck.paused,
+        "waiting": stuck.waiting, "reason": stuck.reason,
+    })
 }
 
 /// What is not in order at each provider. The first few effects that were done twice are named in `notes`.
@@ -192,15 +208,14 @@ fn gave_up(subject: &str, numbers: &[&str]) -> Option<String> {
     })
 }
 
-/// What waits because nothing speaks against it alone.
+/// Messages that failed while no other message succeeded. Their errors are in the table of waiting messages.
 fn held_note(held: &HeldDeliveries) -> String {
     format!(
-        "consumer {:?}: {} deliveries wait, refused while no other was applied, the oldest for {} s: {}. Mend that, and they \
-         go on by themselves",
+        "consumer {:?}: {} failed in the last {} s while no other message was applied; it retries every few seconds, so \
+         fixing the cause is enough",
         held.consumer,
-        held.deliveries,
+        counted(held.deliveries, "message"),
         held.age.as_secs(),
-        held.reason
     )
 }
 
@@ -268,10 +283,15 @@ fn print(document: &Value) -> anyhow::Result<()> {
         print_rows(&["outbox", "relay", "partitions"], &shares.into())?;
         print_rows(&["outbox", "aggregate_type", "aggregate_id", "dead", "waiting"], &blocked.into())?;
     }
-    print_rows(&["outbox", "way", "since_seconds", "paused", "waiting", "reason"], &document["stuck"])?;
+    let events = ["outbox", "destination", "count", "oldest_seconds", "example", "error"];
+    print_rows(&events, &document["waiting_events"])?;
+    let routes =
+        ["outbox", "destination", "event_type", "route_key", "since_seconds", "paused", "waiting", "reason"];
+    print_rows(&routes, &document["stuck"])?;
     print_rows(&["outbox", "destination", "doubtful", "doubled"], &document["effects"])?;
     let inbox = ["markers", "conflicts", "dead_deliveries", "parked_deliveries"];
     print_rows(&inbox, &json!([document["inbox"]]))?;
+    print_rows(&["consumer", "count", "oldest_seconds", "example", "error"], &document["waiting_messages"])?;
     print_rows(&["store", "unconfirmed", "oldest_unconfirmed_seconds"], &document["transactions"])?;
     print_rows(&["destination", "queue", "ready", "delayed", "leased"], &document["queues"])?;
     for note in document["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {

@@ -11,6 +11,7 @@ mod reconcile;
 mod replay;
 pub mod site;
 mod status;
+mod stuck;
 mod trace;
 
 /// One test for each pair of parts.

@@ -62,7 +62,7 @@ fn mistakes_in_variables_name_the_variable() {
         (
             "CONSIGN__STORE",
             "mysql://app:s3cr3t@db/points",
-            "variable CONSIGN__STORE: store: wrong type: a text, expected the table RawStore",
+            "variable CONSIGN__STORE: store: wrong type: a text, expected a table such as { key = \"value\" }",
         ),
         (
             "CONSIGN__RELAY__BATCH_ROWS",

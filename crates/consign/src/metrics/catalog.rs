@@ -17,6 +17,8 @@ catalog! {
     STORE_UP = "consign_store_up" "1 when the database answered the last question, else 0.";
     OLDEST_PENDING = "consign_outbox_oldest_pending_seconds" "Age of the oldest event that should be on its way; 0 without one.";
     EVENTS = "consign_outbox_events" "Events of the outbox table by status.";
+    FAILING_EVENTS = "consign_outbox_failing_events" "Waiting events whose last attempt at the destination failed.";
+    UNROUTED_EVENTS = "consign_outbox_unrouted_events" "Waiting events that no route matches.";
     FREE_PARTITIONS = "consign_order_free_partitions" "Partitions that no relay holds; their aggregates stand still.";
     BLOCKED_AGGREGATES = "consign_order_blocked_aggregates" "Aggregates that wait behind a DEAD event, 100 at most.";
     INBOX_OPEN = "consign_inbox_open" "Deliveries that wait in the consumer's database, for people or for their next try.";

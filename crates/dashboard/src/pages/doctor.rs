@@ -48,7 +48,7 @@ fn renewed(visit: &Visit<'_>, shared: &Arc<Mutex<Inspection>>) -> Inspection {
     if !inspection.is_under_way && inspection.last.as_ref().is_none_or(|(ended, _)| ended.elapsed() >= FRESH)
     {
         inspection.is_under_way = true;
-        let (config, shared) = (Arc::clone(&visit.site.dashboard.config), Arc::clone(shared));
+        let (config, shared) = (visit.site.dashboard.latest_config(), Arc::clone(shared));
         tokio::spawn(async move {
             let found = findings(&config).await.map_err(|error| format!("{error:#}"));
             *lock(&shared) = Inspection { is_under_way: false, last: Some((Instant::now(), found)) };

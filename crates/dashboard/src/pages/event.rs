@@ -98,7 +98,7 @@ fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
-                    (text(format!("{}: {}; {}", gap.what, gap.why, gap.reason.way_out()).as_str()))
+                    (text(report.sentence(gap).as_str()))
                 }
             }
         }

@@ -1,13 +1,15 @@
-//! The events of one status, a page at a time. Nothing is counted, and no page is reached by skipping others.
+//! The events of one status, a page at a time. No page is reached by skipping others. Above the first page of
+//! NEW events, those that are stuck are grouped by their last error.
 
 use consign_output::shortened;
 use consign_store::mapping::STATUSES;
 use consign_store::record::EventFilter;
-use maud::html;
+use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{ROWS, command, date, event_link, span, table, tabs, text};
+use super::parts::{Mood, ROWS, command, date, event_link, span, table, tabs, text};
 use super::visit::{Answer, Visit};
+use crate::lock;
 
 /// Of a reason, so many characters are shown.
 const REASON_SHOWN: usize = 160;
@@ -58,6 +60,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         @if visit.config.outboxes.len() > 1 {
             (tabs(visit.config.outboxes.iter().map(|it| (it.name.as_str(), link(&it.name, status, &[]), it.name == outbox.name))))
         }
+        @if status == "NEW" && visit.field("due").is_none() { (stuck_events(visit, &outbox.name)) }
         (tabs(STATUSES.map(|it| (it, link(&outbox.name, it, &[]), it == status))))
         (tabs(orders.map(|(it, name)| (name, link(&outbox.name, status, &[("order", it)]), it == order))))
         @if status == "SENT" {
@@ -75,4 +78,23 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (command(visit, &["status"]))
     };
     Ok(frame::page(visit, visit.say("Events", "事件"), &content))
+}
+
+/// The groups that the sampler last found; a process that does not sample this outbox shows none.
+fn stuck_events(visit: &Visit<'_>, outbox: &str) -> Markup {
+    let found = lock(&visit.site.dashboard.stuck).get(outbox).cloned().unwrap_or_default();
+    let rows = found.shown().iter().map(|group| {
+        [
+            Mood::Bad.mark(html! { (group.count) @if found.truncated { "+" } }),
+            text(group.target.as_deref()),
+            text(span(group.age.as_secs_f64()).as_str()),
+            event_link(visit, group.example.as_deref()),
+            text(group.error.as_str()),
+        ]
+    });
+    let headings = visit.say(
+        ["Stuck events", "Destination", "Oldest", "Example", "Last error"],
+        ["滞留的事件", "目的地", "最早", "示例", "最近的错误"],
+    );
+    table(headings, rows)
 }

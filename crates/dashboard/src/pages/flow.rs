@@ -1,6 +1,6 @@
 //! Who does the work: processes, destinations, queues, and in ordered mode partitions and what is held up.
 
-use consign::metrics::catalog::{ACCEPTING, INBOX_OPEN, QUEUE_CONSUMERS, QUEUE_MESSAGES};
+use consign::metrics::catalog::{ACCEPTING, FAILING_EVENTS, INBOX_OPEN, QUEUE_CONSUMERS, QUEUE_MESSAGES};
 use consign_config::OutboxConfig;
 use consign_core::relay::Order;
 use maud::{Markup, html};
@@ -33,7 +33,11 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         [text(process.name.as_str()), text(process.command.as_str()), text(process.version.as_str()), state]
     });
     let destinations = config.destinations.keys().map(|name| {
+        let failing = figures.sum(FAILING_EVENTS, &[name.as_str()]).unwrap_or_default();
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
+            _ if failing > 0.0 => Mood::Bad.mark(html! {
+                a href=(visit.link("events", &[])) { (visit.say("failing events: ", "发送失败的事件：")) (grouped(failing)) }
+            }),
             Some(1.0..) => Mood::Good.mark(visit.say("takes messages", "正在接收")),
             Some(_) => Mood::Bad.mark(visit.say("takes nothing", "不接收")),
             None => {

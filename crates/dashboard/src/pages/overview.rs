@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 
 use consign::metrics::catalog::{
     ACCEPTING, BLOCKED_AGGREGATES, DELIVERIES, DELIVERY_DELAY, DISCREPANCIES, EFFECTS_OPEN, EVENTS,
-    FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES, QUEUE_CONSUMERS,
-    QUEUE_MESSAGES,
+    FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES,
+    QUEUE_CONSUMERS, QUEUE_MESSAGES, UNROUTED_EVENTS,
 };
 use hyper::StatusCode;
 use maud::{Markup, html};
@@ -59,6 +59,8 @@ fn needs(visit: &Visit<'_>, figures: &Figures) -> BTreeMap<(Mood, String), (&'st
     let rules = [
         (Bad, OLDEST_PENDING, &[][..], late, "events", "its oldest event has waited for ", "最早的事件已等待 "),
         (Bad, ACCEPTING, &[], none, "flow", "the destination takes nothing", "目的地不接收消息"),
+        (Bad, FAILING_EVENTS, &[], any, "events", "failing events: ", "发送失败的事件："),
+        (Bad, UNROUTED_EVENTS, &[], any, "events", "events without a route: ", "没有路由的事件："),
         (Bad, QUEUE_CONSUMERS, &[], none, "flow", "nobody reads its queue", "队列没有消费者"),
         (Bad, FREE_PARTITIONS, &[], any, "flow", "partitions without a relay: ", "没有 relay 的分区："),
         (Bad, BLOCKED_AGGREGATES, &[], any, "flow", "aggregates behind a dead event: ", "被死信阻塞的聚合："),

@@ -12,6 +12,8 @@ use consign_output::Payload;
 use consign_store::record::{DeadDeliveryRecord, DeadEvent};
 use serde_json::{Map, Value, json};
 
+use crate::reach;
+
 /// The name of a dead letter on the command line.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum LetterId {
@@ -107,6 +109,18 @@ impl FromStr for LetterId {
 }
 
 impl Letter {
+    /// The letter of an event. Where the row names no destination, it gets the one that the routes give it.
+    pub(crate) fn of_event(
+        config: &Config,
+        id: LetterId,
+        outbox: &OutboxConfig,
+        mut event: DeadEvent,
+    ) -> Self {
+        let routed = || reach::destination(config, &event.event_type, None).ok().map(|name| name.to_string());
+        event.destination = event.destination.take().or_else(routed);
+        Self::Event { id, outbox: outbox.name.clone(), event }
+    }
+
     pub fn id(&self) -> LetterId {
         match self {
             Self::Event { id, .. } => id.clone(),
@@ -153,7 +167,7 @@ impl Letter {
         }
     }
 
-    /// Where it did not get: the destination that the event names, or the consumer.
+    /// The event's destination, or the delivery's consumer.
     pub fn addressee(&self) -> Option<&str> {
         match self {
             Self::Event { event, .. } => event.destination.as_deref(),

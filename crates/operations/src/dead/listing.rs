@@ -136,7 +136,7 @@ impl Filters {
         for outbox in &config.outboxes {
             for event in store.outbox(outbox)?.dead(&filter).await? {
                 let id = LetterId::of_event(config, outbox, &event.event_id);
-                letters.push(Letter::Event { id, outbox: outbox.name.clone(), event });
+                letters.push(Letter::of_event(config, id, outbox, event));
             }
         }
         Ok(letters)

@@ -3,6 +3,7 @@
 use consign_broker::embedded::Look;
 use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
+use consign_store::diagnostic::counted;
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
 use super::Contents;
@@ -87,7 +88,7 @@ pub fn broker(
         };
         lines.gap("how its attempts ended", reason, why);
     }
-    standing(lines, (Handoff::Broker, destination), traced, copies == Copies::Out);
+    standing(lines, (Handoff::Broker, destination), traced, known, copies == Copies::Out);
     match traced.status.as_str() {
         "SENT" => Copies::Out,
         "SENDING" if copies == Copies::None => Copies::Perhaps,
@@ -96,30 +97,42 @@ pub fn broker(
     }
 }
 
-/// What became of the attempts to publish an event, the newest first.
+/// What became of the attempts to publish an event, the newest first. Consecutive attempts that failed in the same way share
+/// one line, which has the time of the last one.
 pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAttempt]) -> Copies {
     let here = (Handoff::Broker, destination);
     let mut copies = Copies::None;
-    for attempt in attempts.iter().rev() {
+    let same_failure = |one: &TracedAttempt, next: &TracedAttempt| {
+        one.outcome != "confirmed"
+            && (&one.relay, &one.outcome, &one.detail) == (&next.relay, &next.outcome, &next.detail)
+    };
+    for run in attempts.chunk_by(same_failure).rev() {
+        let attempt = &run[0];
         let (relay, at) = (&attempt.relay, attempt.recorded_at.as_ref());
+        let times = if run.len() > 1 { format!(" ({} times)", run.len()) } else { String::new() };
         if attempt.outcome == "confirmed" {
             let after = attempt.took.map(|took| format!(" {} ms after its claim", took.as_millis()));
             let text = format!("it was confirmed to {relay}{}", after.unwrap_or_default());
             lines.fact(here, Evidence::Proved, at, text);
             copies = Copies::Out;
         } else if may_have_arrived(attempt) {
-            let why = attempt.detail.as_deref().unwrap_or(&attempt.outcome);
-            let text = format!("{relay} got no answer, and a copy may be out: {why}");
+            let why = without_marker(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
+            let text = format!("{relay} has no confirmation{times}, so a copy may have arrived: {why}");
             lines.fact(here, Evidence::Inferred, at, text);
             let what = format!("whether the copy of {relay} arrived");
             lines.gap(what, Reason::Unaskable, "a broker cannot be asked for one copy");
             copies = if copies == Copies::Out { copies } else { Copies::Perhaps };
         } else {
             let why = attempt.detail.as_deref().unwrap_or("no reason was given");
-            lines.fact(here, Evidence::Recorded, at, format!("{relay}: {}: {why}", attempt.outcome));
+            lines.fact(here, Evidence::Recorded, at, format!("{relay}: {}{times}: {why}", attempt.outcome));
         }
     }
     copies
+}
+
+/// A stored error without the word that marks an unknown outcome, which the line about the attempt spells out.
+fn without_marker(error: &str) -> String {
+    error.replacen("unknown: ", "", 1)
 }
 
 /// A publish without an answer says so in its words; one whose lease ended, or whose settlement came too late, may have been made.
@@ -129,10 +142,23 @@ fn may_have_arrived(attempt: &TracedAttempt) -> bool {
 }
 
 /// What the row's status adds to its attempts.
-fn standing(lines: &mut Lines<'_>, here: (Handoff, &str), traced: &TracedEvent, confirmed: bool) {
-    let because = traced.last_error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
-    let tries =
-        if traced.attempts == 1 { "1 attempt".into() } else { format!("{} attempts", traced.attempts) };
+fn standing(
+    lines: &mut Lines<'_>,
+    here: (Handoff, &str),
+    traced: &TracedEvent,
+    logged: &[TracedAttempt],
+    confirmed: bool,
+) {
+    let last_logged = logged.first().and_then(|attempt| attempt.detail.as_ref());
+    let error = traced.last_error.as_ref().filter(|error| Some(*error) != last_logged);
+    let because = error.map(|error| format!(": {}", without_marker(error))).unwrap_or_default();
+    // Failures that were not the event's fault are logged, but not counted.
+    let tries = match (traced.attempts, logged.len()) {
+        (0, _) => String::new(),
+        (tries, logged) if logged > tries as usize => format!(" after {}", counted(tries, "counted attempt")),
+        (tries, _) => format!(" after {}", counted(tries, "attempt")),
+    };
+    let is_untouched = traced.attempts == 0 && logged.is_empty() && traced.last_error.is_none();
     let due = traced.available_at.as_ref();
     let (evidence, at, text) = match traced.status.as_str() {
         "SENT" if confirmed => return,
@@ -141,13 +167,14 @@ fn standing(lines: &mut Lines<'_>, here: (Handoff, &str), traced: &TracedEvent, 
             (Evidence::Recorded, traced.sent_at.as_ref(), text.into())
         }
         "NEW" if confirmed => (Evidence::Missing, due, "it waits to be published again".into()),
-        "NEW" if traced.attempts == 0 => (
+        "NEW" if is_untouched => (
             Evidence::Missing,
             due,
             "no relay has taken it yet, as far as its row tells; it is due at that time".into(),
         ),
         "NEW" => {
-            let text = format!("it waits for its next attempt, due at that time, after {tries}{because}");
+            let comma = if tries.is_empty() { "" } else { "," };
+            let text = format!("it waits for its next attempt, due at that time{comma}{tries}{because}");
             (Evidence::Missing, due, text)
         }
         "SENDING" => {
@@ -155,7 +182,7 @@ fn standing(lines: &mut Lines<'_>, here: (Handoff, &str), traced: &TracedEvent, 
             (Evidence::Missing, traced.locked_until.as_ref(), text.into())
         }
         "DEAD" => {
-            let text = format!("it was given up after {tries}{because}; see `consign dead list`");
+            let text = format!("it was given up{tries}{because}; see `consign dead list`");
             (Evidence::Missing, None, text)
         }
         "DISCARDED" => {

@@ -15,10 +15,12 @@ use crate::places::Answer;
 /// Of a body, so many characters are shown.
 const BODY_SHOWN: usize = 200;
 
+/// `status` is that of the event's row, unless the row was deleted.
 pub fn tell(
     lines: &mut Lines<'_>,
     config: &Config,
     (id, destination): (&str, &str),
+    status: Option<&str>,
     records: &Answer<EffectRecords>,
     contents: Contents,
 ) {
@@ -60,11 +62,17 @@ pub fn tell(
             lines.fact(here, evidence, None, format!("it {}", Open::doubled(result).text));
         }
     }
-    match records.doubt(id).and_then(|_| Open::doubtful(config, &records.doubts[id])) {
+    match records.doubt(id).and_then(|_| Open::doubtful(config, &records.doubts[id], status)) {
         Some(open) => {
-            lines.unknown(here, Reason::Doubtful, &format!("under the key {} it {}", open.key, open.text));
+            let text = if lines.mention(&open.text) { "may have been done: see above" } else { &open.text };
+            lines.unknown(here, Reason::Doubtful, &format!("under the key {} it {text}", open.key));
         }
         None if records.results.contains_key(id) => {}
-        None => lines.fact(here, Evidence::Missing, None, "neither an answer nor a doubt is recorded"),
+        None => lines.fact(
+            here,
+            Evidence::Missing,
+            None,
+            "the call has no result yet, and no request is in doubt",
+        ),
     }
 }

@@ -159,7 +159,7 @@ impl Reason {
             }
             Self::DeadLetterQueue => "look into the queue of the dead letters",
             Self::Unaskable => "a copy does no harm, since consumers know it by its id and its key",
-            Self::Doubtful => "the provider knows",
+            Self::Doubtful => "ask the provider about that key",
             Self::NotSearched => "trace the event's id, or create an index on the column",
         }
     }
@@ -209,12 +209,17 @@ impl Report {
             }
             let gaps = self.unknown.iter().filter(|gap| gap.event == *event);
             let _ = write!(text, "{}\n{table}", printable(event));
-            for Gap { what, reason, why, .. } in gaps {
-                let (what, why) = (printable(what), printable(why));
-                let _ = writeln!(text, "not known: {what}: {why}; {}", reason.way_out());
+            for gap in gaps {
+                let _ = writeln!(text, "not known: {}", printable(&self.sentence(gap)));
             }
         }
         text
+    }
+
+    /// What is not known, why, and how to find out. A reason that a line of the table already gives is not repeated.
+    pub fn sentence(&self, gap: &Gap) -> String {
+        let is_given = self.facts.iter().any(|fact| fact.event == gap.event && fact.text == gap.why);
+        format!("{}: {}; {}", gap.what, if is_given { "see above" } else { &gap.why }, gap.reason.way_out())
     }
 }
 
@@ -260,8 +265,15 @@ impl<'r> Lines<'r> {
 
     /// Something beside the steps that nobody can tell.
     pub fn gap(&mut self, what: impl Into<String>, reason: Reason, why: impl Into<String>) {
-        let event = self.event.clone();
-        self.report.unknown.push(Gap { event, what: what.into(), reason, why: why.into() });
+        let gap = Gap { event: self.event.clone(), what: what.into(), reason, why: why.into() };
+        if !self.report.unknown.contains(&gap) {
+            self.report.unknown.push(gap);
+        }
+    }
+
+    /// Whether a line about this event contains `text`.
+    pub fn mention(&self, text: &str) -> bool {
+        self.report.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(text))
     }
 }
 

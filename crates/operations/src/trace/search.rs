@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use consign_config::OutboxConfig;
 use consign_core::event::EventId;
+use consign_store::diagnostic::counted;
 use consign_store::retention::OnSent;
 use consign_store::trace::{Searched, Sought, TracedKey};
 use futures_util::future::join_all;
@@ -121,6 +122,7 @@ async fn forgotten(tracer: Tracer<'_>, report: &mut Report, id: &EventId) -> boo
                 &mut lines,
                 config,
                 (id.as_str(), &destination),
+                None,
                 &Ok(records),
                 tracer.contents,
             );
@@ -233,5 +235,5 @@ fn deletion(outbox: &OutboxConfig) -> String {
 }
 
 fn days(span: Duration) -> String {
-    format!("{} days", span.as_secs().div_ceil(86_400))
+    counted(span.as_secs().div_ceil(86_400), "day")
 }

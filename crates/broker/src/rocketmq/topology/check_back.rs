@@ -70,15 +70,20 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, transactions: &Tran
     }
     findings.extend(kept(&subject, settings, transactions.longest));
     findings.extend(found(&subject, settings, transactions.send_again));
-    if settings.flag("rejectTransactionMessage") == Some(true) {
-        findings.push(Finding::error(
+    findings.extend(refused(broker, settings));
+    findings
+}
+
+/// An error when the broker takes no half messages at all.
+pub(super) fn refused(broker: &str, settings: &BrokerSettings) -> Option<Finding> {
+    (settings.flag("rejectTransactionMessage") == Some(true)).then(|| {
+        Finding::error(
             "transactions-refused",
-            subject,
+            format!("broker {broker:?}"),
             "rejectTransactionMessage is on: the broker refuses every half message",
             "set rejectTransactionMessage=false at the broker",
-        ));
-    }
-    findings
+        )
+    })
 }
 
 fn length(subject: &str, budget: &Budget, longest: Duration) -> Finding {

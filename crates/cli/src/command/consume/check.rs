@@ -11,6 +11,7 @@ use consign_core::route::DestinationName;
 use consign_output::{self as output, Exit};
 use consign_store::Inbox;
 use consign_store::demand::MarkerDemand;
+use consign_store::diagnostic::counted;
 use consign_store::mapping::{ComparisonColumn, Identifier};
 use serde_json::{Value, json};
 
@@ -223,7 +224,8 @@ fn print(lines: &[Line], json: bool) -> anyhow::Result<()> {
             output::print(format!("         fix: {}\n", output::printable(&finding.fix)))?;
         }
     }
-    output::print(format!("{errors} errors, {} warnings\n", findings().count() - errors))?;
+    let warnings = findings().count() - errors;
+    output::print(format!("{}, {}\n", counted(errors, "error"), counted(warnings, "warning")))?;
     Ok(())
 }
 

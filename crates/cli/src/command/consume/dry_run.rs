@@ -9,6 +9,7 @@ use consign_config::{Config, ConsumerConfig};
 use consign_core::delivery::Message;
 use consign_operations::rehearsal::{Report, rehearse};
 use consign_output::{self as output, Exit};
+use consign_store::diagnostic::counted;
 use serde_json::{Value, json};
 
 /// The parts of the message that are not in the file.
@@ -110,9 +111,9 @@ fn print(report: &Report<'_>, json: bool) -> anyhow::Result<()> {
     }
     for (index, ran) in report.ran.iter().enumerate() {
         output::print(format!(
-            "statement {} matched {} rows, expected {}\n",
+            "statement {} matched {}, expected {}\n",
             index + 1,
-            ran.rows,
+            counted(ran.rows, "row"),
             ran.expected
         ))?;
     }

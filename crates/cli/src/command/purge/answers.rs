@@ -3,6 +3,7 @@
 use consign::once::{Forgotten, Once};
 use consign_config::{Config, parts};
 use consign_output::{self as output, Exit, Progress};
+use consign_store::diagnostic::counted;
 use serde_json::json;
 
 use super::Arguments;
@@ -32,7 +33,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit>
         )?;
     } else {
         let verb = if arguments.yes { "purged" } else { "--yes would purge" };
-        output::print(format!("{verb} {answers} answers and {markers} markers\n"))?;
+        output::print(format!("{verb} {} and {}\n", counted(answers, "answer"), counted(markers, "marker")))?;
     }
     Ok(if finished { Exit::Fine } else { Exit::Failed })
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use consign::once::{Once, OnceSettings};
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use consign_store::diagnostic::counted;
 use consign_store::{Database, Outbox};
 
 use crate::Config;
@@ -29,7 +30,7 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
     let found = doubled.into_iter().filter(|(_, count)| *count > 0);
     Ok(found
         .map(|(name, count)| {
-            Finding::error("effect-doubled", name, format!("did {count} effects twice"), fix)
+            Finding::error("effect-doubled", name, format!("did {} twice", counted(count, "effect")), fix)
         })
         .collect())
 }
@@ -40,7 +41,11 @@ pub async fn of_api(database: &Database, settings: OnceSettings) -> Result<Findi
         Ok(old) => Ok(Finding::fine(
             "api",
             TABLE,
-            format!("{} answers and {} markers wait for their purge", old.answers, old.markers),
+            format!(
+                "{} and {} wait for their purge",
+                counted(old.answers, "answer"),
+                counted(old.markers, "marker")
+            ),
         )),
         Err(error) => missing(TABLE, error),
     }

@@ -261,3 +261,22 @@ fn a_queue_proves_what_it_shows_and_else_leaves_it_open() {
         assert!(report.facts[0].text.contains(words), "{words}: {report:?}");
     }
 }
+
+#[test]
+fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
+    const ERROR: &str = "unknown: the provider answered 500";
+    let event = TracedEvent { last_error: Some(ERROR.into()), ..row("NEW", 0) };
+    let texts = |log| {
+        let (_, gaps, report) = told(|lines| _ = broker(lines, "main", &event, &Ok(Some(log))));
+        (report.facts.into_iter().map(|fact| fact.text).collect::<Vec<_>>(), gaps.len())
+    };
+
+    let (logged, gaps) = texts(vec![attempt("released", Some(ERROR)); 6]);
+    let (unlogged, _) = texts(Vec::new());
+
+    let attempts =
+        "relay-1 has no confirmation (6 times), so a copy may have arrived: the provider answered 500";
+    assert_eq!(logged, [attempts, "it waits for its next attempt, due at that time"]);
+    assert_eq!(gaps, 1);
+    assert_eq!(unlogged, ["it waits for its next attempt, due at that time: the provider answered 500"]);
+}

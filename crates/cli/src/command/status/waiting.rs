@@ -1,0 +1,81 @@
+//! The part of `consign status` that groups stuck events and parked messages by their last error.
+
+use std::time::Duration;
+
+use consign_config::parts::Store;
+use consign_config::{Config, OutboxConfig, topology};
+use consign_core::ports::StoreError;
+use consign_core::route::DestinationName;
+use consign_operations::stuck::{self, Cause, Groups, SAMPLED_MAX};
+use consign_store::diagnostic::counted;
+use serde_json::{Value, json};
+
+/// How long a destination has to accept a connection.
+const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+
+/// The groups of one outbox.
+pub async fn events(
+    config: &Config,
+    store: &Store,
+    outbox: &OutboxConfig,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<Vec<Value>> {
+    let found = stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await;
+    let mut found = noted(found, &format!("outbox {:?}", outbox.name), notes)?;
+    // A relay claims nothing while all its destinations are down, so no row records that error.
+    for group in found.groups.iter_mut().filter(|group| group.cause == Cause::Unclaimed) {
+        let name = DestinationName::new(group.target.as_deref().unwrap_or_default());
+        let why = match tokio::time::timeout(CONNECT_WITHIN, topology::unreachable(config, &name)).await {
+            Ok(Some(error)) => format!("the destination is unreachable from here: {error}"),
+            Ok(None) => "no relay is running, or the relays are behind".into(),
+            Err(_) => format!("the destination did not answer within {} s", CONNECT_WITHIN.as_secs()),
+        };
+        group.error = format!("{}; {why}", group.error);
+    }
+    let mut documents = documents(&found, "destination");
+    for document in &mut documents {
+        document["outbox"] = outbox.name.as_str().into();
+    }
+    Ok(documents)
+}
+
+/// The groups of all consumers.
+pub async fn messages(config: &Config, store: &Store, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
+    let found = stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await;
+    Ok(documents(&noted(found, "inbox", notes)?, "consumer"))
+}
+
+/// Adds a note for whatever the displayed groups leave out.
+fn noted(
+    found: Result<Groups, StoreError>,
+    subject: &str,
+    notes: &mut Vec<String>,
+) -> Result<Groups, StoreError> {
+    let found = match found {
+        Err(StoreError::Contended(_)) => {
+            notes.extend(super::gave_up(subject, &["the last errors"]));
+            return Ok(Groups::default());
+        }
+        found => found?,
+    };
+    if found.truncated && !found.groups.is_empty() {
+        notes.push(format!(
+            "{subject}: more than {SAMPLED_MAX} rows wait, so the counts by error are lower bounds"
+        ));
+    }
+    if let hidden @ 1.. = found.groups.len() - found.shown().len() {
+        notes.push(format!("{subject}: {} not shown", counted(hidden, "further error")));
+    }
+    Ok(found)
+}
+
+fn documents(found: &Groups, target: &str) -> Vec<Value> {
+    let documents = found.shown().iter().map(|group| {
+        json!({
+            target: group.target, "cause": group.cause.word(), "count": group.count,
+            "oldest_seconds": group.age.as_secs_f64(), "example": group.example, "error": group.error,
+            "truncated": found.truncated,
+        })
+    });
+    documents.collect()
+}

@@ -1,0 +1,52 @@
+//! A value of the wrong type is reported in TOML's terms, at every key.
+
+use super::*;
+use crate::shape::Shape;
+
+/// For every key under `shape`, a document that gives it `value`.
+fn documents(shape: &Shape, value: &str) -> Vec<String> {
+    let inner = match shape {
+        Shape::Value => Vec::new(),
+        Shape::List(entry) => documents(entry, value).iter().map(|item| format!("[{item}]")).collect(),
+        Shape::Named(entry) => {
+            documents(entry, value).iter().map(|item| format!("{{ a = {item} }}")).collect()
+        }
+        Shape::Table(keys) => keys
+            .iter()
+            .flat_map(|(key, shape)| {
+                documents(shape, value).into_iter().map(move |it| format!("{{ {key} = {it} }}"))
+            })
+            .collect(),
+        Shape::Typed(types) => types
+            .iter()
+            .flat_map(|(kind, shape)| {
+                let typed = move |table: String| table.replacen('{', &format!("{{ type = \"{kind}\","), 1);
+                documents(shape, value).into_iter().map(typed)
+            })
+            .collect(),
+    };
+    inner.into_iter().chain([value.to_owned()]).collect()
+}
+
+#[test]
+fn no_error_names_a_rust_type() {
+    const RUST: [&str; 10] =
+        ["Raw", "struct", "enum", "sequence,", "a map", "u16", "u32", "u64", "i64", "f64"];
+    let (mut wrong, mut leaks) = (0, Vec::new());
+    for value in ["\"shop\"", "-1.5", "[true]"] {
+        for table in documents(&Shape::of_config(), value) {
+            let Some(text) = table.strip_prefix('{').and_then(|table| table.strip_suffix('}')) else {
+                continue;
+            };
+            let Err(error) = Config::read("c.toml", text, Path::new(""), &Environment::default()) else {
+                continue;
+            };
+            let error = error.to_string();
+            wrong += usize::from(error.contains("wrong type"));
+            leaks.extend(RUST.iter().any(|word| error.contains(word)).then_some(error));
+        }
+    }
+
+    assert_eq!(leaks, [""; 0]);
+    assert!(wrong > 300, "{wrong}");
+}

@@ -1,0 +1,195 @@
+//! Events and messages that are stuck, grouped by their last error. `status`, `doctor`, the metrics and the dashboard all read
+//! these groups, so they cannot disagree.
+//!
+//! - `pattern`: which errors count as the same.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use consign_config::Config;
+use consign_core::ports::{ParkReason, StoreError};
+use consign_core::route::NoRoute;
+use consign_store::status::{Due, WaitingEvent, WaitingEvents};
+use consign_store::{Inbox, Outbox};
+
+use crate::reach;
+
+mod pattern;
+
+/// Commands read at most this many rows of each kind: see [`Outbox::waiting`] and [`Inbox::parked_messages`].
+pub const SAMPLED_MAX: u32 = 10_000;
+/// At most this many groups of one outbox, or of the inbox, are displayed.
+pub const GROUPS_SHOWN: usize = 20;
+/// Waiting without an error counts as stuck after this long, and `doctor` calls a failure an error after this long.
+pub const GRACE: Duration = Duration::from_secs(30);
+/// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
+const POSTPONED_MAX: Duration = Duration::from_hours(1);
+/// How the reasons begin that a relay stores when it puts an event back although nothing failed.
+const NO_FAILURES: [&str; 5] = [
+    "an earlier event of its aggregate",
+    "the destination is slow",
+    "one suspect at a time",
+    "other outboxes use all of its concurrency",
+    "too little of the lease was left",
+];
+const NO_ERROR_COLUMN: &str = "the table has no column last_error";
+
+/// Why the members of a group wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Cause {
+    /// No route matches the event, or it names a destination that is not configured.
+    NoRoute,
+    /// The last attempt failed.
+    Failed,
+    /// The message failed while no other message succeeded, so its attempts do not count yet.
+    Held,
+    /// The event is due, and no relay claims it.
+    Unclaimed,
+    /// Nothing failed, but it has long waited for its turn.
+    Queued,
+    /// The event is not due, and its table does not record whether it failed.
+    Unrecorded,
+}
+
+impl Cause {
+    /// Its name in JSON.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::NoRoute => "no_route",
+            Self::Failed => "failed",
+            Self::Held => "held",
+            Self::Unclaimed => "unclaimed",
+            Self::Queued => "queued",
+            Self::Unrecorded => "unrecorded",
+        }
+    }
+}
+
+/// Events or messages that wait for the same reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Group {
+    /// The events' destination or the messages' consumer; `None` for events without a route.
+    pub target: Option<String>,
+    pub cause: Cause,
+    /// The error of the oldest member.
+    pub error: String,
+    pub count: u64,
+    /// The age of the oldest member.
+    pub age: Duration,
+    /// An id for `consign trace`: that of the oldest member that has one.
+    pub example: Option<String>,
+}
+
+/// The groups among a bounded sample of rows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Groups {
+    /// Ordered by cause, then the oldest first.
+    pub groups: Vec<Group>,
+    /// More rows may wait than were read, so the counts are lower bounds.
+    pub truncated: bool,
+}
+
+impl Groups {
+    /// The number of members with this cause and target.
+    pub fn count(&self, cause: Cause, target: Option<&str>) -> u64 {
+        let groups =
+            self.groups.iter().filter(|group| group.cause == cause && group.target.as_deref() == target);
+        groups.map(|group| group.count).sum()
+    }
+
+    /// The first [`GROUPS_SHOWN`] groups.
+    pub fn shown(&self) -> &[Group] {
+        &self.groups[..self.groups.len().min(GROUPS_SHOWN)]
+    }
+
+    /// Merges groups of one member each.
+    fn of(mut members: Vec<Group>, truncated: bool) -> Self {
+        members.sort_by_key(|member| std::cmp::Reverse(member.age));
+        let mut groups = BTreeMap::<_, Group>::new();
+        for member in members {
+            let pattern = pattern::of(&member.error, member.example.as_deref());
+            if let Some(group) = groups.get_mut(&(member.cause, member.target.clone(), pattern.clone())) {
+                group.count += 1;
+                group.example = group.example.take().or(member.example);
+            } else {
+                groups.insert((member.cause, member.target.clone(), pattern), member);
+            }
+        }
+        let mut groups: Vec<Group> = groups.into_values().collect();
+        groups.sort_by_key(|group| (group.cause, std::cmp::Reverse(group.age)));
+        Self { groups, truncated }
+    }
+}
+
+/// The stuck events of an outbox, among `limit` rows of each kind.
+pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Groups, StoreError> {
+    let WaitingEvents { events, truncated, keeps_errors, .. } = outbox.waiting(limit).await?;
+    let members = events.into_iter().filter_map(|event| stuck_event(config, event, keeps_errors));
+    Ok(Groups::of(members.collect(), truncated))
+}
+
+/// The parked messages of all consumers, among `limit` of each consumer.
+pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
+    let messages = inbox.parked_messages(limit).await?;
+    let truncated =
+        messages.chunk_by(|one, next| one.consumer == next.consumer).any(|own| own.len() >= limit as usize);
+    let members = messages.into_iter().filter_map(|message| {
+        let (cause, error) = match message.reason {
+            ParkReason::Retry => (Cause::Failed, message.detail),
+            ParkReason::Held => (Cause::Held, message.detail),
+            ParkReason::Gap => (Cause::Queued, message.detail),
+            ParkReason::Requeued if message.age < GRACE => return None,
+            ParkReason::Requeued => (Cause::Queued, "requeued, and no consumer has taken it yet".into()),
+        };
+        let (target, age, example) = (Some(message.consumer), message.age, message.trace_id);
+        Some(Group { target, cause, error, count: 1, age, example })
+    });
+    Ok(Groups::of(members.collect(), truncated))
+}
+
+/// `None` for an event that is on its way, or that its producer has scheduled.
+fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Option<Group> {
+    let route = reach::destination(config, &event.event_type, event.destination.as_deref());
+    // What a relay stores whose routes differ from this config's, as before a reload.
+    let no_rule = NoRoute::NoRule { event_type: event.event_type.clone() }.to_string();
+    let overdue = match event.due {
+        Due::Since(overdue) if !event.leased => Some(overdue).filter(|overdue| *overdue >= GRACE),
+        Due::Since(_) | Due::In(_) => None,
+    };
+    let mut age = event.age;
+    let (cause, error) = match (&route, event.last_error) {
+        (_, Some(error)) if error == no_rule => (Cause::NoRoute, error),
+        // The outbox beside a service that only consumes may belong to a relay with another config.
+        (Err(no_route), error) if config.produces() || error.is_none() && overdue.is_some() => {
+            (Cause::NoRoute, no_route.to_string())
+        }
+        (_, Some(error)) if NO_FAILURES.iter().any(|reason| error.starts_with(reason)) => {
+            (age >= GRACE).then_some((Cause::Queued, error))?
+        }
+        (_, Some(error)) => (Cause::Failed, error),
+        (_, None) if event.tried && !keeps_errors => (
+            Cause::Failed,
+            format!("an attempt failed, and only the relay's log has the error: {NO_ERROR_COLUMN}"),
+        ),
+        (_, None) if !keeps_errors && matches!(event.due, Due::In(wait) if wait <= POSTPONED_MAX) => {
+            let error = format!(
+                "postponed by a relay after a failure, or scheduled by its producer: {NO_ERROR_COLUMN}"
+            );
+            (age >= GRACE).then_some((Cause::Unrecorded, error))?
+        }
+        (_, None) => {
+            age = overdue?;
+            let error = if event.claimed {
+                "its lease has expired, and no relay has taken it over"
+            } else {
+                "due, but no relay has claimed it"
+            };
+            (Cause::Unclaimed, error.into())
+        }
+    };
+    let target = route.ok().filter(|_| cause != Cause::NoRoute).map(|name| name.to_string());
+    Some(Group { target, cause, error, count: 1, age, example: Some(event.event_id) })
+}

@@ -1,0 +1,100 @@
+//! What is left of an error message without its ids and values. Errors with the same pattern form one group.
+
+/// A quoted text after one of these words names a part of the schema or the topology, and is kept.
+const NAMING: [&str; 8] =
+    ["column", "table", "constraint", "field", "type", "destination", "queue", "exchange"];
+/// A number of three digits after one of these words is an HTTP status.
+const ANSWERING: [&str; 3] = ["answered", "status", "http"];
+
+/// The pattern of `error`, which is about the event or message `id`.
+pub fn of(error: &str, id: Option<&str>) -> String {
+    let (mut pattern, mut rest, mut previous) = (String::new(), error, "");
+    let follows =
+        |previous: &str, words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(previous));
+    while let Some(first) = rest.chars().next() {
+        let length = match first {
+            '"' | '\'' | '`' => quoted_length(rest, first),
+            _ if first.is_alphanumeric() => word_length(rest),
+            // The sign of a number.
+            '-' if rest[1..].starts_with(|next: char| next.is_ascii_digit()) => 1 + word_length(&rest[1..]),
+            _ => {
+                pattern.push(first);
+                rest = &rest[first.len_utf8()..];
+                continue;
+            }
+        };
+        let token;
+        (token, rest) = rest.split_at(length);
+        if token.len() == 3
+            && token.bytes().all(|byte| byte.is_ascii_digit())
+            && follows(previous, &ANSWERING)
+        {
+            // The response body follows, which may differ in any way.
+            return pattern + token;
+        }
+        let is_value = if first.is_alphanumeric() {
+            Some(token) == id || token.contains(|letter: char| letter.is_numeric() || ":@=".contains(letter))
+        } else {
+            !follows(previous, &NAMING)
+        };
+        pattern.push_str(if is_value { "?" } else { token });
+        previous = token;
+    }
+    pattern
+}
+
+/// Up to the closing quote, or to the end of a text that was cut.
+fn quoted_length(text: &str, quote: char) -> usize {
+    let mut characters = text.char_indices().skip(1);
+    while let Some((at, character)) = characters.next() {
+        // A quote before a letter is an apostrophe: MySQL does not escape the values that it quotes.
+        if character == quote && !text[at + 1..].starts_with(char::is_alphanumeric) {
+            return at + 1;
+        }
+        if character == '\\' {
+            characters.next();
+        }
+    }
+    text.len()
+}
+
+/// Punctuation belongs to a word only between its letters, as in `order:42:paid`.
+fn word_length(text: &str) -> usize {
+    let end = text.find(|character: char| !character.is_alphanumeric() && !"_-.:@=/+'".contains(character));
+    text[..end.unwrap_or(text.len())].trim_end_matches(|last: char| !last.is_alphanumeric()).len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_that_differ_only_by_an_id_or_a_value_have_one_pattern() {
+        for (one, other) in [
+            (
+                r#"unroutable: 312 NO_ROUTE (route key "user.ada")"#,
+                r#"unroutable: 312 NO_ROUTE (route key "a\"b")"#,
+            ),
+            ("Duplicate entry 'O'Brien' for key 'name'", "Duplicate entry '7' for key 'name'"),
+            ("order:ab:paid waits for version 3", "order:42:paid waits for version 12"),
+            ("balance -1.50 of ada@example.com", "balance 20 of 0190a1b2-0000-7000-8000-0000000000ff"),
+            (r#"the provider answered 500: {"trace":"ab"}"#, "the provider answered 500: <html>"),
+            ("first isn't readable", "second isn't readable"),
+            ("Incorrect string value: '😀 and a text that was cut", "Incorrect string value: '订单"),
+        ] {
+            assert_eq!(of(one, Some("first")), of(other, Some("second")));
+        }
+    }
+
+    #[test]
+    fn errors_with_different_causes_have_different_patterns() {
+        for (one, other) in [
+            ("the provider answered 500", "the provider answered 403"),
+            ("Data too long for column 'name' at row 1", "Data too long for column 'city' at row 1"),
+            (r#"no route takes event type "OrderV1""#, r#"no route takes event type "OrderV2""#),
+            ("it doesn't exist", "it doesn't fit"),
+        ] {
+            assert_ne!(of(one, None), of(other, None));
+        }
+    }
+}
