@@ -94,7 +94,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, destination: main }
             exp_annotations:
-              summary: "shop: the broker of destination main is away or takes no messages"
+              summary: "shop: the broker or HTTP provider of destination main is unreachable, blocked or keeps failing"
               runbook: docs/operations/alerts.md#destinationclosed
       - { alertname: NoRelay, eval_time: 25m, exp_alerts: [] }
       - { alertname: DestinationClosed, eval_time: 35m, exp_alerts: [] }
@@ -314,7 +314,7 @@ tests:
               summary: "shop: check points comes to no end, so nobody would see a loss"
               runbook: docs/operations/alerts.md#reconcilelate
 
-  - name: a provider did an effect twice; a doubt is no news until its event is late or dead
+  - name: a provider did an effect twice; an in-doubt call is not a doubled effect
     interval: 1m
     input_series:
       - { series: 'consign_effects_open{job="shop",destination="refunds",kind="doubled"}', values: "0 0 1 1" }
@@ -328,3 +328,52 @@ tests:
             exp_annotations:
               summary: "shop: refunds did effects twice (1)"
               runbook: docs/operations/alerts.md#effectdoubled
+
+  - name: a provider that keeps failing alerts, and so do its in-doubt calls unless they are settled soon
+    interval: 1m
+    input_series:
+      - { series: 'consign_destination_accepting{job="shop",destination="refunds"}', values: "0x20 1x10" }
+      - { series: 'consign_effects_open{job="shop",outbox="outbox",destination="refunds",kind="doubtful"}', values: "3x20 0x10" }
+      - { series: 'consign_effects_open{job="shop",outbox="outbox",destination="sms",kind="doubtful"}', values: "1x9 0 1x9 0x10" }
+    alert_rule_test:
+      - alertname: DestinationClosed
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, destination: refunds }
+            exp_annotations:
+              summary: "shop: the broker or HTTP provider of destination refunds is unreachable, blocked or keeps failing"
+              runbook: docs/operations/alerts.md#destinationclosed
+      - { alertname: EffectsInDoubt, eval_time: 14m, exp_alerts: [] }
+      - alertname: EffectsInDoubt
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, outbox: outbox, destination: refunds }
+            exp_annotations:
+              summary: "shop: the outcome of calls to provider refunds is unknown (3)"
+              runbook: docs/operations/alerts.md#effectsindoubt
+      - { alertname: EffectsInDoubt, eval_time: 22m, exp_alerts: [] }
+
+  - name: a single event that keeps failing or has no route alerts, unless another process has its route
+    interval: 1m
+    input_series:
+      - { series: 'consign_outbox_failing_events{job="shop",instance="a",outbox="outbox",destination="refunds"}', values: "1x10 0x5" }
+      - { series: 'consign_outbox_failing_events{job="shop",instance="a",outbox="outbox",destination="main"}', values: "9 9 0x13" }
+      - { series: 'consign_outbox_unrouted_events{job="shop",instance="a",outbox="outbox"}', values: "1x15" }
+      - { series: 'consign_outbox_unrouted_events{job="shop",instance="b",outbox="outbox"}', values: "1x10 0x5" }
+    alert_rule_test:
+      - alertname: EventsFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, outbox: outbox, destination: refunds }
+            exp_annotations:
+              summary: "shop: events of outbox outbox fail at destination refunds (1)"
+              runbook: docs/operations/alerts.md#eventsfailing
+      - alertname: EventsWithoutRoute
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, outbox: outbox }
+            exp_annotations:
+              summary: "shop: no route matches some events of outbox outbox (1)"
+              runbook: docs/operations/alerts.md#eventswithoutroute
+      - { alertname: EventsFailing, eval_time: 12m, exp_alerts: [] }
+      - { alertname: EventsWithoutRoute, eval_time: 12m, exp_alerts: [] }

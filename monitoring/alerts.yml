@@ -56,7 +56,7 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.job }}: the broker of destination {{ $labels.destination }} is away or takes no messages"
+          summary: "{{ $labels.job }}: the broker or HTTP provider of destination {{ $labels.destination }} is unreachable, blocked or keeps failing"
           runbook: docs/operations/alerts.md#destinationclosed
 
       # The second half is as in NoRelay.
@@ -83,6 +83,24 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: no queue takes some messages for destination {{ $labels.destination }}"
           runbook: docs/operations/alerts.md#unroutable
+
+      # Whatever the error is. One failing event is enough, although it may be too little to open a circuit breaker.
+      - alert: EventsFailing
+        expr: max by (job, outbox, destination) (consign_outbox_failing_events) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: events of outbox {{ $labels.outbox }} fail at destination {{ $labels.destination }} ({{ $value }})"
+          runbook: docs/operations/alerts.md#eventsfailing
+
+      # `min`: during a deployment, an event that the routes of one process match is not stuck.
+      - alert: EventsWithoutRoute
+        expr: min by (job, outbox) (consign_outbox_unrouted_events) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: no route matches some events of outbox {{ $labels.outbox }} ({{ $value }})"
+          runbook: docs/operations/alerts.md#eventswithoutroute
 
       - alert: ForPeople
         expr: |
@@ -142,3 +160,12 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.destination }} did effects twice ({{ $value }})"
           runbook: docs/operations/alerts.md#effectdoubled
+
+      # A retry or a lookup settles most in-doubt calls within minutes.
+      - alert: EffectsInDoubt
+        expr: max by (job, outbox, destination) (consign_effects_open{kind="doubtful"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: the outcome of calls to provider {{ $labels.destination }} is unknown ({{ $value }})"
+          runbook: docs/operations/alerts.md#effectsindoubt
