@@ -3,6 +3,7 @@
 use consign_config::{ConfigArguments, topology};
 use consign_core::finding::Severity;
 use consign_output::Exit;
+use consign_store::diagnostic::counted;
 
 use crate::command::doctor;
 
@@ -10,7 +11,7 @@ use crate::command::doctor;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign topology check --config consign.toml\n  consign topology apply --config consign.toml\n  \
-                        consign topology check --json\n\nExit 3 when check finds errors."
+                        consign topology check --json\n\nExit 3 when check finds errors, 1 when apply refuses or fails."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -28,8 +29,12 @@ enum Action {
         json: bool,
     },
     /// Create the exchanges, queues and bindings of the config, or the topics and groups; existing ones that differ are
-    /// errors.
-    Apply,
+    /// errors. Creates nothing if `doctor` would report an error about the result.
+    Apply {
+        /// Create them despite such errors.
+        #[arg(long)]
+        force: bool,
+    },
 }
 
 /// Checks or applies.
@@ -42,7 +47,15 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             let errors = findings.iter().any(|finding| finding.severity == Severity::Error);
             Ok(if errors { Exit::Findings } else { Exit::Fine })
         }
-        Action::Apply => {
+        Action::Apply { force } => {
+            let errors = topology::errors_if_applied(&config).await?;
+            eprint!("{}", errors.iter().map(doctor::lines).collect::<String>());
+            anyhow::ensure!(
+                force || errors.is_empty(),
+                "nothing was created, because the topology has {}: correct the config, or add --force to create it \
+                 as it is",
+                counted(errors.len(), "error")
+            );
             topology::apply(&config).await?;
             Ok(Exit::Fine)
         }

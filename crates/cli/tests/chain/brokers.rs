@@ -1,6 +1,7 @@
 //! What the program advises about brokers, done as it says: the finding is provoked, its fix followed, and it is gone.
 
 mod advice;
+mod applying;
 mod embedded;
 mod queues;
 mod rabbitmq;
@@ -85,6 +86,11 @@ impl Site {
 
     fn apply(&self, text: &str) -> Ended {
         run(&["topology", "apply"], &self.config(text))
+    }
+
+    /// Applies a topology that has errors, as an earlier release or another tool may have.
+    fn force(&self, text: &str) -> Ended {
+        run(&["topology", "apply", "--force"], &self.config(text))
     }
 
     async fn channel(&self) -> Channel {

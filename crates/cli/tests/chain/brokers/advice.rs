@@ -67,7 +67,7 @@ impl Advice {
             failures.push(format!("{server} {} ({}): {what}: {seen}", self.code, self.says));
         };
         if !self.there.is_empty() {
-            let applied = site.apply(self.there);
+            let applied = site.force(self.there);
             if applied.code != 0 {
                 fail("what should be there cannot be made", applied.stderr);
             }

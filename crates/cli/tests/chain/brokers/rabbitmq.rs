@@ -152,7 +152,7 @@ async fn a_refused_topology_is_applied_after_the_fix() {
         ] {
             let site = Site::on(server);
 
-            let refused = site.apply(wrong);
+            let refused = site.force(wrong);
             let applied = site.apply(&right);
 
             assert!(refused.code == 1 && refused.stderr.contains(says), "{server}: {}", refused.stderr);

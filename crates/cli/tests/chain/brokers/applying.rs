@@ -1,0 +1,55 @@
+//! `topology apply` creates nothing that `doctor` would report as an error.
+
+use super::{Site, V3, V4};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topology_with_errors_is_refused_and_nothing_of_it_is_created() {
+    let bound = |kind: &str, key: &str| {
+        format!(
+            "exchange = {{ name = 'NAME-orders', type = '{kind}' }}\nqueue = [{{ name = 'NAME-tasks', bindings = ['{key}'] }}]"
+        )
+    };
+    let queue = |keys: &str| {
+        format!("exchange = {{ name = 'NAME-orders' }}\nqueue = [{{ name = 'NAME-tasks', {keys} }}]")
+    };
+    for (server, topology, code) in [
+        (V4, bound("headers", "CreditLimitReached"), "binding-key-ignored"),
+        (V3, bound("direct", "order.*"), "binding-pattern-literal"),
+        (V4, queue("type = 'classic', durable = false"), "queue-not-durable"),
+        (V4, queue("dead_letter_exchange = 'NAME-dead'"), "exchange-missing"),
+        // An error on this version of the broker only.
+        (
+            V3,
+            queue("type = 'classic', arguments = { x-queue-leader-locator = 'balanced' }"),
+            "queue-argument-unsupported",
+        ),
+    ] {
+        let site = Site::on(server);
+
+        let refused = site.apply(&topology);
+
+        assert!(
+            refused.code == 1 && refused.stderr.contains(&format!("[{code}]")),
+            "{code}: {}",
+            refused.stderr
+        );
+        let after = site.check(&topology);
+        assert!(
+            [code, "exchange-missing", "queue-missing"].iter().all(|it| after.codes().contains(it)),
+            "{code}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_letter_exchange_that_another_destination_creates_is_no_error() {
+    let site = Site::on(V4);
+    let topology = "url = 'URL'\nqueue = [{ name = 'NAME-tasks', dead_letter_exchange = 'NAME-dead' }]\n\
+                    [destination.other]\ntype = 'rabbitmq'\nurl = 'URL'\nexchange = { name = 'NAME-dead' }";
+
+    let applied = site.apply(topology);
+
+    assert_eq!(applied.code, 0, "{}", applied.stderr);
+    site.delete("NAME-tasks").await;
+    site.delete("NAME-dead").await;
+}
