@@ -10,6 +10,7 @@
 //!
 //! - `effects`: the check that each consumer has, `provider`: that of each provider.
 //!   `declared`: the checks of the config. [`repair`]: what can be mended safely.
+//! - `key` says which rows are paired, and `equality` which values agree.
 //! - `walk` reads a side, `sorted` keeps its keys, `folder` keeps whatever is finished, and `outcome` is what comes of a check.
 
 use std::num::NonZeroU32;
@@ -25,7 +26,9 @@ use crate::places::{self, Places, Receiver, Silence};
 
 mod declared;
 mod effects;
+mod equality;
 mod folder;
+mod key;
 mod outcome;
 mod provider;
 pub mod repair;
@@ -125,7 +128,7 @@ impl<'r> Reconciler<'r> {
         let neighbours: Vec<_> =
             self.places.neighbours.values().flatten().map(|config| &config.written).collect();
         let plan = (
-            env!("CARGO_PKG_VERSION"),
+            (env!("CARGO_PKG_VERSION"), sorted::FORMAT),
             &self.config.written,
             neighbours,
             &self.options.checks,

@@ -145,6 +145,7 @@ pub(crate) enum Bind<'v> {
     Text(Cow<'v, str>),
     Bytes(Cow<'v, [u8]>),
     Integer(i128),
+    Float(f64),
     /// A decimal number as its digits: no dialect may compute with it in floating point.
     Digits(&'v str),
     /// A span in microseconds from now on.

@@ -2,11 +2,9 @@
 //! no purge; what changes meanwhile may be seen or not.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::json::Json;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
@@ -20,10 +18,16 @@ use crate::sql::ROW_WALK;
 use crate::text::{Text, taken};
 use crate::unit::UnitError;
 
+mod cell;
+
+pub use cell::{Cell, plain_number};
+use cell::{Form, StorageClass};
+
 /// In `row_walk.sql`, the table's own columns come behind so many others.
 const LEADING: usize = 2;
 
-/// The key of a row, column by column. An empty one lies before all rows.
+/// The key of a row, column by column. An empty one lies before all rows. On SQLite a last element holds the storage class of
+/// each value, because SQLite orders values by their class first.
 pub type Position = Vec<Vec<u8>>;
 
 /// A stretch of a table.
@@ -71,6 +75,17 @@ pub struct WalkedRow {
     pub age: Option<Duration>,
 }
 
+/// A [`WalkedRow`] whose values keep their types.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TypedRow {
+    pub position: Position,
+    /// One for each column that was asked for.
+    pub cells: Vec<Cell>,
+    /// By the database's clock.
+    pub age: Option<Duration>,
+}
+
 /// The event that a row should have had.
 #[derive(Clone, Debug)]
 pub struct LackingEvent {
@@ -103,7 +118,7 @@ struct Read {
     /// Quoted, behind its table: SQLite takes an unknown name alone for a text.
     name: String,
     kind: ColumnKind,
-    holds_uuids: bool,
+    form: Form,
 }
 
 impl Database {
@@ -135,8 +150,11 @@ impl Database {
                 let known: Vec<&str> = shape.others.keys().map(String::as_str).collect();
                 unfit(format!("{table} has no column {name}: it has {}", known.join(", ")))
             })?;
-            let holds_uuids = column.declared.eq_ignore_ascii_case("binary(16)");
-            Ok::<_, StoreError>(Read { holds_uuids, ..Read::new(qualified(&column.name), column.kind) })
+            Ok::<_, StoreError>(Read {
+                name: qualified(&column.name),
+                kind: column.kind,
+                form: Form::of(column),
+            })
         };
         if let Some(at) = &rows.at {
             if read(at)?.kind == ColumnKind::Integer {
@@ -192,10 +210,29 @@ impl TableWalk {
     /// # Errors
     /// The database cannot be reached, or refuses the condition.
     pub async fn page(&self, behind: &Position, rows: u32) -> Result<Page<WalkedRow>, StoreError> {
-        let columns: Vec<String> =
-            self.key.iter().chain(&self.columns).map(|read| self.selected(read)).collect();
+        let Page { kept, rows, end } = self.typed_page(behind, rows).await?;
+        let untyped = |TypedRow { position, cells, age }| {
+            let cells = cells.iter().map(|cell: &Cell| cell.text().map(str::to_owned)).collect();
+            WalkedRow { position, cells, age }
+        };
+        Ok(Page { kept: kept.into_iter().map(untyped).collect(), rows, end })
+    }
+
+    /// Like [`TableWalk::page`], but different values stay different: NULL is not a text, and bytes are not their hexadecimal digits.
+    ///
+    /// # Errors
+    /// As [`TableWalk::page`].
+    pub async fn typed_page(&self, behind: &Position, rows: u32) -> Result<Page<TypedRow>, StoreError> {
+        let dialect = self.database.dialect();
+        let key = self.key.iter().map(|read| match dialect {
+            Dialect::MySql => format!("NULL, {}", self.selected(read)),
+            Dialect::Sqlite => read.form.selected(dialect, &read.name),
+        });
+        let columns = self.columns.iter().map(|read| read.form.selected(dialect, &read.name));
+        let columns: Vec<String> = key.chain(columns).collect();
         let (range, places) = if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.behind() };
-        let values = places.into_iter().map(|place| self.key[place].bind(&behind[place]));
+        let values: Vec<_> =
+            places.into_iter().map(|place| self.bind(behind, place)).collect::<Result<_, _>>()?;
         let select = self.select(&columns.join(", "), &range, None).bind_all(values).bind(rows);
         let found =
             self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
@@ -207,6 +244,16 @@ impl TableWalk {
         Ok(page)
     }
 
+    /// The key of the row at a position, for messages: `id = 7`.
+    pub fn describe(&self, position: &Position) -> String {
+        let quote = self.database.dialect().quote();
+        let columns = self.key.iter().zip(position).map(|(read, value)| {
+            let name = read.name.rsplit(quote).nth(1).unwrap_or_default();
+            format!("{name} = {}", read.form.bytes(value.clone()).text().unwrap_or_default())
+        });
+        columns.collect::<Vec<_>>().join(", ")
+    }
+
     /// Locks a row, and computes the payload of its event.
     pub(crate) async fn payload(
         &self,
@@ -215,7 +262,8 @@ impl TableWalk {
     ) -> Result<Vec<u8>, UnitError> {
         let payload = self.selected(&Read::new(format!("({}\n)", lacking.payload), ColumnKind::Text));
         let same: Vec<String> = self.key.iter().map(|read| format!("{} = ?", read.name)).collect();
-        let values = self.key.iter().zip(&lacking.row).map(|(read, value)| read.bind(value));
+        let values = (0..self.key.len()).map(|place| self.bind(&lacking.row, place));
+        let values: Vec<_> = values.collect::<Result<_, _>>()?;
         let select = self.select(&payload, &same.join(" AND "), Some("locked")).bind_all(values).bind(1);
         let refusal = match select.fetch_optional(session).await? {
             Some(row) if row.get(0)? => match (age(&row, 1)?, row.get(LEADING)?) {
@@ -289,23 +337,48 @@ impl TableWalk {
         }
     }
 
-    fn row(&self, row: &Row) -> Result<(Position, Option<WalkedRow>), sqlx::Error> {
-        let first = LEADING + self.key.len();
-        let position: Position = (LEADING..first).map(|place| row.get(place)).collect::<Result<_, _>>()?;
+    /// One column of a position as the value of a placeholder.
+    fn bind<'v>(&self, position: &'v Position, place: usize) -> Result<Bind<'v>, StoreError> {
+        let (read, value) = (&self.key[place], &position[place]);
+        let Some(class) = position.get(self.key.len()).and_then(|classes| classes.get(place)) else {
+            return Ok(read.bind(value));
+        };
+        StorageClass::of(*class).bind(value).ok_or_else(|| {
+            unfit(format!(
+                "cannot page by {}, which holds text that is not UTF-8: store such keys as blobs",
+                read.name
+            ))
+        })
+    }
+
+    /// Each column of the table takes two columns of the result; see [`Form::selected`].
+    fn row(&self, row: &Row) -> Result<(Position, Option<TypedRow>), sqlx::Error> {
+        let mut places = (LEADING..).step_by(2);
+        let (mut position, mut classes) = (Position::new(), Vec::new());
+        for place in places.by_ref().take(self.key.len()) {
+            position.push(match self.database.dialect() {
+                Dialect::MySql => row.get(place + 1)?,
+                Dialect::Sqlite => {
+                    let class = StorageClass::read(row, place)?;
+                    classes.push(class as u8);
+                    class.key(row, place + 1)?
+                }
+            });
+        }
+        position.extend((!classes.is_empty()).then_some(classes));
         if !row.get::<bool>(0)? {
             return Ok((position, None));
         }
-        let cells = self.columns.iter().zip(first..);
-        let cells =
-            cells.map(|(read, place)| Ok(row.get::<Option<Vec<u8>>>(place)?.map(|bytes| cell(read, bytes))));
-        let cells = cells.collect::<Result<_, sqlx::Error>>()?;
-        Ok((position.clone(), Some(WalkedRow { position, cells, age: age(row, 1)? })))
+        let cells = self.columns.iter().zip(places);
+        let cells = cells.map(|(read, place)| read.form.read(self.database.dialect(), row, place));
+        let cells = cells.collect::<Result<_, _>>()?;
+        Ok((position.clone(), Some(TypedRow { position, cells, age: age(row, 1)? })))
     }
 }
 
 impl Read {
     const fn new(name: String, kind: ColumnKind) -> Self {
-        Self { name, kind, holds_uuids: false }
+        Self { name, kind, form: Form::Text }
     }
 
     /// Numbers go as numbers: MySQL compares a number with a text in floating point.
@@ -316,46 +389,6 @@ impl Read {
             (ColumnKind::Decimal, Ok(text)) => Bind::Digits(text),
             (_, Ok(text)) => text.into(),
         }
-    }
-}
-
-fn cell(read: &Read, bytes: Vec<u8>) -> String {
-    if read.holds_uuids
-        && let Ok(uuid) = uuid::Uuid::from_slice(&bytes)
-    {
-        return uuid.to_string();
-    }
-    let text = String::from_utf8(bytes).unwrap_or_else(|error| {
-        error.as_bytes().iter().fold(String::new(), |mut digits, byte| {
-            let _ = write!(digits, "{byte:02x}");
-            digits
-        })
-    });
-    match read.kind {
-        ColumnKind::Integer if !text.starts_with('0') => text,
-        ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float => {
-            // ZEROFILL puts zeros in front, which JSON does not allow.
-            let zeros = text
-                .as_bytes()
-                .windows(2)
-                .take_while(|pair| pair[0] == b'0' && pair[1].is_ascii_digit())
-                .count();
-            plain_number(&text[zeros..]).unwrap_or(text)
-        }
-        ColumnKind::DateTime if text.contains('.') => text.trim_end_matches('0').trim_end_matches('.').into(),
-        ColumnKind::DateTime
-        | ColumnKind::Text
-        | ColumnKind::Bytes
-        | ColumnKind::Json
-        | ColumnKind::Other => text,
-    }
-}
-
-/// The one spelling of a number, without exponent and needless zeros; `None` for any other text.
-pub fn plain_number(text: &str) -> Option<String> {
-    match Json::parse(text.as_bytes()) {
-        Ok(Json::Number(number)) if text.trim() == text => number.plain(),
-        _ => None,
     }
 }
 
@@ -379,29 +412,5 @@ impl<T> Page<T> {
         self.rows += 1;
         self.end = position;
         self.kept.extend(kept);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_and_times_are_written_alike_and_texts_stay_as_they_are() {
-        for (kind, stored, written) in [
-            (ColumnKind::Integer, "00042", "42"),
-            (ColumnKind::Integer, "000", "0"),
-            (ColumnKind::Decimal, "000.50", "0.5"),
-            (ColumnKind::Decimal, "-1200.00", "-1200"),
-            (ColumnKind::Float, "1.0e+15", "1000000000000000"),
-            (ColumnKind::DateTime, "2026-01-01 10:00:00.000", "2026-01-01 10:00:00"),
-            (ColumnKind::Text, "042.0 ", "042.0 "),
-            (ColumnKind::Bytes, "order:12345:paid", "order:12345:paid"),
-        ] {
-            assert_eq!(cell(&Read::new(String::new(), kind), stored.into()), written);
-        }
-        let ids = Read { holds_uuids: true, ..Read::new(String::new(), ColumnKind::Bytes) };
-        assert_eq!(cell(&ids, vec![0xab; 16]), "abababab-abab-abab-abab-abababababab");
-        assert_eq!(cell(&ids, vec![0xff, 0]), "ff00");
     }
 }

@@ -8,6 +8,7 @@ mod effects;
 mod neighbours;
 mod purge;
 mod reconcile;
+mod reconcile_values;
 mod replay;
 pub mod site;
 mod status;

@@ -9,34 +9,37 @@ use consign_config::parts;
 use consign_config::reconcile::{DeclaredCheck, Measure, Side, Source};
 use consign_core::event::Event;
 use consign_core::json::Json;
-use consign_output::shortened;
-use consign_store::walk::{Rows, WalkedEvent, WalkedRow, plain_number};
+use consign_store::walk::{Cell, Rows, TypedRow, WalkedEvent, plain_number};
 
-use super::Reconciler;
+use super::equality::{are_equal, are_same_key, contrasted};
 use super::folder::Folder;
 use super::outcome::{Discrepancy, Kind, Origin, Outcome};
 use super::sorted::{Entry, Sorted, Weight};
 use super::walk::{Stretch, Window, events_kept};
+use super::{Reconciler, key};
 use crate::places::Sender;
 
-/// What stands for a column or a field that has no value.
-const NULL: &str = "NULL";
-/// Of a value, so many characters are told.
-const SHOWN: usize = 200;
+const COLLISION: &str = "different values of the key's columns give this same key";
 
 /// What one side says about a key.
 #[derive(Debug, Default)]
 struct Tally {
+    rows: u64,
     /// That of its heaviest row; `None` without any.
     weight: Option<Weight>,
     has_young: bool,
-    value: Option<String>,
+    /// Those of its first row.
+    parts: Vec<Cell>,
+    /// `None` without rows, unless it is a sum.
+    value: Option<Cell>,
+    /// Why the rows cannot be compared.
+    flaw: Option<String>,
     origin: Origin,
 }
 
 pub async fn check(run: &Reconciler<'_>, check: &DeclaredCheck, folder: &Folder) -> anyhow::Result<Outcome> {
-    let left = stretches(run, check, &check.left, &check.right).await.context("left")?;
-    let right = stretches(run, check, &check.right, &check.left).await.context("right")?;
+    let left = stretches(run, check, "left", [&check.left, &check.right]).await.context("left")?;
+    let right = stretches(run, check, "right", [&check.right, &check.left]).await.context("right")?;
     let (mut outcome, mut looks) = (Outcome::default(), Vec::new());
     for look in ["first", "second"] {
         let (folder, name) = (folder.inner(look)?, &check.name);
@@ -91,8 +94,8 @@ fn fields(side: &Side) -> impl Iterator<Item = &str> {
 async fn stretches(
     run: &Reconciler<'_>,
     check: &DeclaredCheck,
-    side: &Side,
-    other: &Side,
+    label: &'static str,
+    [side, other]: [&Side; 2],
 ) -> anyhow::Result<Vec<Stretch>> {
     let window = Window { grace: run.options.grace, kept: events_kept(&senders(run, other)) };
     let neighbour =
@@ -101,15 +104,15 @@ async fn stretches(
         let by_url = side.database.as_ref().and_then(|name| run.config.neighbours[name].store.as_ref());
         let store = by_url.unwrap_or(&neighbour.as_deref().unwrap_or(run.config).store);
         let table = parts::open_to_look(store, None).await?.walk(rows).await?;
-        let (side, is_repaired) = (side.clone(), check.repair.is_some());
-        let entry = move |row: WalkedRow| {
-            let is_named = is_repaired && row.cells.iter().all(Option::is_some);
-            entry(
-                &side,
-                &row.cells,
-                window.weigh(row.age),
-                if is_named { Origin::Row(row.position) } else { Origin::Untold },
-            )
+        let (side, is_repaired, walk) = (side.clone(), check.repair.is_some(), table.clone());
+        let entry = move |TypedRow { position, cells, age, .. }| {
+            let is_whole = !cells.contains(&Cell::Null);
+            let row = || format!("the row {}", walk.describe(&position));
+            let mut entry = entry(&side, cells, window.weigh(age), (&(label, &position), row));
+            if is_repaired && is_whole && key::is_plain(&entry.key) {
+                entry.origin = Origin::Row(position);
+            }
+            Some(entry)
         };
         return Ok(vec![Stretch::Rows(Box::new(table), Box::new(entry))]);
     }
@@ -118,8 +121,20 @@ async fn stretches(
         let side = side.clone();
         let entry = move |WalkedEvent { event, age, .. }| {
             matches!(&side.source, Source::Events(event_type) if *event_type == event.event_type).then(|| {
-                let cells: Vec<_> = fields(&side).map(|name| field(&event, name)).collect();
-                entry(&side, &cells, window.weigh(age), Origin::Event(number, event.id.as_str().to_owned()))
+                let (id, cells) = (event.id.as_str(), fields(&side).map(|name| field(&event, name)));
+                let cells: Vec<_> = cells.collect();
+                let is_unreadable = cells.contains(&None);
+                let cells = cells.into_iter().map(|cell| cell.unwrap_or(Cell::Null)).collect();
+                let mut entry = entry(
+                    &side,
+                    cells,
+                    window.weigh(age),
+                    (&(label, number, id), || format!("the event {id}")),
+                );
+                if is_unreadable {
+                    entry.value = Err(format!("the payload of the event {id} is not JSON"));
+                }
+                Entry { origin: Origin::Event(number, id.to_owned()), ..entry }
             })
         };
         stretches.push(Stretch::Events(sender.store.clone()?, Arc::new(entry)));
@@ -131,26 +146,40 @@ async fn stretches(
     Ok(stretches)
 }
 
-fn field(event: &Event, name: &str) -> Option<String> {
-    match name {
-        "event_id" => Some(event.id.as_str().to_owned()),
-        "aggregate_id" => event.aggregate.id.clone(),
-        "aggregate_type" => event.aggregate.kind.clone(),
-        "business_key" => event.business_key.clone(),
-        pointer => match Json::parse(event.payload.as_ref()?).ok()?.pointer(pointer)? {
-            Json::Null => None,
-            Json::Text(text) => Some(text.clone()),
-            Json::Boolean(truth) => Some(u8::from(*truth).to_string()),
-            value => Some(plain_number(&value.canonical()).unwrap_or_else(|| value.canonical())),
+/// `None` for a place in a payload that is not JSON. An absent field is NULL.
+fn field(event: &Event, name: &str) -> Option<Cell> {
+    let text = match (name, &event.payload) {
+        ("event_id", _) => Some(event.id.as_str().to_owned()),
+        ("aggregate_id", _) => event.aggregate.id.clone(),
+        ("aggregate_type", _) => event.aggregate.kind.clone(),
+        ("business_key", _) => event.business_key.clone(),
+        (_, None) => None,
+        (pointer, Some(payload)) => match Json::parse(payload).ok()?.pointer(pointer) {
+            None | Some(Json::Null) => None,
+            Some(Json::Text(text)) => Some(text.clone()),
+            Some(Json::Boolean(truth)) => return Some(Cell::Number(u8::from(*truth).to_string())),
+            Some(number @ Json::Number(_)) => return Some(Cell::Number(number.canonical())),
+            Some(nested @ (Json::Array(_) | Json::Object(_))) => Some(nested.canonical()),
         },
-    }
+    };
+    Some(text.map_or(Cell::Null, Cell::Text))
 }
 
-fn entry(side: &Side, cells: &[Option<String>], weight: Weight, origin: Origin) -> Entry {
-    let mut texts = cells.iter().map(|cell| cell.as_deref().unwrap_or(NULL));
-    let key = side.key.fill(&mut texts);
-    let value = texts.next().map(|text| plain_number(text).unwrap_or_else(|| text.to_owned()));
-    Entry { key, value: value.unwrap_or_default(), weight, origin }
+/// The entry for the cells of [`fields`]. A row without a usable key is sorted by its `identity` and reported by its `name`.
+fn entry(
+    side: &Side,
+    mut cells: Vec<Cell>,
+    weight: Weight,
+    (identity, name): (&impl std::fmt::Debug, impl FnOnce() -> String),
+) -> Entry {
+    let value = side.measure.field().and_then(|_| cells.pop()).unwrap_or(Cell::Null);
+    let text = side.key.fill(cells.iter().map(key::text));
+    let (key, value) = match key::flaw(&cells) {
+        Some(flaw) => (key::unmatched(text, identity), Err(format!("the key of {} is {flaw}", name()))),
+        None => (key::of(text, &cells), Ok(value)),
+    };
+    let is_ambiguous = matches!(cells[..], [_, _, ..] | [Cell::Timestamp(..)]);
+    Entry { key, parts: if is_ambiguous { cells } else { Vec::new() }, value, weight, origin: Origin::Untold }
 }
 
 /// Counts the keys, and writes down the suspects.
@@ -161,24 +190,20 @@ async fn compare(
     folder: &Folder,
 ) -> anyhow::Result<Outcome> {
     let (mut outcome, mut suspects) = (Outcome::default(), folder.draft("suspects")?);
-    let (here, there) = (called(&check.left), called(&check.right));
+    // Templates of different shapes, such as "{shop}/{id}" and "{reference}", have only their text in common.
+    let shape = |side: &Side| side.key.fill(std::iter::repeat("{}"));
+    let are_shaped_alike = shape(&check.left) == shape(&check.right);
     while let Some(key) = lefts.next_key(&rights) {
         let (left, right) =
             (tally(&mut lefts, &key, &check.left).await?, tally(&mut rights, &key, &check.right).await?);
-        outcome.counts.left += u64::from(left.weight.is_some());
-        outcome.counts.right += u64::from(right.weight.is_some());
-        let (kind, weight, detail) = match (&left.value, &right.value) {
-            (Some(one), Some(other)) if one == other => continue,
-            (Some(one), Some(other)) => {
-                let weight = if left.has_young || right.has_young { Weight::Doubtful } else { Weight::Due };
-                (
-                    Kind::Different,
-                    Some(weight),
-                    format!("{} in {here}, {} in {there}", shortened(one, SHOWN), shortened(other, SHOWN)),
-                )
-            }
-            (Some(_), None) => (Kind::Missing, left.weight, format!("it is in {here}, and not in {there}")),
-            (None, _) => (Kind::Extra, right.weight, format!("it is in {there}, and not in {here}")),
+        outcome.counts.left += u64::from(left.rows > 0);
+        outcome.counts.right += u64::from(right.rows > 0);
+        let Some((kind, detail)) = disagreement(check, &left, &right, are_shaped_alike) else { continue };
+        let weight = match kind {
+            Kind::Missing => left.weight,
+            Kind::Extra => right.weight,
+            Kind::Different if left.has_young || right.has_young => Some(Weight::Doubtful),
+            Kind::Different => Some(Weight::Due),
         };
         outcome.counts.unjudged += u64::from(weight == Some(Weight::Doubtful));
         if weight == Some(Weight::Due) {
@@ -195,30 +220,77 @@ async fn compare(
     Ok(outcome)
 }
 
-async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<Tally> {
-    let (mut tally, mut sum, mut last) = (Tally::default(), BigDecimal::default(), String::new());
-    while let Some(Entry { value, weight, origin, .. }) = entries.next_of(key).await? {
-        if let (Measure::Sum(field), false) = (&side.measure, value == NULL) {
-            let Some(number) = plain_number(&value) else {
-                bail!(
-                    "{field} in {} is no number under the key {key:?}: compare it by `value`, or mend the row",
-                    called(side)
-                );
-            };
-            sum += number.parse::<BigDecimal>()?;
+/// `None` only if the sides are proved to agree about a key.
+fn disagreement(
+    check: &DeclaredCheck,
+    left: &Tally,
+    right: &Tally,
+    are_shaped_alike: bool,
+) -> Option<(Kind, String)> {
+    let (here, there) = (|| called(&check.left), || called(&check.right));
+    if left.flaw.is_some() || right.flaw.is_some() {
+        let flaws = [(&left.flaw, here()), (&right.flaw, there())];
+        let flaws: Vec<_> =
+            flaws.iter().filter_map(|(flaw, side)| Some(format!("in {side}, {}", flaw.as_ref()?))).collect();
+        let kind = match (left.rows, right.rows) {
+            (_, 0) => Kind::Missing,
+            (0, _) => Kind::Extra,
+            _ => Kind::Different,
+        };
+        return Some((kind, flaws.join("; ")));
+    }
+    match (&left.value, &right.value) {
+        _ if are_shaped_alike && !are_same_key(&left.parts, &right.parts) => {
+            Some((Kind::Different, format!("between {} and {}, {COLLISION}", here(), there())))
         }
+        (Some(one), Some(other)) if are_equal(one, other) => None,
+        (Some(one), Some(other)) => {
+            let [one, other] = contrasted([one, other]);
+            Some((Kind::Different, format!("{one} in {}, {other} in {}", here(), there())))
+        }
+        (Some(_), None) => Some((Kind::Missing, format!("it is in {}, and not in {}", here(), there()))),
+        (None, _) => Some((Kind::Extra, format!("it is in {}, and not in {}", there(), here()))),
+    }
+}
+
+async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<Tally> {
+    let (mut tally, mut sum) = (Tally::default(), BigDecimal::default());
+    while let Some(Entry { parts, value, weight, origin, .. }) = entries.next_of(key).await? {
+        if tally.rows == 0 {
+            tally.parts = parts;
+        } else if !are_same_key(&tally.parts, &parts) {
+            tally.flaw = Some(COLLISION.into());
+        }
+        match (value, &side.measure) {
+            (Err(flaw), _) => tally.flaw = Some(flaw),
+            (Ok(Cell::Null), Measure::Sum(_)) => {}
+            (Ok(value), Measure::Sum(field)) => {
+                let digits = value.text().filter(|_| !matches!(value, Cell::Hex(_)));
+                let Some(number) = digits.and_then(plain_number) else {
+                    bail!(
+                        "{field} in {} is not a number for the key {:?}: compare it with `value`, or correct the row",
+                        called(side),
+                        key::shown(key)
+                    );
+                };
+                sum += number.parse::<BigDecimal>()?;
+            }
+            (Ok(value), Measure::Presence | Measure::Value(_)) => tally.value = Some(value),
+        }
+        tally.rows += 1;
         tally.weight = tally.weight.max(Some(weight));
         tally.has_young |= weight == Weight::Doubtful;
-        tally.value.get_or_insert_with(|| value.clone());
-        (tally.origin, last) = (origin, value);
+        tally.origin = origin;
     }
-    tally.value = match side.measure {
-        Measure::Sum(_) => Some(sum.normalized().to_plain_string()),
-        // Values come in order, so the first and the last tell whether all are the same.
-        Measure::Presence | Measure::Value(_) => {
-            tally.value.map(|first| if first == last { first } else { format!("{first} to {last}") })
-        }
-    };
+    if matches!(side.measure, Measure::Sum(_)) {
+        tally.value = Some(Cell::Number(sum.normalized().to_plain_string()));
+    } else if tally.rows > 1 && tally.flaw.is_none() {
+        tally.flaw = Some(format!("the key is not unique ({} rows)", tally.rows));
+    }
+    // A repair must not pick one of several rows.
+    if tally.flaw.is_some() && matches!(tally.origin, Origin::Row(_)) {
+        tally.origin = Origin::Untold;
+    }
     Ok(tally)
 }
 

@@ -11,14 +11,14 @@ use consign_core::declared::DeclaredComparison;
 use consign_core::operation::{Comparison, Operation};
 use consign_core::value::Value;
 use consign_store::trace::{TracedDelivery, TracedRecord};
-use consign_store::walk::{Rows, WalkedEvent, WalkedRow};
+use consign_store::walk::{Cell, Rows, TypedRow, WalkedEvent};
 use tokio::time::Instant;
 
 use super::folder::Folder;
 use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place};
 use super::sorted::{Entry, Sorted, Weight};
 use super::walk::{Stretch, Window, events_kept};
-use super::{PATIENCE, Reconciler};
+use super::{PATIENCE, Reconciler, key};
 use crate::places::{QueueLook, Receiver, Sender};
 use crate::reach::{self, Reach};
 use crate::trace::judge::{Standing, stands};
@@ -65,7 +65,7 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Stretch>
     let (inbox, table) = (receiver.inbox.clone()?, &receiver.config.inbox);
     let actual = |column| table.actual(column).to_owned();
     let names_events = inbox.keeps("event_id").await?;
-    let mut columns = vec![actual("business_key")];
+    let mut columns = vec![actual("consumer_name"), actual("business_key")];
     columns.extend(names_events.then(|| actual("event_id")));
     match receiver.consumer.consumer.comparison() {
         DeclaredComparison::Columns(compared) => {
@@ -80,18 +80,27 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Stretch>
         columns,
         at: inbox.keeps("applied_at").await?.then(|| actual("applied_at")),
     };
-    let entry = move |row: WalkedRow| {
-        let mut cells = row.cells.into_iter();
-        let key = cells.next().flatten().unwrap_or_default();
-        let event_id = if names_events { cells.next().flatten().filter(|id| !id.is_empty()) } else { None };
-        Entry {
-            key,
-            value: content(cells),
-            weight: window.weigh(row.age),
-            origin: event_id.map_or(Origin::Untold, Origin::Marker),
-        }
+    let (walk, consumer) = (inbox.database().walk(rows).await?, receiver.consumer.consumer.name().to_owned());
+    let table = Box::new(walk.clone());
+    let entry = move |TypedRow { position, cells, age, .. }| {
+        let mut cells = cells.into_iter();
+        // Under a case-insensitive collation the walk also returns the markers of a consumer with a similar name.
+        cells.next().filter(|name| name.text() == Some(&consumer))?;
+        let parts = [cells.next()?];
+        let event_id = if names_events { cells.next() } else { None };
+        let event_id = event_id.as_ref().and_then(Cell::text).filter(|id| !id.is_empty());
+        let text = key::text(&parts[0]).to_owned();
+        let (key, value) = match key::flaw(&parts) {
+            Some(flaw) => (
+                key::unmatched(text, &position),
+                Err(format!("the business key of the marker {} is {flaw}", walk.describe(&position))),
+            ),
+            None => (key::of(text, &parts), Ok(content(cells))),
+        };
+        let origin = event_id.map_or(Origin::Untold, |id| Origin::Marker(id.to_owned()));
+        Some(Entry { key, parts: Vec::new(), value, weight: window.weigh(age), origin })
     };
-    Ok(Stretch::Rows(Box::new(inbox.database().walk(rows).await?), Box::new(entry)))
+    Ok(Stretch::Rows(table, Box::new(entry)))
 }
 
 fn events(
@@ -116,32 +125,35 @@ fn events(
         // A marker is as old as the first copy, and the last one may still be on its way.
         let weight = at_most.min(window.weigh(walked.age)).min(window.weigh(walked.rest));
         let (key, value) = match receiver.read(event).1 {
-            Ok(Operation { key, comparison, .. }) => (key, compared(comparison)),
-            Err(_) => (format!("(unreadable event {})", event.id), String::new()),
+            Ok(Operation { key, comparison, .. }) => (key::plain(key), compared(comparison)),
+            Err(_) => (key::unmatched(format!("(unreadable event {})", event.id), &number), Cell::Null),
         };
-        Some(Entry { key, value, weight, origin: Origin::Event(number, event.id.as_str().to_owned()) })
+        let origin = Origin::Event(number, event.id.as_str().to_owned());
+        Some(Entry { key, parts: Vec::new(), value: Ok(value), weight, origin })
     };
     Ok(Stretch::Events(outbox, Arc::new(entry)))
 }
 
 /// What an operation compares, as a marker most likely holds it. Another spelling costs a second look, and no more.
-fn compared(comparison: Comparison) -> String {
+fn compared(comparison: Comparison) -> Cell {
     match comparison {
-        Comparison::Fingerprint(digest) => content([Some(digest)]),
+        Comparison::Fingerprint(digest) => content([Cell::Text(digest)]),
         Comparison::Columns(columns) => content(columns.iter().map(|compared| match &compared.value {
-            Value::Null => None,
-            Value::Boolean(truth) => Some(u8::from(*truth).to_string()),
-            value => Some(value.text()),
+            Value::Null => Cell::Null,
+            Value::Boolean(truth) => Cell::Number(u8::from(*truth).to_string()),
+            value => Cell::Text(value.text()),
         })),
     }
 }
 
 /// Several values as one text that no others give.
-fn content(values: impl IntoIterator<Item = Option<String>>) -> String {
-    values
-        .into_iter()
-        .map(|value| value.map_or_else(|| "-".into(), |text| format!("{}:{text}", text.len())))
-        .collect()
+fn content(values: impl IntoIterator<Item = Cell>) -> Cell {
+    let texts = values.into_iter().map(|value| match &value {
+        Cell::Null => "-".into(),
+        Cell::Hex(digits) => format!("x{digits};"),
+        other => format!("{}:{}", key::text(other).len(), key::text(other)),
+    });
+    Cell::Text(texts.collect())
 }
 
 /// Counts the keys, and writes down the suspects.
@@ -151,14 +163,24 @@ async fn compare(mut events: Sorted, mut markers: Sorted, folder: &Folder) -> an
         let marker = markers.next_of(&key).await?;
         outcome.counts.right += u64::from(marker.is_some());
         let mut is_doubted = false;
-        let mut suspect = |kind, Entry { key, weight, origin, .. }| {
+        let mut suspect = |kind, Entry { key, value, weight, origin, .. }| {
             is_doubted |= weight == Weight::Doubtful;
             if weight == Weight::Due {
-                suspects.add(&Discrepancy { kind, key, place: None, detail: String::new(), origin })
+                suspects.add(&Discrepancy {
+                    kind,
+                    key,
+                    place: None,
+                    detail: value.err().unwrap_or_default(),
+                    origin,
+                })
             } else {
                 Ok(())
             }
         };
+        // The table's unique key prevents this, except on SQLite between a text and a blob of the same bytes.
+        while let Some(second) = markers.next_of(&key).await? {
+            suspect(Kind::Extra, Entry { value: Err("the key has more than one marker".into()), ..second })?;
+        }
         let mut heaviest = None;
         while let Some(event) = events.next_of(&key).await? {
             heaviest = heaviest.max(Some(event.weight));
@@ -198,6 +220,7 @@ async fn look_again(
         let mut standing = standing(run, receiver, &batch).await?;
         for suspect in batch {
             let (kind, place, detail) = match (suspect.kind, standing.remove(&suspect.origin)) {
+                (Kind::Extra, _) if !suspect.detail.is_empty() => (Kind::Extra, None, suspect.detail.clone()),
                 (Kind::Extra, _) => {
                     (Kind::Extra, None, "it was applied, and no outbox has an event that leads to it".into())
                 }

@@ -77,7 +77,9 @@ pub(super) enum Origin {
 }
 
 impl Outcome {
-    pub(super) fn add(&mut self, found: Discrepancy) {
+    /// Counts a confirmed suspect, whose key is still the one for sorting.
+    pub(super) fn add(&mut self, mut found: Discrepancy) {
+        found.key.truncate(super::key::shown(&found.key).len());
         *match found.kind {
             Kind::Missing => &mut self.counts.missing,
             Kind::Extra => &mut self.counts.extra,

@@ -5,6 +5,7 @@ use std::collections::BinaryHeap;
 use std::io;
 use std::ops::Range;
 
+use consign_store::walk::Cell;
 use serde::{Deserialize, Serialize};
 use tokio::task::coop::consume_budget;
 
@@ -14,11 +15,18 @@ use super::outcome::Origin;
 /// So many pieces are read side by side. Both sides of a check stay well below the 1,024 files that a process may open by default.
 pub const PIECES_MAX: u32 = 200;
 
+/// The version of the files in the work folder. A run does not continue from another one.
+pub const FORMAT: u32 = 2;
+
 /// What one row says.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub struct Entry {
+    /// See [`super::key`].
     pub key: String,
-    pub value: String,
+    /// The values that the key was made of, where its text does not determine them.
+    pub parts: Vec<Cell>,
+    /// `Err` says why the row cannot be compared.
+    pub value: Result<Cell, String>,
     pub weight: Weight,
     pub origin: Origin,
 }
@@ -38,13 +46,14 @@ pub enum Weight {
 
 impl Entry {
     /// About how much memory it takes, with what allocations and a growing list add.
-    pub const fn bytes(&self) -> usize {
-        2 * size_of::<Self>() + self.key.len() + self.value.len()
+    pub fn bytes(&self) -> usize {
+        let value = self.value.as_ref().map_or_else(String::len, |cell| cell.text().map_or(0, str::len));
+        2 * size_of::<Self>() + (1 + self.parts.len()) * self.key.len() + size_of_val(&*self.parts) + value
     }
 
     /// As a list, which is half as long as an object with names.
     fn write(&self, draft: &mut Draft) -> anyhow::Result<()> {
-        draft.add(&(&self.key, &self.value, self.weight, &self.origin))
+        draft.add(&(&self.key, &self.parts, &self.value, self.weight, &self.origin))
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
 use consign_store::retention::OnSent;
-use consign_store::walk::{Page, Position, TableWalk, WalkedEvent, WalkedRow};
+use consign_store::walk::{Page, Position, TableWalk, TypedRow, WalkedEvent};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -28,7 +28,7 @@ const RETRIES: (u32, Duration) = (3, Duration::from_secs(1));
 /// One table of a side, and what its rows mean.
 pub enum Stretch {
     Events(Outbox, Arc<dyn Fn(WalkedEvent) -> Option<Entry> + Send + Sync>),
-    Rows(Box<TableWalk>, Box<dyn Fn(WalkedRow) -> Entry + Send + Sync>),
+    Rows(Box<TableWalk>, Box<dyn Fn(TypedRow) -> Option<Entry> + Send + Sync>),
 }
 
 /// The ages between which the lack of a counterpart proves something.
@@ -142,8 +142,8 @@ impl Stretch {
                 outbox.walk(behind, rows, move |event| entry(event)).await
             }
             Self::Rows(table, entry) => {
-                let Page { kept, rows, end } = table.page(behind, rows).await?;
-                Ok(Page { kept: kept.into_iter().map(entry).collect(), rows, end })
+                let Page { kept, rows, end } = table.typed_page(behind, rows).await?;
+                Ok(Page { kept: kept.into_iter().filter_map(entry).collect(), rows, end })
             }
         }
     }
@@ -151,6 +151,8 @@ impl Stretch {
 
 #[cfg(test)]
 mod tests {
+    use consign_store::walk::Cell;
+
     use super::*;
     use crate::reconcile::outcome::Origin;
 
@@ -160,7 +162,8 @@ mod tests {
         let folder = Folder(place.path().into());
         let entry = |number: u32| Entry {
             key: format!("\"{}\n", number * 7919 % 401),
-            value: number.to_string(),
+            parts: Vec::new(),
+            value: Ok(Cell::Number(number.to_string())),
             weight: Weight::Due,
             origin: Origin::Untold,
         };

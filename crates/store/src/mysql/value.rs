@@ -35,6 +35,7 @@ pub(crate) fn add(arguments: &mut MySqlArguments, value: Bind<'_>) {
             (_, Ok(unsigned)) => arguments.add(unsigned),
             (Err(_), Err(_)) => arguments.add(Digits(&number.to_string())),
         },
+        Bind::Float(number) => arguments.add(number),
         Bind::Digits(digits) => arguments.add(Digits(digits)),
         Bind::After(micros) | Bind::Before(micros) => arguments.add(micros),
     };

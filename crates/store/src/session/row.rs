@@ -32,7 +32,7 @@ impl From<usize> for ColumnKey<'_> {
     }
 }
 
-/// What a column can be read as: text, bytes, a whole number, a truth; or nothing, where that is asked for.
+/// What a column can be read as: text, bytes, a whole number, a float, a truth; or nothing, where that is asked for.
 pub(crate) trait Cell: Sized {
     fn read(row: &Row, column: ColumnKey<'_>) -> Result<Self, sqlx::Error>;
 }
@@ -71,7 +71,7 @@ macro_rules! cells {
     };
 }
 
-cells!(String Vec<u8> i64 bool);
+cells!(String Vec<u8> i64 f64 bool);
 
 /// A number of a column that has no negative ones.
 impl Cell for Option<u64> {

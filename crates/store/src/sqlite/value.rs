@@ -27,6 +27,7 @@ pub(crate) fn add(arguments: &mut SqliteArguments, value: Bind<'_>) {
             Ok(number) => arguments.add(number),
             Err(_) => arguments.add(number.to_string()),
         },
+        Bind::Float(number) => arguments.add(number),
         Bind::Digits(digits) => arguments.add(digits),
         Bind::After(micros) => arguments.add(modifier('+', micros)),
         Bind::Before(micros) => arguments.add(modifier('-', micros)),

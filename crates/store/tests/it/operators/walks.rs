@@ -95,3 +95,24 @@ async fn a_subject_has_one_holder_and_a_failed_run_forgets_nothing(place: Place)
     assert_eq!(database.last_complete_run("c").await.unwrap().unwrap().outcome, Ok(counts));
     assert_eq!(database.discrepancies("c", 0, 9).await.unwrap().len(), 1);
 }
+
+/// SQLite sorts numbers before texts and texts before blobs, so a position of the wrong class would skip or repeat rows.
+#[tokio::test]
+async fn a_key_of_mixed_storage_classes_is_walked_to_its_end() {
+    let site = Site::empty(Place::File).await;
+    site.run(
+        "CREATE TABLE mixed (id BLOB NOT NULL PRIMARY KEY, n INT);
+         INSERT INTO mixed VALUES (0.3, 0), (0.1 + 0.2, 1), (7, 2), ('7', 3), ('a', 4), (x'', 5), (x'37', 6), (x'ff', 7)",
+    )
+    .await;
+    let rows = Rows { table: "mixed".into(), columns: vec!["n".into()], ..Rows::default() };
+    let (walk, mut behind) = (site.database().await.walk(rows).await.unwrap(), Position::new());
+
+    for expected in 0..8 {
+        let page = walk.page(&behind, 1).await.unwrap();
+        assert_eq!(page.kept[0].cells, [Some(expected.to_string())]);
+        behind = page.end;
+    }
+
+    assert_eq!(walk.page(&behind, 1).await.unwrap().rows, 0);
+}

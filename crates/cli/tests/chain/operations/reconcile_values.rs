@@ -1,0 +1,198 @@
+//! Which keys reconcile pairs, and which values it takes for equal.
+
+use std::fmt::Write as _;
+
+use super::on_both;
+use super::reconcile::{counts, lines, reconcile};
+use super::site::Site;
+
+on_both! {
+    values_are_compared_by_their_types
+    keys_that_identify_no_single_row_are_reported
+    events_are_compared_by_the_types_of_their_fields
+}
+
+const WORK: &str = "[reconcile]\nwork_folder = \"work\"\nrows_per_second = 0\ngrace_seconds = 0\n";
+
+/// Declares a check, with the keys of each side's inline table.
+fn declare(site: &Site, name: &str, left: &str, right: &str) {
+    site.configure(&format!(
+        "[[reconcile.check]]\nname = \"{name}\"\nleft = {{ {left} }}\nright = {{ {right} }}"
+    ));
+}
+
+/// Two column types, pairs of values that differ, and pairs that are equal.
+type Case<'c> = ([&'c str; 2], &'c [[&'c str; 2]], &'c [[&'c str; 2]]);
+
+const EVERYWHERE: [Case<'static>; 7] = [
+    (
+        ["VARCHAR(20)"; 2],
+        &[
+            ["'1.10'", "'1.1'"],
+            ["'12E3'", "'12000'"],
+            ["'0e123'", "'0e456'"],
+            ["NULL", "'NULL'"],
+            ["'1e3'", "'1000'"],
+            ["'007'", "'7'"],
+            ["NULL", "''"],
+            ["'a'", "'A'"],
+            ["'a'", "'a '"],
+            ["'-0'", "'0'"],
+        ],
+        &[["'1.10'", "'1.10'"], ["NULL", "NULL"]],
+    ),
+    (
+        ["DECIMAL(12, 4)", "VARCHAR(20)"],
+        &[["1.1", "'1.11'"], ["0", "''"], ["0", "NULL"]],
+        &[["1.1", "'1.10'"]],
+    ),
+    (["DECIMAL(12, 4)", "DECIMAL(12, 2)"], &[["1.1001", "1.1"]], &[["1.1", "1.1"]]),
+    (["FLOAT"; 2], &[["1234567", "1234568"], ["1.0000001", "1.0000002"]], &[["0.1", "0.1"]]),
+    (
+        ["DOUBLE", "BIGINT"],
+        &[
+            ["9007199254740992", "9007199254740993"],
+            ["1.0000000000000002", "1"],
+            ["4611686018427387904", "4611686018427388000"],
+        ],
+        &[["4611686018427387904", "4611686018427387904"]],
+    ),
+    (
+        ["BLOB"; 2],
+        &[["x'ff00'", "'ff00'"], ["x'ff'", "x'fe'"], ["'1.0'", "'1'"]],
+        &[["x'ff00'", "x'ff00'"], ["x''", "x''"]],
+    ),
+    (
+        ["DATETIME(6)", "DATETIME(3)"],
+        &[["'2026-01-01 10:00:00.000001'", "'2026-01-01 10:00:00'"]],
+        &[["'2026-01-01 10:00:00.500000'", "'2026-01-01 10:00:00.500'"]],
+    ),
+];
+const ON_SQLITE: [Case<'static>; 2] = [
+    ([""; 2], &[["x'31'", "1"], ["'1.0'", "'1'"], ["0.1 + 0.2", "0.3"]], &[["1", "1.0"], ["1", "'1.0'"]]),
+    (["DATETIME"; 2], &[["'v1.10'", "'v1.1'"]], &[]),
+];
+const ON_MYSQL: [Case<'static>; 3] = [
+    (["BIT(8)"; 2], &[["254", "255"], ["255", "NULL"]], &[["255", "255"]]),
+    (["POINT"; 2], &[["POINT(1, 1)", "POINT(1, 1.5)"]], &[["POINT(1, 1)", "POINT(1, 1)"]]),
+    (
+        ["TIMESTAMP(6) NULL"; 2],
+        &[["'2026-01-01 10:00:00.1'", "NULL"]],
+        &[["'2026-01-01 10:00:00.1'", "'2026-01-01 10:00:00.1'"]],
+    ),
+];
+
+async fn values_are_compared_by_their_types(site: Site) {
+    let long = ["a", "b"].map(|end| format!("'{}{end}'", "x".repeat(3000)));
+    let long = [long.each_ref().map(String::as_str)];
+    let own: &[Case<'_>] = if site.now() == "NOW(6)" { &ON_MYSQL } else { &ON_SQLITE };
+    let cases = [&EVERYWHERE[..], own, &[(["TEXT"; 2], &long, &[])]].concat();
+    site.configure(WORK);
+    for (number, (types, different, equal)) in cases.iter().enumerate() {
+        let mut sql = format!("CREATE TABLE t{number} (id INT PRIMARY KEY, a {}, b {});", types[0], types[1]);
+        for (id, [a, b]) in different.iter().chain(*equal).enumerate() {
+            write!(sql, "INSERT INTO t{number} VALUES ({id}, {a}, {b});").unwrap();
+        }
+        site.run(&sql).await;
+        let side = |column| format!("table = 't{number}', key = '{{id}}', value = '{column}'");
+        declare(&site, &format!("t{number}"), &side("a"), &side("b"));
+    }
+
+    let checks = reconcile(&site, "", 3)["checks"].take();
+
+    for (number, (types, different, _)) in cases.iter().enumerate() {
+        let expected: Vec<_> = (0..different.len()).map(|id| format!("different {id}")).collect();
+        assert_eq!(lines(&checks[number]["discrepancies"], &["kind", "key"]), expected, "{types:?}");
+    }
+    assert_eq!(checks[0]["discrepancies"][3]["detail"], "NULL (no value) in t0, NULL (text) in t0");
+}
+
+async fn keys_that_identify_no_single_row_are_reported(site: Site) {
+    site.run(
+        "CREATE TABLE a (id INT NOT NULL PRIMARY KEY, k VARCHAR(9), sub VARCHAR(9), n INT);
+         CREATE TABLE b (id INT NOT NULL PRIMARY KEY, k VARCHAR(9), sub VARCHAR(9), n INT);
+         INSERT INTO a VALUES (1, NULL, '', 0), (2, NULL, '', 0), (3, '', '', 0), (4, 'twice', '', 1), (5, 'twice', '', 1),
+             (6, 'case', '', 1), (7, 'ok', '', 1), (8, 'p/q', 'r', 1), (9, 'p', 'q/r', 1), (10, 'x/y', 'z', 1);
+         INSERT INTO b VALUES (1, NULL, '', 0), (2, 'NULL', '', 0), (3, '', '', 0), (4, 'twice', '', 2),
+             (6, 'CASE', '', 1), (7, 'ok', '', 1), (8, 'p', 'q/r', 2), (10, 'x', 'y/z', 1)",
+    )
+    .await;
+    site.configure(WORK);
+    let (single, joined) =
+        ("where = 'id < 8', key = '{k}'", "where = 'id > 6', key = '{k}/{sub}', sum = 'n'");
+    declare(&site, "single", &format!("table = 'a', {single}"), &format!("table = 'b', {single}"));
+    declare(&site, "mirrored", &format!("table = 'b', {single}"), &format!("table = 'a', {single}"));
+    declare(&site, "joined", &format!("table = 'a', {joined}"), &format!("table = 'b', {joined}"));
+    let summed = "where = 'id < 6', key = '{k}', sum = 'n'";
+    declare(&site, "summed", &format!("table = 'a', {summed}"), &format!("table = 'b', {summed}"));
+
+    let checks = reconcile(&site, "", 3)["checks"].take();
+
+    let found = |check: usize| lines(&checks[check]["discrepancies"], &["kind", "key", "detail"]);
+    assert_eq!(
+        found(0),
+        [
+            "missing  in a, the key of the row id = 3 is empty",
+            "extra  in b, the key of the row id = 3 is empty",
+            "extra CASE it is in b, and not in a",
+            "extra NULL it is in b, and not in a",
+            "missing NULL in a, the key of the row id = 1 is NULL",
+            "missing NULL in a, the key of the row id = 2 is NULL",
+            "extra NULL in b, the key of the row id = 1 is NULL",
+            "missing case it is in a, and not in b",
+            "different twice in a, the key is not unique (2 rows)",
+        ]
+    );
+    assert_eq!(counts(&checks[1]), [6, 6, 4, 4, 1, 0]);
+    assert_eq!(
+        found(2),
+        [
+            "different p/q/r in a, different values of the key's columns give this same key",
+            "different x/y/z between a and b, different values of the key's columns give this same key",
+        ]
+    );
+    assert_eq!(counts(&checks[3]), [4, 4, 3, 2, 0, 0], "a sum takes several rows, and no row without a key");
+}
+
+async fn events_are_compared_by_the_types_of_their_fields(site: Site) {
+    site.run(
+        "CREATE TABLE priced (id VARCHAR(9) PRIMARY KEY, price VARCHAR(9));
+         INSERT INTO priced VALUES ('number', '1.10'), ('text', '1.10'), ('null', 'NULL'), ('twice', '1')",
+    )
+    .await;
+    let fields = [("number", "1.1"), ("text", "\"1.1\""), ("null", "null"), ("twice", "1"), ("twice", "1")];
+    for (number, (key, price)) in fields.into_iter().enumerate() {
+        site.event(&format!("e-{number}"), "Priced", &format!(r#"{{"id":"{key}","price":{price}}}"#)).await;
+    }
+    site.event("keyless", "Priced", "{}").await;
+    site.configure(WORK);
+    declare(
+        &site,
+        "prices",
+        "table = 'priced', key = '{id}', value = 'price'",
+        "events = 'Priced', key = '{/id}', value = '/price'",
+    );
+
+    let checks = reconcile(&site, "", 3)["checks"].take();
+
+    assert_eq!(
+        lines(&checks[0]["discrepancies"], &["kind", "key", "event_id"]),
+        ["extra NULL keyless", "different null e-2", "different text e-1", "different twice e-4"]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_marker_of_a_consumer_whose_name_only_collates_alike_proves_nothing() {
+    let site = Site::on_mysql_and_rabbitmq().await;
+    site.configure(WORK);
+    site.history(2).await;
+    site.run(
+        "ALTER TABLE consumed_operation MODIFY consumer_name VARCHAR(64) COLLATE utf8mb4_general_ci NOT NULL;
+         UPDATE consumed_operation SET consumer_name = 'Points-Award' WHERE event_id = 'e-1'",
+    )
+    .await;
+
+    let checks = reconcile(&site, "", 1)["checks"].take();
+
+    assert!(checks[0]["error"].as_str().unwrap().contains("binary collation"), "{checks}");
+}
