@@ -4,20 +4,27 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.math.BigDecimal;
+import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.sql.*;
 import java.util.*;
 import java.util.regex.*;
 
 public class Order {
-    static String once(Connection db, String caller, String token, byte[] fingerprint) throws SQLException {
+    static byte[] stored(String caller) throws Exception {
+        var name = caller.getBytes(UTF_8);
+        if (name.length <= 64) return name;
+        return ByteBuffer.allocate(33).put((byte) 0xff).put(MessageDigest.getInstance("SHA-256").digest(name)).array();
+    }
+
+    static String once(Connection db, String caller, String token, byte[] fingerprint) throws Exception {
         try {
             try {
-                run(db, "INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (?, ?, ?)", caller, token, fingerprint).close();
+                run(db, "INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (?, ?, ?)", stored(caller), token, fingerprint).close();
             } catch (SQLException error) {
                 if (!Set.of(1062, 1205, 1213).contains(error.getErrorCode())) throw error;
                 db.rollback();
-                try (var select = run(db, "SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = ? AND token = ?", caller, token)) {
+                try (var select = run(db, "SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = ? AND token = ?", stored(caller), token)) {
                     var first = select.getResultSet();
                     if (!first.next()) return "409";
                     if (!Arrays.equals(first.getBytes(1), fingerprint)) return "422";
@@ -28,7 +35,7 @@ public class Order {
                 id.next();
                 var body = "{\"id\":" + id.getLong(1) + "}";
                 run(db, "UPDATE consign_idempotency SET status = ?, headers = ?, body = ? WHERE caller = ? AND token = ?",
-                    201, "content-type: application/json\n", body, caller, token).close();
+                    201, "content-type: application/json\n", body, stored(caller), token).close();
                 db.commit();
                 return "201 " + body;
             }

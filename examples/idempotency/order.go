@@ -20,13 +20,21 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
+func stored(caller string) []byte {
+	if len(caller) <= 64 {
+		return []byte(caller)
+	}
+	sum := sha256.Sum256([]byte(caller))
+	return append([]byte{0xff}, sum[:]...)
+}
+
 func once(db *sql.DB, caller, token string, fingerprint []byte) (string, error) {
 	tx, err := db.Begin()
 	if err != nil {
 		return "", err
 	}
 	defer tx.Rollback()
-	_, err = tx.Exec("INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (?, ?, ?)", caller, token, fingerprint)
+	_, err = tx.Exec("INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (?, ?, ?)", stored(caller), token, fingerprint)
 	var refusal *mysql.MySQLError
 	if errors.As(err, &refusal) && (refusal.Number == 1062 || refusal.Number == 1205 || refusal.Number == 1213) {
 		tx.Rollback()
@@ -41,7 +49,7 @@ func once(db *sql.DB, caller, token string, fingerprint []byte) (string, error) 
 	id, _ := order.LastInsertId()
 	body := fmt.Sprintf(`{"id":%d}`, id)
 	_, err = tx.Exec("UPDATE consign_idempotency SET status = ?, headers = ?, body = ? WHERE caller = ? AND token = ?",
-		201, "content-type: application/json\n", body, caller, token)
+		201, "content-type: application/json\n", body, stored(caller), token)
 	if err != nil {
 		return "", err
 	}
@@ -51,7 +59,7 @@ func once(db *sql.DB, caller, token string, fingerprint []byte) (string, error) 
 func earlier(db *sql.DB, caller, token string, fingerprint []byte) (string, error) {
 	var first, body []byte
 	var status sql.NullInt32
-	row := db.QueryRow("SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = ? AND token = ?", caller, token)
+	row := db.QueryRow("SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = ? AND token = ?", stored(caller), token)
 	switch err := row.Scan(&first, &status, &body); {
 	case errors.Is(err, sql.ErrNoRows):
 		return "409", nil

@@ -11,16 +11,17 @@ function run(PDO $db, string $sql, array $values): PDOStatement
 
 function once(PDO $db, string $caller, string $token, string $fingerprint): string
 {
+    $stored = strlen($caller) <= 64 ? $caller : "\xff" . hash('sha256', $caller, true);
     $db->beginTransaction();
     try {
         try {
-            run($db, 'INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (?, ?, ?)', [$caller, $token, $fingerprint]);
+            run($db, 'INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (?, ?, ?)', [$stored, $token, $fingerprint]);
         } catch (PDOException $error) {
             if (!in_array($error->errorInfo[1], [1062, 1205, 1213])) {
                 throw $error;
             }
             $db->exec('ROLLBACK');
-            $first = run($db, 'SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = ? AND token = ?', [$caller, $token])->fetch();
+            $first = run($db, 'SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = ? AND token = ?', [$stored, $token])->fetch();
             return match (true) {
                 $first === false => '409',
                 $first['fingerprint'] !== $fingerprint => '422',
@@ -31,7 +32,7 @@ function once(PDO $db, string $caller, string $token, string $fingerprint): stri
         run($db, 'INSERT INTO api_order (caller) VALUES (?)', [$caller]);
         $body = json_encode(['id' => (int) $db->lastInsertId()]);
         run($db, 'UPDATE consign_idempotency SET status = ?, headers = ?, body = ? WHERE caller = ? AND token = ?',
-            [201, "content-type: application/json\n", $body, $caller, $token]);
+            [201, "content-type: application/json\n", $body, $stored, $token]);
         $db->commit();
         return "201 $body";
     } finally {

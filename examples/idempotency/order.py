@@ -12,24 +12,29 @@ from decimal import Decimal
 import pymysql
 
 
+def stored(caller):
+    name = caller.encode()
+    return name if len(name) <= 64 else b"\xff" + hashlib.sha256(name).digest()
+
+
 def once(db, caller, token, fingerprint):
     sql = db.cursor()
     db.begin()
     try:
         try:
-            sql.execute("INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (%s, %s, %s)", (caller, token, fingerprint))
+            sql.execute("INSERT INTO consign_idempotency (caller, token, fingerprint) VALUES (%s, %s, %s)", (stored(caller), token, fingerprint))
         except pymysql.MySQLError as error:
             if error.args[0] not in (1062, 1205, 1213):
                 raise
             db.rollback()
-            if not sql.execute("SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = %s AND token = %s", (caller, token)):
+            if not sql.execute("SELECT fingerprint, status, body FROM consign_idempotency WHERE caller = %s AND token = %s", (stored(caller), token)):
                 return "409"
             first, status, body = sql.fetchone()
             return "422" if first != fingerprint else "410" if status is None else f"{status} {body.decode()} replayed"
         sql.execute("INSERT INTO api_order (caller) VALUES (%s)", (caller,))
         body = f'{{"id":{sql.lastrowid}}}'
         sql.execute("UPDATE consign_idempotency SET status = %s, headers = %s, body = %s WHERE caller = %s AND token = %s",
-                    (201, "content-type: application/json\n", body, caller, token))
+                    (201, "content-type: application/json\n", body, stored(caller), token))
         db.commit()
         return f"201 {body}"
     finally:

@@ -14,8 +14,10 @@ use sha2::{Digest, Sha256};
 
 use crate::json::Json;
 
-/// The longest name of a caller, in bytes.
+/// The longest name of a caller that is stored as it is, in bytes. A longer one is stored as [`Call::hashed_caller`].
 pub const CALLER_BYTES_MAX: usize = 64;
+/// The longest name of a caller that is accepted, in bytes.
+pub const HASHED_CALLER_BYTES_MAX: usize = 64 << 10;
 /// The longest token, in bytes.
 pub const TOKEN_BYTES_MAX: usize = 255;
 
@@ -82,7 +84,7 @@ impl Call {
     ) -> Result<Self, Refusal> {
         let (caller, token) = (caller.into(), token.into());
         for (what, bytes, max) in
-            [("caller's name", caller.len(), CALLER_BYTES_MAX), ("key", token.len(), TOKEN_BYTES_MAX)]
+            [("caller's name", caller.len(), HASHED_CALLER_BYTES_MAX), ("key", token.len(), TOKEN_BYTES_MAX)]
         {
             if !(1..=max).contains(&bytes) {
                 return Err(Refusal::Invalid(format!("the {what} has {bytes} bytes: use 1 to {max}")));
@@ -97,6 +99,12 @@ impl Call {
     /// Who asks.
     pub fn caller(&self) -> &str {
         &self.caller
+    }
+
+    /// What is stored for a caller longer than [`CALLER_BYTES_MAX`]: the byte 0xFF and the SHA-256 of the name. UTF-8 never
+    /// contains 0xFF, so a client cannot choose a short name that equals the stored form of a long one.
+    pub fn hashed_caller(&self) -> Option<Vec<u8>> {
+        (self.caller.len() > CALLER_BYTES_MAX).then(|| [&[0xff][..], &Sha256::digest(&self.caller)].concat())
     }
 
     /// The caller's name for its intent.

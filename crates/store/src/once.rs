@@ -189,7 +189,7 @@ impl Requests {
         session: &mut Session<'_>,
         call: &Call,
     ) -> Result<Option<Result<Answer, Refusal>>, UnitError> {
-        let keyed = |statement: Query| statement.bind(call.caller()).bind(call.token());
+        let keyed = |statement: Query| statement.bind(caller(call)).bind(call.token());
         let insert = keyed(keyed(query(&self.insert)).bind(&call.fingerprint().0[..]));
         let marked = match insert.execute(session).await {
             Ok(rows) => rows == 1,
@@ -208,6 +208,11 @@ impl Requests {
         let now = count(query(&session.own(TRANSACTION_NOW)).fetch_one(session).await?.get(0)?);
         Ok(call.check_date(Duration::from_micros(now), self.settings.markers_kept).err().map(Err))
     }
+}
+
+/// The value of the column `caller`. A short name is bound as text, because SQLite never finds a text by a blob.
+fn caller(call: &Call) -> Bind<'_> {
+    call.hashed_caller().map_or_else(|| call.caller().into(), |hash| Bind::Bytes(hash.into()))
 }
 
 fn earlier(marker: &Row, call: &Call) -> Result<Result<Answer, Refusal>, sqlx::Error> {
@@ -280,7 +285,7 @@ impl<D: Backend> Run<D> {
         let database = &once.requests.database;
         let update =
             query(&once.requests.answer).bind(answer.status).bind(&*answer.headers).bind(&*answer.body);
-        let changed = update.bind(call.caller()).bind(call.token()).execute(&mut live.session()).await;
+        let changed = update.bind(caller(&call)).bind(call.token()).execute(&mut live.session()).await;
         if changed.map_err(|error| database.judge_sql(&error))? != 1 {
             return Err(StoreError::Contended(
                 "the transaction was rolled back before its answer, as after a deadlock".into(),

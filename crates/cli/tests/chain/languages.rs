@@ -32,6 +32,8 @@ fn the_vectors_hold_and_every_example_has_the_statements_of_the_page() {
     let page = include_str!("../../../../docs/reference/idempotency.md");
     let statements: Vec<&str> =
         page.lines().filter_map(|line| line.strip_suffix(';')).filter(|line| line.contains('?')).collect();
+    let hashed = Call::new("a".repeat(65), "k", Fingerprint([0; 32])).unwrap().hashed_caller().unwrap();
+    assert!(page.contains(&hashed.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()));
     assert_eq!((vectors().count(), statements.len()), (10, 4));
     for file in ["order.php", "Order.java", "order.go", "order.py"] {
         let code = std::fs::read_to_string(format!("{FOLDER}/{file}")).unwrap().replace("%s", "?");
@@ -99,6 +101,15 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
         ));
     }
     known.push((request("2", &first), "422\n".into()));
+    // The longest caller that is stored as it is, and one that is hashed although it has fewer than 64 characters.
+    for caller in ["a".repeat(64), "é".repeat(33)] {
+        let Ok(Begun::Run(run)) = once.begin(Call::new(&caller, "k", fingerprint(&first)).unwrap()).await
+        else {
+            panic!("{caller} is new")
+        };
+        run.finish(Answer { status: 200, headers: Vec::new(), body: "k".into() }).await.unwrap();
+        known.push((request("k", &first).replacen("ada", &caller, 1), "200 k replayed\n".into()));
+    }
     world
         .run("UPDATE consign_idempotency SET created_at = created_at - INTERVAL 2 DAY WHERE token = 'old'")
         .await;

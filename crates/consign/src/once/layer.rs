@@ -6,9 +6,9 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use consign_core::once::{Call, Fingerprint, Refusal};
 use futures_util::future::BoxFuture;
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::request::Parts;
-use http::{HeaderName, Request, Response, StatusCode};
+use http::{HeaderName, HeaderValue, Request, Response, StatusCode};
 use http_body::Body;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use tower_layer::Layer;
@@ -28,18 +28,29 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 pub struct OnceLayer<F> {
     caller: F,
     header: HeaderName,
+    challenge: HeaderValue,
 }
 
 impl<F: Fn(&Parts) -> Option<String>> OnceLayer<F> {
     /// `caller` names who asks, from the application's authentication; without one the request gets 401.
     pub fn new(caller: F) -> Self {
-        Self { caller, header: HeaderName::from_static("idempotency-key") }
+        Self {
+            caller,
+            header: HeaderName::from_static("idempotency-key"),
+            challenge: HeaderValue::from_static("Bearer realm=\"api\""),
+        }
     }
 
     /// Takes the key from another header than `Idempotency-Key`, such as a provider's `webhook-id`.
     #[must_use]
     pub fn with_header(self, header: HeaderName) -> Self {
         Self { header, ..self }
+    }
+
+    /// Sets `WWW-Authenticate` of a 401 response, which must have one (RFC 9110, 15.5.2). The default is `Bearer realm="api"`.
+    #[must_use]
+    pub fn with_challenge(self, challenge: HeaderValue) -> Self {
+        Self { challenge, ..self }
     }
 
     fn key(&self, head: &Parts) -> Result<String, Refusal> {
@@ -52,8 +63,28 @@ impl<F: Fn(&Parts) -> Option<String>> OnceLayer<F> {
         };
         let key = String::from_utf8_lossy(value.as_bytes());
         // The draft quotes keys, and most clients do not.
-        Ok(key.strip_prefix('"').and_then(|key| key.strip_suffix('"')).unwrap_or(&key).to_owned())
+        match key.strip_prefix('"').and_then(|key| key.strip_suffix('"')) {
+            Some(quoted) => unescaped(quoted).ok_or_else(|| {
+                Refusal::Invalid(
+                    r#"the quoted key is malformed: inside the quotes, write " as \" and \ as \\"#.into(),
+                )
+            }),
+            None => Ok(key.into_owned()),
+        }
     }
+}
+
+/// The value of a structured-field string, given without its quotes; `None` if it is malformed (RFC 8941, 4.2.5).
+fn unescaped(quoted: &str) -> Option<String> {
+    let (mut key, mut characters) = (String::new(), quoted.chars());
+    while let Some(character) = characters.next() {
+        key.push(match character {
+            '\\' => characters.next().filter(|escaped| matches!(escaped, '"' | '\\'))?,
+            '"' => return None,
+            plain => plain,
+        });
+    }
+    Some(key)
 }
 
 impl<S, F: Clone> Layer<S> for OnceLayer<F> {
@@ -95,11 +126,20 @@ where
         let mut inner = std::mem::replace(&mut self.inner, spare);
         let (mut head, body) = request.into_parts();
         let (caller, key) = ((self.layer.caller)(&head), self.layer.key(&head));
+        let caller = caller.ok_or_else(|| self.layer.challenge.clone());
         let reading = Limited::new(body, BODY_BYTES_MAX).collect();
         let reading: BoxFuture<'static, _> = Box::pin(reading);
         Box::pin(async move {
-            let Some(caller) = caller else {
-                return Ok(problem(StatusCode::UNAUTHORIZED, "nobody knows who asks: authenticate"));
+            let caller = match caller {
+                Ok(caller) => caller,
+                Err(challenge) => {
+                    let mut response = problem(
+                        StatusCode::UNAUTHORIZED,
+                        "the request is not authenticated: send credentials",
+                    );
+                    response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+                    return Ok(response);
+                }
             };
             let body = match reading.await {
                 Ok(body) => body.to_bytes(),

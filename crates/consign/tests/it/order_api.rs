@@ -106,3 +106,42 @@ async fn a_client_that_goes_away_stops_no_handler() {
 
     assert_eq!([heard.recv().await, heard.recv().await], [Some(2), Some(3)]);
 }
+
+/// The response of the layer. Its handler returns the key that it was given.
+async fn through_the_layer(caller: Option<String>, key: &str) -> (http::response::Parts, String) {
+    let handler = async |call: axum::Extension<consign::once::Call>| call.token().to_owned();
+    let app = axum::Router::new().route("/", axum::routing::post(handler));
+    let mut app = app.layer(consign::once::OnceLayer::new(move |_| caller.clone()));
+    let request =
+        http::Request::post("/").header("idempotency-key", key).body(axum::body::Body::empty()).unwrap();
+    let (head, body) = tower_service::Service::call(&mut app, request).await.unwrap().into_parts();
+    (head, String::from_utf8(axum::body::to_bytes(body, 4096).await.unwrap().into()).unwrap())
+}
+
+#[tokio::test]
+async fn a_quoted_key_is_read_as_a_structured_string() {
+    for (header, key) in [
+        (r#""a\"b""#, Some(r#"a"b"#)),
+        (r#""a\\b""#, Some(r"a\b")),
+        (r"a\\b", Some(r"a\\b")),
+        (r#""a\b""#, None),
+        (r#""a"b""#, None),
+        (r#""a\""#, None),
+    ] {
+        let (head, body) = through_the_layer(Some("ada".into()), header).await;
+
+        assert_eq!(head.status, if key.is_some() { 200 } else { 400 }, "{header}");
+        assert!(key.is_none_or(|key| key == body), "{header}: {body}");
+    }
+}
+
+#[tokio::test]
+async fn a_missing_caller_is_challenged_and_a_long_one_is_accepted_up_to_the_limit() {
+    let (anonymous, _) = through_the_layer(None, "k").await;
+    let (longest, _) = through_the_layer(Some("a".repeat(65_536)), "k").await;
+    let (_, refusal) = through_the_layer(Some("a".repeat(65_537)), "k").await;
+
+    assert_eq!((anonymous.status.as_u16(), longest.status.as_u16()), (401, 200));
+    assert_eq!(anonymous.headers["www-authenticate"], "Bearer realm=\"api\"");
+    assert!(refusal.contains("use 1 to 65536"), "{refusal}");
+}

@@ -13,6 +13,7 @@ use crate::site::{Place, Site};
 on_every_database!(
     of_many_clients_with_one_token_one_runs,
     what_was_not_finished_runs_again,
+    long_callers_are_kept_apart_and_short_ones_are_stored_as_they_are,
     an_old_token_never_runs_again_where_tokens_are_dated
 );
 
@@ -147,4 +148,17 @@ async fn an_old_token_never_runs_again_where_tokens_are_dated(place: Place) {
         [201, 400, 400]
     );
     assert_eq!(site.number(ORDERS).await, 2);
+}
+
+async fn long_callers_are_kept_apart_and_short_ones_are_stored_as_they_are(place: Place) {
+    let (site, settings) = site(place).await;
+    let short = "a".repeat(64);
+    let callers = [short.clone(), format!("{short}b"), format!("{short}c"), "é".repeat(255)];
+    let calls = || callers.iter().map(|caller| call(caller, "k", "{}")).collect();
+
+    assert_eq!(statuses(&site, settings, calls(), ORDER).await, [201; 4]);
+    assert_eq!(statuses(&site, settings, calls(), ORDER).await, [200; 4]);
+
+    let stored = format!("SELECT COUNT(*) FROM consign_idempotency WHERE caller = '{short}'");
+    assert_eq!(site.number(&stored).await, 1);
 }
