@@ -1,7 +1,7 @@
 //! What systemd is told when it started this process with `Type=notify` or `notify-reload`.
 
-use std::ffi::OsString;
-use std::os::unix::net::UnixDatagram;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,12 +62,21 @@ fn socket() -> Option<OsString> {
     std::env::var_os("NOTIFY_SOCKET")
 }
 
+/// A name that begins with `@` is in Linux's abstract namespace (sd_notify(3), "Notes").
+fn address(socket: &OsStr) -> std::io::Result<SocketAddr> {
+    #[cfg(target_os = "linux")]
+    if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {
+        return <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name);
+    }
+    SocketAddr::from_pathname(socket)
+}
+
 /// Nothing depends on whether it is heard.
 fn tell(state: &str) {
     let Some(path) = socket() else { return };
     let told = UnixDatagram::unbound().and_then(|socket| {
         socket.set_nonblocking(true)?;
-        socket.send_to(state.as_bytes(), path)
+        socket.send_to_addr(state.as_bytes(), &address(&path)?)
     });
     if let Err(error) = told {
         tracing::debug!(%error, "systemd does not listen");

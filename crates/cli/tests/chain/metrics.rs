@@ -213,6 +213,25 @@ async fn systemd_hears_of_the_start_of_reloads_and_of_the_end() {
     assert!(program.wait(SOON).await.success());
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn systemd_is_notified_at_an_abstract_socket() {
+    use std::os::linux::net::SocketAddrExt;
+
+    let site = crate::operations::site::Site::on_sqlite_and_embedded().await;
+    let name = text(&site.config);
+    let address = std::os::unix::net::SocketAddr::from_abstract_name(name).unwrap();
+    let systemd = std::os::unix::net::UnixDatagram::bind_addr(&address).unwrap();
+    systemd.set_nonblocking(true).unwrap();
+    let systemd = UnixDatagram::from_std(systemd).unwrap();
+
+    let _program = Child::start("relay", &site.config, &[("NOTIFY_SOCKET", &format!("@{name}"))]);
+
+    let mut state = [0; 1024];
+    tokio::time::timeout(SOON, systemd.recv(&mut state)).await.expect("a notification").unwrap();
+    assert!(state.starts_with(b"STATUS="));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn two_programs_with_one_address_are_told_how_to_get_their_own() {
     let world = World::migrated().await;
