@@ -102,10 +102,7 @@ impl Dashboard {
             tasks.spawn(server::answer(listener, pages::Site::new(Arc::clone(self), settings.clone())));
             tasks.spawn(board::count(Arc::clone(self)));
         }
-        if cfg!(feature = "otel") {
-            otlp::start(self, tasks).await?;
-        }
-        Ok(())
+        otlp::start(self, tasks).await
     }
 
     /// Whether anybody can learn what the sampler finds.

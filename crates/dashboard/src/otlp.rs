@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use consign::metrics::spans::Span;
+use consign_config::Environment;
 use consign_socket::{Tls, TlsOptions};
+use hyper::Request;
 use hyper::client::conn::http1::handshake;
-use hyper::header::{CONTENT_TYPE, HOST, HeaderName, HeaderValue};
-use hyper::{HeaderMap, Request, Uri};
+use hyper::header::{CONTENT_TYPE, HOST};
 use hyper_util::rt::TokioIo;
-use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc::Receiver;
@@ -20,6 +20,9 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::{Dashboard, VERSION, lock, unix_time};
 
 mod document;
+mod variables;
+
+use variables::{Signal, Target, Variables};
 
 const SPANS_EVERY: Duration = Duration::from_secs(1);
 /// In one request.
@@ -29,76 +32,74 @@ const METRICS_EVERY: Duration = Duration::from_mins(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 pub struct Exporter {
-    endpoint: Uri,
-    tls: Option<Tls>,
-    headers: HeaderMap,
+    traces: Option<Collector>,
+    metrics: Option<Collector>,
     /// Who tells.
     resource: Value,
     /// In Unix time; counters begin there.
     started: Duration,
-    spans: Mutex<Receiver<Span>>,
+    /// `None` when traces are not exported.
+    spans: Option<Mutex<Receiver<Span>>>,
 }
 
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.is_empty())
+/// Where one signal is sent.
+struct Collector {
+    target: Target,
+    tls: Option<Tls>,
 }
 
-/// The list `name=value,…` of a variable.
-fn pairs(name: &str) -> anyhow::Result<Vec<(String, String)>> {
-    let pair = |text: &str| {
-        let (key, value) =
-            text.split_once('=').with_context(|| format!("{name} is no list of name=value"))?;
-        Ok((key.trim().to_owned(), percent_decode_str(value.trim()).decode_utf8_lossy().into_owned()))
-    };
-    variable(name).unwrap_or_default().split_terminator(',').map(pair).collect()
-}
-
-/// Begins to tell the collector that the environment names, if it names one.
+/// Starts the export to the collectors that the environment names, if any.
 pub async fn start(dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
-    let Some(endpoint) = variable("OTEL_EXPORTER_OTLP_ENDPOINT") else { return Ok(()) };
-    // The value is not repeated, since it may hold a password.
-    let endpoint = endpoint
-        .parse::<Uri>()
-        .ok()
-        .filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")) && !endpoint.contains('@'));
-    let endpoint = endpoint.context(
-        "OTEL_EXPORTER_OTLP_ENDPOINT cannot be used: write it as http://collector:4318, and secrets into OTEL_EXPORTER_OTLP_HEADERS",
-    )?;
-    ensure!(
-        variable("OTEL_EXPORTER_OTLP_PROTOCOL").as_deref() != Some("grpc"),
-        "OTEL_EXPORTER_OTLP_PROTOCOL is grpc: write http/json, and name the collector's port for HTTP, usually 4318"
-    );
-    let every = variable("OTEL_METRIC_EXPORT_INTERVAL")
-        .map(|text| text.parse().map(Duration::from_millis))
-        .transpose();
-    let every =
-        every.context("OTEL_METRIC_EXPORT_INTERVAL is no number of milliseconds")?.unwrap_or(METRICS_EVERY);
-    let mut headers = HeaderMap::new();
-    for (name, value) in pairs("OTEL_EXPORTER_OTLP_HEADERS")? {
-        let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
-        headers.extend([
-            header.context("OTEL_EXPORTER_OTLP_HEADERS has a name or a value that no header can have")?
-        ]);
+    let variables = Variables(Environment::of_process());
+    if !cfg!(feature = "otel") {
+        if Signal::ALL.into_iter().any(|signal| variables.is_exported(signal)) {
+            tracing::warn!(
+                "an OTLP endpoint is set, but this build exports nothing: build consign with --features otel, or set OTEL_SDK_DISABLED=true"
+            );
+        }
+        return Ok(());
     }
-    let trust = TlsOptions {
-        ca_file: variable("OTEL_EXPORTER_OTLP_CERTIFICATE").map(Into::into),
-        ..TlsOptions::default()
-    };
-    let tls =
-        if endpoint.scheme_str() == Some("https") { Some(Tls::load(&trust, None).await?) } else { None };
+    match exporter(dashboard, &variables).await {
+        Ok(None) => {}
+        Ok(Some((exporter, every))) => {
+            let _ = dashboard.collector.set(exporter);
+            tasks.spawn(export(Arc::clone(dashboard), every));
+        }
+        // A platform often injects these for every process, so they must not keep a relay from starting.
+        Err(error) if variables.has_any_for_one_signal() => {
+            tracing::warn!(error = format!("{error:#}"), "nothing is exported to OpenTelemetry");
+        }
+        Err(error) => return Err(error),
+    }
+    Ok(())
+}
+
+/// The exporter and the interval of its metrics; `None` when no signal is exported.
+async fn exporter(
+    dashboard: &Dashboard,
+    variables: &Variables,
+) -> anyhow::Result<Option<(Exporter, Duration)>> {
+    let traces = Collector::of(variables, Signal::Traces).await?;
+    let metrics = Collector::of(variables, Signal::Metrics).await?;
+    if traces.is_none() && metrics.is_none() {
+        return Ok(None);
+    }
+    let every =
+        variables.get("OTEL_METRIC_EXPORT_INTERVAL").map(|text| text.parse().map(Duration::from_millis));
+    let every = every.transpose().context("OTEL_METRIC_EXPORT_INTERVAL is not a number of milliseconds")?;
     let own =
         [("service.name", "consign"), ("service.version", VERSION), ("service.instance.id", &dashboard.id)];
-    let named = variable("OTEL_SERVICE_NAME").map(|name| ("service.name".to_owned(), name));
+    let named = variables.get("OTEL_SERVICE_NAME").map(|name| ("service.name".to_owned(), name.to_owned()));
     let resource = own
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into_iter()
-        .chain(pairs("OTEL_RESOURCE_ATTRIBUTES")?);
+        .chain(variables.pairs("OTEL_RESOURCE_ATTRIBUTES")?);
     let resource = document::resource(&resource.chain(named).collect());
-    let spans = Mutex::new(dashboard.registry.spans.collect());
-    let _ =
-        dashboard.collector.set(Exporter { endpoint, tls, headers, resource, started: unix_time(), spans });
-    tasks.spawn(export(Arc::clone(dashboard), every));
-    Ok(())
+    let spans = traces.is_some().then(|| Mutex::new(dashboard.registry.spans.collect()));
+    Ok(Some((
+        Exporter { traces, metrics, resource, started: unix_time(), spans },
+        every.unwrap_or(METRICS_EVERY),
+    )))
 }
 
 async fn export(dashboard: Arc<Dashboard>, metrics_every: Duration) {
@@ -131,27 +132,44 @@ pub async fn flush(dashboard: &Dashboard) -> anyhow::Result<()> {
 
 impl Exporter {
     async fn traces(&self, dashboard: &Dashboard) -> anyhow::Result<()> {
-        let waiting = lock(&self.spans).len();
-        let spans: Vec<Span> = (0..waiting).map_while(|_| lock(&self.spans).try_recv().ok()).collect();
+        let (Some(collector), Some(queue)) = (&self.traces, &self.spans) else { return Ok(()) };
+        let waiting = lock(queue).len();
+        let spans: Vec<Span> = (0..waiting).map_while(|_| lock(queue).try_recv().ok()).collect();
         for spans in spans.chunks(SPANS_MAX) {
-            self.post("traces", &document::traces(&self.resource, &dashboard.config, spans)).await?;
+            collector.post("traces", &document::traces(&self.resource, &dashboard.config, spans)).await?;
         }
         Ok(())
     }
 
     async fn metrics(&self, dashboard: &Dashboard) -> anyhow::Result<()> {
-        self.post("metrics", &document::metrics(&self.resource, self.started, &dashboard.registry.snapshot()))
+        let Some(collector) = &self.metrics else { return Ok(()) };
+        collector
+            .post("metrics", &document::metrics(&self.resource, self.started, &dashboard.registry.snapshot()))
             .await
+    }
+}
+
+impl Collector {
+    async fn of(variables: &Variables, signal: Signal) -> anyhow::Result<Option<Self>> {
+        let Some(target) = variables.target(signal)? else { return Ok(None) };
+        let trust = TlsOptions { ca_file: target.certificate.clone(), ..TlsOptions::default() };
+        let tls = if target.url.scheme_str() == Some("https") {
+            Some(Tls::load(&trust, None).await?)
+        } else {
+            None
+        };
+        Ok(Some(Self { target, tls }))
     }
 
     async fn post(&self, signal: &str, document: &Value) -> anyhow::Result<()> {
-        let authority = self.endpoint.authority().context("the endpoint has no host")?;
-        let request = Request::post(format!("{}/v1/{signal}", self.endpoint.path().trim_end_matches('/')));
-        let mut request = request
+        let Target { url, headers, .. } = &self.target;
+        let authority = url.authority().context("the endpoint has no host")?;
+        let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let mut request = Request::post(format!("{}{query}", url.path()))
             .header(HOST, authority.as_str())
             .header(CONTENT_TYPE, "application/json")
             .body(document.to_string())?;
-        request.headers_mut().extend(self.headers.clone());
+        request.headers_mut().extend(headers.clone());
         let host = authority.host().trim_matches(['[', ']']);
         let port = authority.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
         let posting = async {

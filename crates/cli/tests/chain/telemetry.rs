@@ -27,10 +27,10 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
             let _ = stream.write_all(b"HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n").await;
         }
     });
-    let told = |signal: &str, pointer: &str| -> Vec<Value> {
+    let told = |path: &str, pointer: &str| -> Vec<Value> {
         let heard = heard.lock().unwrap();
         let requests = heard.iter().filter(|it| {
-            it.head.starts_with(&format!("POST /otlp/v1/{signal} ")) && it.header("key") == "se cret"
+            it.head.starts_with(&format!("POST /otlp/{path} ")) && it.header("key") == "se cret"
         });
         requests
             .flat_map(|it| {
@@ -51,20 +51,21 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
 
     let environment = [
         ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str()),
+        ("OTEL_EXPORTER_OTLP_METRICS_ENDPOINT", &format!("{endpoint}of-its-own?tenant=7")),
         ("OTEL_EXPORTER_OTLP_HEADERS", "key=se%20cret"),
         ("OTEL_METRIC_EXPORT_INTERVAL", "1000"),
     ];
     let program = Child::start("run", &config, &environment);
 
     world.eventually_finished(SOON, 3).await;
-    let spans = || told("traces", "/resourceSpans/0/scopeSpans/0/spans");
+    let spans = || told("v1/traces", "/resourceSpans/0/scopeSpans/0/spans");
     let counts_all = |metric: &Value| {
         metric["name"] == "consign_event_delay_seconds"
             && metric["histogram"]["dataPoints"][0]["count"] == "3"
     };
     let is_told = async || {
         spans().len() >= 3
-            && told("metrics", "/resourceMetrics/0/scopeMetrics/0/metrics").iter().any(counts_all)
+            && told("of-its-own?tenant=7", "/resourceMetrics/0/scopeMetrics/0/metrics").iter().any(counts_all)
     };
     world.eventually(SOON, "the collector is told, which needs the feature otel", is_told).await;
     let mut names: Vec<String> =
@@ -74,6 +75,14 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     for span in spans() {
         assert_eq!(span["links"], json!([{ "traceId": TRACE, "spanId": SPAN }]));
         assert!(span["traceId"] != TRACE && span["attributes"].to_string().contains("e-000001"), "{span}");
+    }
+    let published = spans().into_iter().find(|span| span["name"] == "publish main").unwrap();
+    for (key, value) in [
+        ("messaging.destination.name", format!("{}:OrderPaid", world.name)),
+        ("messaging.rabbitmq.destination.routing_key", "OrderPaid".into()),
+    ] {
+        let attribute = json!({ "key": key, "value": { "stringValue": value } });
+        assert!(published["attributes"].as_array().unwrap().contains(&attribute), "{published}");
     }
     let mut copies = world.audit().await;
     copies.sort_by(|one, other| one.event_id.cmp(&other.event_id));

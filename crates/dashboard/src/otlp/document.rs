@@ -38,20 +38,31 @@ fn span(config: &Config, span: &Span) -> Value {
         ),
     };
     let destination = consumer.map_or(name, |consumer| consumer.source.as_str());
-    let system =
-        config.destinations.iter().find(|(known, _)| known.as_str() == destination).map(|(_, broker)| {
-            match broker {
-                DestinationConfig::RabbitMq(_) => "rabbitmq",
-                DestinationConfig::RocketMq(_) => "rocketmq",
-                DestinationConfig::Embedded(_) => "embedded",
-                DestinationConfig::Http(_) => "http",
-            }
-        });
+    let broker =
+        config.destinations.iter().find(|(known, _)| known.as_str() == destination).map(|(_, broker)| broker);
+    // The semantic conventions for RabbitMQ name a destination `{exchange}:{routing key}` and leave out empty parts. A delivery
+    // keeps only its queue.
+    let (address, routing_key) = match (broker, span.step) {
+        (Some(DestinationConfig::RabbitMq(broker)), Step::Publish) => {
+            let key = Some(span.address.as_str()).filter(|key| !key.is_empty());
+            let parts: Vec<&str> =
+                broker.exchange().map(|exchange| exchange.name.as_str()).into_iter().chain(key).collect();
+            (if parts.is_empty() { "amq.default".into() } else { parts.join(":") }, key)
+        }
+        _ => (span.address.clone(), None),
+    };
+    let system = broker.map(|broker| match broker {
+        DestinationConfig::RabbitMq(_) => "rabbitmq",
+        DestinationConfig::RocketMq(_) => "rocketmq",
+        DestinationConfig::Embedded(_) => "embedded",
+        DestinationConfig::Http(_) => "http",
+    });
     let facts = [
         ("messaging.system", system),
         ("messaging.operation.name", Some(operation)),
         ("messaging.operation.type", Some(operation_type)),
-        ("messaging.destination.name", Some(&span.address)),
+        ("messaging.destination.name", Some(&address)),
+        ("messaging.rabbitmq.destination.routing_key", routing_key),
         ("messaging.message.id", span.message_id.as_deref()),
         ("error.type", span.failure),
     ];
