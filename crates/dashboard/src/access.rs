@@ -24,6 +24,9 @@ pub const GUESSES: (u32, Duration) = (10, Duration::from_mins(1));
 /// So many addresses are remembered; further ones count as one.
 const GUESSERS_MAX: usize = 10_000;
 
+/// Top-level domains that do not exist in the public DNS and that service discovery uses.
+const PRIVATE_DOMAINS: [&str; 5] = ["svc", "local", "internal", "localhost", "consul"];
+
 /// Somebody who got in.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visitor {
@@ -135,6 +138,27 @@ impl Gate {
         only(headers, HOST.as_str()).is_some_and(|host| address(host).is_some() || is_public(host))
     }
 
+    /// Whether `/metrics` may answer under the request's `Host`. A page that uses DNS rebinding has no token, and its name is in
+    /// the public DNS. It can set the headers of a proxy, though, which count if the proxy and the browser run on this machine.
+    pub fn may_scrape(&self, visitor: &Visitor, peer: IpAddr, headers: &HeaderMap) -> bool {
+        let is_authenticated = match visitor.by {
+            Entrance::Bearer | Entrance::Cookie => true,
+            Entrance::Proxy => !peer.to_canonical().is_loopback(),
+            Entrance::Open => false,
+        };
+        let is_private = |host: &str| {
+            let domain = name(host).trim_end_matches('.').rsplit_once('.').map(|(_, domain)| domain);
+            domain.is_none_or(|domain| {
+                PRIVATE_DOMAINS.iter().any(|private| domain.eq_ignore_ascii_case(private))
+            })
+        };
+        // Every browser sends the header.
+        is_authenticated
+            || !headers.contains_key(HOST)
+            || self.is_addressed(headers)
+            || only(headers, HOST.as_str()).is_some_and(is_private)
+    }
+
     /// Whether one of our own pages made the request. Over plain http browsers send `Sec-Fetch-Site` to loopback addresses only.
     pub fn is_from_here(&self, headers: &HeaderMap) -> bool {
         let public = self
@@ -150,11 +174,18 @@ impl Gate {
         origin.into_iter().chain(site).reduce(|one, other| one && other).unwrap_or(false)
     }
 
-    /// The value of `Set-Cookie`.
-    pub fn cookie(&self, name: &str, value: &str, lasts: Duration) -> String {
+    /// The value of `Set-Cookie` in the response to a request with these headers.
+    ///
+    /// Browsers drop a `Secure` cookie that arrives over plain http, as at the process's own address. `Origin` shows the scheme
+    /// that the browser used. `Host` only suggests it, because a proxy may rewrite it, so a session does not rely on `Host`.
+    pub fn cookie(&self, request: &HeaderMap, name: &str, value: &str, lasts: Duration) -> String {
         let url = self.settings.url.as_ref();
         let path = url.map(|url| url.prefix.as_str()).filter(|prefix| !prefix.is_empty()).unwrap_or("/");
-        let secure = if url.is_some_and(|url| url.is_https) { "; Secure" } else { "" };
+        let is_plain = match only(request, ORIGIN.as_str()) {
+            Some(origin) => origin.starts_with("http://"),
+            None => name != SESSION_COOKIE && only(request, HOST.as_str()).and_then(address).is_some(),
+        };
+        let secure = if url.is_some_and(|url| url.is_https) && !is_plain { "; Secure" } else { "" };
         // Not Strict: the link of an alert is to open its page. No GET changes anything.
         format!("{name}={value}; Path={path}; Max-Age={}; HttpOnly; SameSite=Lax{secure}", lasts.as_secs())
     }

@@ -88,6 +88,10 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
             Err(refusal) => {
                 Reply::refusal(refusal, "text/plain", "send the header Authorization: Bearer TOKEN\n")
             }
+            Ok(visitor) if !site.gate.may_scrape(&visitor, peer, request.headers()) => Reply::text(
+                StatusCode::MISDIRECTED_REQUEST,
+                "metrics are not served under this host name without a token: scrape by IP address, use a token, or set url in [dashboard]",
+            ),
             Ok(_) if !dashboard.is_sampled() => {
                 Reply::text(StatusCode::SERVICE_UNAVAILABLE, "the databases are asked for the first time")
                     .with(RETRY_AFTER, "1")
@@ -144,6 +148,8 @@ mod tests {
         dashboard.stores_are_away();
 
         assert!(ask(address, METRICS).await.starts_with("HTTP/1.1 200"));
+        let rebound = ask(address, b"GET /metrics HTTP/1.1\r\nHost: other.example\r\n\r\n").await;
+        assert!(rebound.starts_with("HTTP/1.1 421"), "{rebound}");
     }
 
     /// What the server answers to these bytes; empty when it hangs up.

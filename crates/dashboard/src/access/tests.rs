@@ -137,7 +137,52 @@ fn other_names_and_other_origins_are_strangers() {
         assert!(!is_from_here(&[("origin", origin), same]), "{origin}");
     }
     assert_eq!(
-        gate.cookie("a", "b", SESSION),
+        gate.cookie(&headers(&[own]), "a", "b", SESSION),
         "a=b; Path=/consign; Max-Age=43200; HttpOnly; SameSite=Lax; Secure"
+    );
+}
+
+#[test]
+fn metrics_need_a_token_under_a_name_that_the_public_dns_could_rebind() {
+    let may_scrape = |gate: &Gate, host: &str| {
+        let bearer = format!("Bearer {SECRET}");
+        let headers = headers(&[("host", host), ("authorization", &bearer), ("x-forwarded-user", "ada")]);
+        gate.may_scrape(&gate.visitor(HERE, &headers).unwrap(), HERE, &headers)
+    };
+    let (open, proxied) =
+        (gate("url = \"https://ops.example.com\""), gate("proxy = { from = [\"127.0.0.1\"] }"));
+
+    for host in [
+        "10.1.2.3:9185",
+        "[fd00::1]",
+        "consign:9185",
+        "consign.shop.svc",
+        "consign.shop.svc.cluster.LOCAL.:80",
+        "ops.example.com",
+    ] {
+        assert!(may_scrape(&open, host), "{host}");
+    }
+    for host in
+        ["other.example", "other.example.:9185", "consign.svc.other.example", "127.0.0.1.other.example"]
+    {
+        assert!(!may_scrape(&open, host) && !may_scrape(&proxied, host), "{host}");
+        assert!(may_scrape(&guarded(SECRET), host), "{host}");
+    }
+}
+
+#[test]
+fn a_session_cookie_is_secure_unless_the_browser_used_plain_http() {
+    let gate = gate("url = \"https://ops.example.com\"");
+    // A proxy that rewrites Host sends the same one as a browser at the process's own address.
+    let is_secure = |name, origin: &[_]| {
+        let request = headers(&[&[("host", "10.1.2.3:9185")], origin].concat());
+        gate.cookie(&request, name, "b", SESSION).ends_with("; Secure")
+    };
+
+    assert!(
+        is_secure(SESSION_COOKIE, &[("origin", "https://ops.example.com")]) && is_secure(SESSION_COOKIE, &[])
+    );
+    assert!(
+        !is_secure(SESSION_COOKIE, &[("origin", "http://10.1.2.3:9185")]) && !is_secure("consign_theme", &[])
     );
 }

@@ -37,7 +37,7 @@ pub fn enter(visit: &Visit<'_>) -> Reply {
                 .field("next")
                 .and_then(|next| next.strip_prefix(visit.site.prefix()))
                 .unwrap_or_default();
-            let cookie = gate.cookie(SESSION_COOKIE, &session(token, unix_time() + SESSION), SESSION);
+            let cookie = visit.cookie(SESSION_COOKIE, &session(token, unix_time() + SESSION), SESSION);
             Reply::see_other(&visit.link(next, &[])).with(SET_COOKIE, &cookie)
         }
         Err(refusal) => form(visit, refusal),
@@ -45,6 +45,5 @@ pub fn enter(visit: &Visit<'_>) -> Reply {
 }
 
 pub fn leave(visit: &Visit<'_>) -> Reply {
-    Reply::see_other(&visit.link("", &[]))
-        .with(SET_COOKIE, &visit.site.gate.cookie(SESSION_COOKIE, "", Duration::ZERO))
+    Reply::see_other(&visit.link("", &[])).with(SET_COOKIE, &visit.cookie(SESSION_COOKIE, "", Duration::ZERO))
 }

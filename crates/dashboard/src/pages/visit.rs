@@ -139,11 +139,16 @@ impl<'v> Visit<'v> {
         self.fields(choice.0).chain(cookies(&self.head.headers, &cookie)).find_map(|word| among(choice, word))
     }
 
+    /// The value of `Set-Cookie` in the response.
+    pub fn cookie(&self, name: &str, value: &str, lasts: Duration) -> String {
+        self.site.gate.cookie(&self.head.headers, name, value, lasts)
+    }
+
     /// The cookie for what the request has chosen.
     pub fn chosen(&self) -> Option<String> {
         [LANGUAGE, THEME].into_iter().find_map(|choice| {
             let word = among(choice, self.field(choice.0)?)?;
-            Some(self.site.gate.cookie(&format!("consign_{}", choice.0), word, CHOICE_LASTS))
+            Some(self.cookie(&format!("consign_{}", choice.0), word, CHOICE_LASTS))
         })
     }
 
