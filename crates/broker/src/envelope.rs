@@ -1,7 +1,9 @@
 //! What every copy of an event carries beside its payload: text headers only, since streams and other protocols
 //! have no equivalent for nested values.
 
-use consign_core::event::{Event, Headers};
+use consign_core::event::{Event, Headers, NAME_BYTES_MAX};
+use consign_core::json::unmarked;
+use serde_json::value::RawValue;
 
 /// The business key, so that a consumer need not parse the payload for it.
 pub const BUSINESS_KEY: &str = "consign-business-key";
@@ -15,6 +17,29 @@ pub const AGGREGATE_VERSION: &str = "consign-aggregate-version";
 pub const NULL_PAYLOAD: &str = "consign-null";
 /// What the names of CloudEvents attributes begin with.
 pub const CLOUD_EVENTS_PREFIX: &str = "cloudEvents:";
+
+/// The default content type of a destination.
+pub const JSON: &str = "application/json";
+
+/// The content type of an event's payload: that of its header `content-type`, else the destination's `default`.
+///
+/// `None` if the default is empty, or is [`JSON`] and the payload is not JSON. The check is one pass that builds no tree.
+pub fn content_type<'a>(event: &'a Event, default: &'a str) -> Option<&'a str> {
+    let header = event.headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
+    let is_json = |payload: &[u8]| serde_json::from_slice::<&RawValue>(unmarked(payload)).is_ok();
+    match header {
+        Some((_, own)) if is_content_type(own) => Some(own),
+        _ if default == JSON => event.payload.as_deref().is_some_and(is_json).then_some(JSON),
+        _ => Some(default).filter(|default| !default.is_empty()),
+    }
+}
+
+/// Whether every destination can carry this text as a content type: printable ASCII with a slash, and at most 255 bytes.
+pub fn is_content_type(text: &str) -> bool {
+    text.len() <= NAME_BYTES_MAX
+        && text.contains('/')
+        && text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
+}
 
 /// The event's own headers followed by consign's and by the CloudEvents attributes of the binary mode.
 ///
@@ -133,6 +158,31 @@ mod tests {
 
         let keys: Vec<_> = headers.iter().filter(|(name, _)| name == BUSINESS_KEY).collect();
         assert_eq!(keys, [&(BUSINESS_KEY.to_owned(), "order:42:paid".to_owned())]);
+    }
+
+    #[test]
+    fn the_content_type_is_the_events_own_or_the_default_and_never_json_by_mistake() {
+        let (avro, long) = ("application/avro", "a/".repeat(128));
+        let cases: [(&[u8], &str, &str, Option<&str>); 12] = [
+            (b" {\"a\": [1e999]}\n", "", JSON, Some(JSON)),
+            (b"\xef\xbb\xbf7", "", JSON, Some(JSON)),
+            (b"\x00\x02\xff", "", JSON, None),
+            (b"{\"a\":\"\xfc\"}", "", JSON, None),
+            (b"{\"a\":1}\n{\"a\":2}", "", JSON, None),
+            (b"{\"a\":", "", JSON, None),
+            (b"", "", JSON, None),
+            (b"{}", "", "", None),
+            (b"\x00", "", avro, Some(avro)),
+            (b"{}", "text/plain", avro, Some("text/plain")),
+            (b"{}", "text/plain\r\n", JSON, Some(JSON)),
+            (b"\x00", &long, avro, Some(avro)),
+        ];
+        for (payload, header, default, expected) in cases {
+            let headers = vec![("Content-Type".into(), header.into())];
+            let event = Event { payload: Some(payload.to_vec().into()), headers, ..event() };
+
+            assert_eq!(content_type(&event, default), expected, "{payload:?} {header} {default}");
+        }
     }
 
     #[test]

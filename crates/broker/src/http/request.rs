@@ -38,9 +38,11 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     let payload = event.payload.clone().unwrap_or_default();
     let (body, media) = match options.encoding {
         Encoding::Form if payload.len() <= BODY_BYTES_MAX => {
-            (form(&payload)?, "application/x-www-form-urlencoded")
+            (form(&payload)?, Some("application/x-www-form-urlencoded"))
         }
-        Encoding::Json | Encoding::CloudEvents | Encoding::Form => (payload, "application/json"),
+        Encoding::Json | Encoding::CloudEvents | Encoding::Form => {
+            (payload, envelope::content_type(event, envelope::JSON))
+        }
     };
     let bytes = body.len();
     if bytes > BODY_BYTES_MAX {
@@ -50,9 +52,8 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     }
     let mut request = Request::new(body);
     *request.method_mut() = Method::POST;
-    request
-        .headers_mut()
-        .extend([(CONTENT_TYPE, HeaderValue::from_static(media)), (CONTENT_LENGTH, bytes.into())]);
+    media.map_or(Ok(()), |media| set(&mut request, CONTENT_TYPE.as_str(), media))?;
+    request.headers_mut().insert(CONTENT_LENGTH, bytes.into());
     for (name, value) in event.trace_context() {
         set(&mut request, name, value)?;
     }

@@ -47,6 +47,18 @@ fn condition(status: u16, values: &[(&str, &str)]) -> Condition {
 }
 
 #[test]
+fn a_request_states_the_content_type_of_its_payload() {
+    let stated = |event: &Event| {
+        sealed(&options("https://pay.example"), event).unwrap().headers().get("content-type").cloned()
+    };
+    let labelled = Event { headers: vec![("content-type".into(), "text/xml".into())], ..event("1", "<a/>") };
+
+    assert_eq!(stated(&event("1", "{}")).unwrap(), "application/json");
+    assert_eq!(stated(&event("1", "<a/>")), None);
+    assert_eq!(stated(&labelled).unwrap(), "text/xml");
+}
+
+#[test]
 fn only_statuses_that_prove_it_count_as_not_done() {
     let options = options("https://pay.example");
     let those = |is: fn(&Reply) -> bool| {

@@ -30,7 +30,7 @@ impl Mapping {
         headers.iter().try_for_each(|(name, _)| check_header(name))?;
         let seconds = event.created_at_micros.and_then(|micros| u64::try_from(micros / 1_000_000).ok());
         let properties = Properties {
-            content_type: Some(self.content_type.clone()).filter(|content_type| !content_type.is_empty()),
+            content_type: envelope::content_type(event, &self.content_type).map(str::to_owned),
             headers: headers.into_iter().collect(),
             delivery_mode: Some(2),
             message_id: Some(event.id.as_str().to_owned()),

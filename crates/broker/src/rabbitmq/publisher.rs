@@ -31,7 +31,7 @@ pub struct DestinationOptions {
     pub exchange: String,
     /// Window channels, 1 to [`CHANNELS_MAX`]. One is enough unless a single channel's ordering limits the throughput.
     pub channels: u8,
-    /// The messages' `content_type`.
+    /// The default `content_type` of the messages; see [`crate::envelope::content_type`].
     pub content_type: String,
     /// The CloudEvents source.
     pub source: Arc<str>,

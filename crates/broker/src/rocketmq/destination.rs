@@ -47,7 +47,7 @@ pub struct DestinationOptions {
     pub body_bytes_max: usize,
     /// What becomes of an empty payload.
     pub empty_body: EmptyBody,
-    /// The CloudEvents `datacontenttype`; empty for none.
+    /// The default CloudEvents `datacontenttype`; see [`crate::envelope::content_type`].
     pub content_type: String,
     /// The CloudEvents source.
     pub source: Arc<str>,

@@ -144,8 +144,10 @@ impl Mapping {
             // A row may have any number of headers: no more is built than a proxy takes.
             check_count(properties.len())?;
         }
-        if properties.contains_key("CE_id") && !self.content_type.is_empty() {
-            properties.insert("CE_datacontenttype".to_owned(), self.content_type.clone());
+        if properties.contains_key("CE_id")
+            && let Some(content_type) = envelope::content_type(event, &self.content_type)
+        {
+            properties.insert("CE_datacontenttype".to_owned(), content_type.to_owned());
         }
         Ok(properties)
     }

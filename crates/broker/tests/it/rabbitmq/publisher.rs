@@ -378,3 +378,18 @@ async fn publish_rate_through_the_port_with_a_window_of_256() {
         fixture.side.queue_delete(&fixture.queue, false, false).await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_payload_that_is_not_json_has_the_content_type_of_its_row_or_none() {
+    let fixture = Fixture::new(Server::BOTH[0], "classic").await;
+    let destination = fixture.destination().await;
+    for content_type in [None, Some("application/avro")] {
+        let mut event = event("e-1", "\0\u{2}avro");
+        event.headers.extend(content_type.map(|value| ("content-type".into(), value.into())));
+        assert!(confirmed(&fixture.publish(&destination, Lane::Window, event, "bound").await));
+
+        let stored = fixture.side.get(&fixture.queue).await.unwrap().expect("the message is there");
+
+        assert_eq!(stored.properties.unwrap().content_type.as_deref(), content_type);
+    }
+}

@@ -30,6 +30,14 @@ fn message(event: &Event) -> Message {
     mapping(MessageType::Normal).message(event, "orders".into()).unwrap()
 }
 
+#[test]
+fn datacontenttype_states_the_content_type_of_the_payload() {
+    let stated = |event: &Event| message(event).properties.get("CE_datacontenttype").cloned();
+
+    assert_eq!(stated(&Event { payload: Some("<a/>".into()), ..event() }), None);
+    assert_eq!(stated(&with_header("content-type", "text/xml")).unwrap(), "text/xml");
+}
+
 fn rejection(event: &Event) -> String {
     match mapping(MessageType::Normal).message(event, "orders".into()) {
         Err(Outcome::Rejected { reason }) => reason,
