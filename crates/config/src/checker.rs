@@ -1,6 +1,6 @@
 //! The checker: collects every mistake while the raw form becomes the checked one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use super::exposed;
 use super::problem::{Place, Problem};
 use super::secret::Secret;
 use super::source::Source;
-use super::text;
+use super::text::{self, Limit};
 use super::url::{ConnectionUrl, InvalidUrl, writes_password};
 
 /// The environment a config is read in.
@@ -181,8 +181,9 @@ impl<'a> Checker<'a> {
 
     /// Reports names that stand in a list twice. `key_of` gives the key of an entry.
     pub fn unique(&mut self, names: &[&str], key_of: impl Fn(usize) -> String) {
+        let mut seen = BTreeSet::new();
         for (index, name) in names.iter().enumerate() {
-            if names[..index].contains(name) {
+            if !seen.insert(name) {
                 self.refuse(&key_of(index), format!("{name:?} is used twice: give every entry its own"));
             }
         }
@@ -216,8 +217,8 @@ impl<'a> Checker<'a> {
         self.directory.join(path)
     }
 
-    /// A path to a file that must exist.
-    pub fn file(&mut self, key: &str, path: Option<String>) -> Option<PathBuf> {
+    /// A path to a file that must exist and be within its limit.
+    pub fn file(&mut self, key: &str, path: Option<String>, limit: Limit) -> Option<PathBuf> {
         let path = self.path(&path?);
         if !path.is_file() && self.owner == Owner::This {
             let shown = path.display();
@@ -225,6 +226,10 @@ impl<'a> Checker<'a> {
                 key,
                 format!("{shown} is not a readable file: relative paths start at the config's folder"),
             );
+        }
+        if let Err(problem) = limit.check_file(&path) {
+            self.refuse(key, format!("{} {problem}", path.display()));
+            return None;
         }
         Some(path)
     }
@@ -297,7 +302,7 @@ impl<'a> Checker<'a> {
     /// The secret in a file.
     pub fn secret(&mut self, key: &str, path: &str) -> Option<Secret> {
         let path = self.path(path);
-        match text::read(&path) {
+        match text::read(&path, Limit::SECRET) {
             Ok(text) => {
                 // Editors and `echo` end files with a line break that is no part of the secret.
                 let text = text.strip_suffix('\n').unwrap_or(&text);

@@ -191,9 +191,9 @@ fn consumer(
 }
 
 fn schema(checker: &mut Checker<'_>, key: &str, file: Option<String>) -> Option<Arc<PayloadSchema>> {
-    let path = checker.file(key, file).filter(|path| path.is_file())?;
+    let path = checker.file(key, file, text::Limit::SCHEMA).filter(|path| path.is_file())?;
     let shown = path.display();
-    match text::read(&path).and_then(|text| PayloadSchema::parse(&text)) {
+    match text::read(&path, text::Limit::SCHEMA).and_then(|text| PayloadSchema::parse(&text)) {
         Ok(schema) => Some(Arc::new(schema)),
         Err(problem) => {
             checker.refuse(key, format!("{shown} {problem}"));

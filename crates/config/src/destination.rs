@@ -10,6 +10,7 @@ use consign_core::route::DestinationName;
 use super::checker::Checker;
 use super::raw::{RawBroker, RawDestination};
 use super::source::TYPES;
+use super::text::Limit;
 use super::url::ConnectionUrl;
 
 mod embedded;
@@ -112,14 +113,21 @@ pub fn tls_files(
     client_key: Option<String>,
 ) -> TlsFiles {
     let files = TlsFiles {
-        ca: checker.file(&format!("{key}.tls_ca_file"), ca),
-        client_cert: checker.file(&format!("{key}.tls_client_cert_file"), client_cert),
-        client_key: checker.file(&format!("{key}.tls_client_key_file"), client_key),
+        ca: checker.file(&format!("{key}.tls_ca_file"), ca, Limit::PEM),
+        client_cert: checker.file(&format!("{key}.tls_client_cert_file"), client_cert, Limit::PEM),
+        client_key: checker.file(&format!("{key}.tls_client_key_file"), client_key, Limit::PEM),
     };
     if let Some(path) = &files.client_key {
         checker.check_secret(&format!("{key}.tls_client_key_file"), path);
     }
     files
+}
+
+fn check_content_type(checker: &mut Checker<'_>, key: &str, content_type: Option<&str>) {
+    if content_type.is_some_and(|text| !text.is_empty() && !consign_broker::envelope::is_content_type(text)) {
+        let text = "is not a media type of at most 255 printable ASCII characters: write one such as \"application/avro\", or \"\" for none";
+        checker.refuse(&format!("{key}.content_type"), text);
+    }
 }
 
 fn check_tls(

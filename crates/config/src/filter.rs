@@ -46,7 +46,7 @@ pub fn filter(checker: &mut Checker<'_>, raw: Option<RawFilter>, horizon: Horizo
         checker.refuse("filter.ttl_seconds", problem);
     }
     let timeout = checker.milliseconds("filter.timeout_milliseconds", raw.timeout_milliseconds, 1..=10_000);
-    let tls_ca_file = checker.file("filter.tls_ca_file", raw.tls_ca_file);
+    let tls_ca_file = checker.file("filter.tls_ca_file", raw.tls_ca_file, crate::text::Limit::PEM);
     let url = checker.required("filter.url", raw.url, "url = \"redis://user@host:6379/0\"")?;
     let password = ("filter.password_file", raw.password_file);
     let url = checker.url("filter.url", &url, &["redis", "rediss"], password)?;

@@ -180,7 +180,7 @@ impl Config {
     /// The file cannot be read, or the config has mistakes: all that were found.
     pub fn load(file: &Path, environment: &Environment) -> Result<Self, ConfigError> {
         let shown = file.display().to_string();
-        let text = text::read(file).map_err(|problem| {
+        let text = text::read(file, text::Limit::CONFIG).map_err(|problem| {
             let hint = if file.is_file() { "" } else { ": name the config with --config or CONSIGN_CONFIG" };
             ConfigError::new(vec![Problem {
                 place: Place::File { file: shown.clone(), line: 1 },
@@ -292,7 +292,7 @@ impl Config {
         let api = api.map(|raw| api::api(checker, &raw));
         let setup = SetupConfig {
             on_start: setup.on_start,
-            sql_file: checker.file("setup.sql_file", setup.sql_file),
+            sql_file: checker.file("setup.sql_file", setup.sql_file, text::Limit::SQL),
         };
         Some(Self {
             store: store?,

@@ -28,7 +28,7 @@ impl Neighbour {
     pub fn config(&self) -> anyhow::Result<Option<Config>> {
         let Some(file) = &self.config else { return Ok(None) };
         let (shown, directory) = (file.display().to_string(), file.parent().unwrap_or(Path::new("")));
-        let text = text::read(file).map_err(|problem| anyhow!("{shown} {problem}"))?;
+        let text = text::read(file, text::Limit::CONFIG).map_err(|problem| anyhow!("{shown} {problem}"))?;
         let config = Config::read_as(Owner::Neighbour, &shown, &text, directory, &Environment::of_process())?;
         Ok(Some(Config { store: self.store.clone().unwrap_or(config.store), ..config }))
     }

@@ -47,15 +47,22 @@ impl Broker {
         let mut destinations = BTreeMap::new();
         let mut files = BTreeMap::new();
         for (name, destination) in &config.destinations {
+            let content_type = config.written.content_type(name.as_str());
             let destination = match destination {
                 DestinationConfig::RabbitMq(broker) => {
                     for Finding { subject, text, fix, .. } in topology::rabbitmq::errors(name, broker) {
                         tracing::error!(destination = %name, subject, text, fix, "the destination does not do what the config seems to say");
                     }
-                    AnyDestination::RabbitMq(Box::new(rabbitmq_destination(name, broker, clock)?))
+                    AnyDestination::RabbitMq(Box::new(rabbitmq_destination(
+                        name,
+                        broker,
+                        content_type,
+                        clock,
+                    )?))
                 }
                 DestinationConfig::RocketMq(cluster) => {
-                    let destination = rocketmq::destination(source_name(name), cluster, clock).await;
+                    let destination =
+                        rocketmq::typed_destination(source_name(name), cluster, content_type, clock).await;
                     let destination = destination.with_context(|| format!("destination {name}"))?;
                     AnyDestination::RocketMq(Box::new(destination))
                 }
@@ -143,12 +150,14 @@ pub async fn open_queues(config: &EmbeddedConfig) -> Result<embedded::Queue, emb
 fn rabbitmq_destination(
     name: &DestinationName,
     config: &RabbitMqConfig,
+    content_type: String,
     clock: ProcessClock,
 ) -> anyhow::Result<RabbitMqDestination> {
     let connect = connect_options(&config.url, &config.tls)?;
     let exchange = config.exchange().map_or(String::new(), |exchange| exchange.name.clone());
     let mut options = rabbitmq::DestinationOptions::new(connect, exchange);
     options.channels = config.channels;
+    options.content_type = content_type;
     options.source = source_name(name).into();
     options.message_bytes_max = config.message_bytes_max;
     Ok(RabbitMqDestination::new(options, clock.origin()))

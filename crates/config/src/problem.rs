@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// The number of problems that an error prints. A file with more is probably not a config at all.
+pub const SHOWN_MAX: usize = 100;
+
 /// Where a value was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
@@ -70,7 +73,10 @@ impl fmt::Display for ConfigError {
             [problem] => write!(formatter, "{problem}"),
             problems => {
                 write!(formatter, "the config has {} problems", problems.len())?;
-                problems.iter().try_for_each(|problem| write!(formatter, "\n  {problem}"))
+                if problems.len() > SHOWN_MAX {
+                    write!(formatter, "; these are the first {SHOWN_MAX}")?;
+                }
+                problems.iter().take(SHOWN_MAX).try_for_each(|problem| write!(formatter, "\n  {problem}"))
             }
         }
     }

@@ -6,6 +6,7 @@ use consign_core::finding::Finding;
 use super::checker::Checker;
 use super::destination::{TlsFiles, check_client, tls_files};
 use super::raw::RawStore;
+use super::text::Limit;
 use super::url::ConnectionUrl;
 
 /// What the driver knows of a query; each may be written with and without its dash, where it has two spellings.
@@ -113,6 +114,10 @@ fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl) {
             );
         } else if name == "statement-cache-capacity" && value.parse::<usize>().is_err() {
             checker.refuse(key, "has a statement-cache-capacity that is no number");
+        } else if matches!(name.as_str(), "ssl-ca" | "sslca" | "ssl-cert" | "sslcert" | "ssl-key" | "sslkey")
+            && let Err(problem) = Limit::PEM.check_file(value.as_ref())
+        {
+            checker.refuse(key, format!("the file of {name} {problem}"));
         }
     }
 }

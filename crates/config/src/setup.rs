@@ -32,7 +32,8 @@ pub async fn set_up(config: &Config) -> anyhow::Result<()> {
     }
     let store = parts::open_store(config).await?;
     if let Some(file) = &config.setup.sql_file {
-        let sql = text::read(file).map_err(|problem| anyhow::anyhow!("{} {problem}", file.display()))?;
+        let sql = text::read(file, text::Limit::SQL)
+            .map_err(|problem| anyhow::anyhow!("{} {problem}", file.display()))?;
         store.home.run(&sql).await.with_context(|| format!("setup.sql_file {} failed", file.display()))?;
     }
     store.migrate(config).await?;

@@ -8,7 +8,7 @@ use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue, ValueDeserializer};
 
 use super::overlay::{self, Override};
-use super::problem::{ConfigError, Place, Problem};
+use super::problem::{ConfigError, Place, Problem, SHOWN_MAX};
 use super::raw::{Raw, RawBroker};
 use super::shape::Shape;
 use super::unknown::{self, Unknown};
@@ -29,6 +29,8 @@ pub const TYPES: [(&str, Read); 4] = [
 pub struct Source<'a> {
     file: &'a str,
     text: &'a str,
+    /// The offset of every line feed in the text.
+    line_ends: Vec<usize>,
     overrides: &'a [Override],
     /// Key paths such as `route[0].key`, and where their values begin.
     places: BTreeMap<String, usize>,
@@ -42,7 +44,9 @@ impl<'a> Source<'a> {
     /// # Errors
     /// The text is not TOML, or keys are unknown or have values of the wrong type: all that were found.
     pub fn read(file: &'a str, text: &'a str, overrides: &'a [Override]) -> Result<(Raw, Self), ConfigError> {
-        let mut source = Self { file, text, overrides, places: BTreeMap::new(), foreign: Vec::new() };
+        let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+        let mut source =
+            Self { file, text, line_ends, overrides, places: BTreeMap::new(), foreign: Vec::new() };
         let (root, errors) = DeTable::parse_recoverable(text);
         if !errors.is_empty() {
             let problems = errors.iter().map(|error| Problem {
@@ -99,8 +103,7 @@ impl<'a> Source<'a> {
         {
             return Place::Variable(variable.name.clone());
         }
-        let before = &self.text.as_bytes()[..at.min(self.text.len())];
-        let line = before.split(|byte| *byte == b'\n').count();
+        let line = 1 + self.line_ends.partition_point(|end| *end < at);
         Place::File { file: self.file.to_owned(), line }
     }
 
@@ -142,7 +145,8 @@ impl<'a> Source<'a> {
             let key = key.max_by_key(|key| key.len()).cloned().unwrap_or_default();
             let text = wrong_type(error.message());
             problems.push(Problem { place: self.place_at(span.start), key, text });
-            if !remove(&mut root, &span) {
+            // Each round reads the whole tree again.
+            if problems.len() > SHOWN_MAX || !remove(&mut root, &span) {
                 return T::default();
             }
         }

@@ -12,6 +12,7 @@ mod effects;
 mod environment;
 mod forgetting;
 mod guarding;
+mod limits;
 mod mistakes;
 mod naming;
 mod rabbitmq;

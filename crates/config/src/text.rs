@@ -1,13 +1,50 @@
 //! Text files, as editors and shells write them.
 
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
+
+/// The largest file of one kind. `docs/reference/config.md` lists them all.
+#[derive(Clone, Copy, Debug)]
+pub struct Limit {
+    bytes: u64,
+    /// The size and the kind, for messages.
+    stated: &'static str,
+}
+
+impl Limit {
+    pub const CONFIG: Self = Self { bytes: 4 << 20, stated: "4 MiB, the limit for a config file" };
+    pub const SECRET: Self = Self { bytes: 8 << 10, stated: "8 KiB, the limit for a secret" };
+    pub const SCHEMA: Self = Self { bytes: 4 << 20, stated: "4 MiB, the limit for a JSON schema" };
+    pub const PEM: Self = Self { bytes: 4 << 20, stated: "4 MiB, the limit for a certificate or key file" };
+    pub const SQL: Self = Self { bytes: 64 << 20, stated: "64 MiB, the limit for an SQL file" };
+
+    /// Reads at most one byte more than the limit, since a pipe or a device has no size to ask for.
+    fn read(self, path: &Path) -> std::io::Result<Result<Vec<u8>, String>> {
+        let mut bytes = Vec::new();
+        File::open(path)?.take(self.bytes + 1).read_to_end(&mut bytes)?;
+        Ok(self.check(bytes.len() as u64).map(|()| bytes))
+    }
+
+    /// Checks the size of a file that is read later. A file that is missing is reported then.
+    pub fn check_file(self, path: &Path) -> Result<(), String> {
+        self.check(path.metadata().map_or(0, |metadata| metadata.len()))
+    }
+
+    fn check(self, bytes: u64) -> Result<(), String> {
+        if bytes > self.bytes {
+            return Err(format!("is larger than {}: check that the path names the right file", self.stated));
+        }
+        Ok(())
+    }
+}
 
 /// Reads a text file; a byte-order mark is no part of its text.
 ///
 /// # Errors
-/// It cannot be read, or is no UTF-8: says what it is, and for one in UTF-16, as `>` in PowerShell writes it, the way out.
-pub fn read(path: &Path) -> Result<String, String> {
-    let bytes = std::fs::read(path).map_err(|error| format!("cannot be read: {error}"))?;
+/// The file cannot be read, exceeds the limit, or is not UTF-8. UTF-16, which `>` in PowerShell writes, has its own message.
+pub fn read(path: &Path, limit: Limit) -> Result<String, String> {
+    let bytes = limit.read(path).map_err(|error| format!("cannot be read: {error}"))??;
     let wide =
         [b"\xff\xfe", b"\xfe\xff"].iter().any(|mark| bytes.starts_with(*mark)) || bytes.get(1) == Some(&0);
     if wide {

@@ -4,7 +4,11 @@ use consign_core::declared::nearest_name;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::problem::SHOWN_MAX;
 use super::shape::Shape;
+
+/// A longer key is not a misspelling of a known one.
+const MISSPELLED_BYTES_MAX: usize = 100;
 
 /// A key that nothing reads.
 pub struct Unknown {
@@ -43,7 +47,13 @@ impl Known<'_> {
                     let name = key.get_ref();
                     let path = if path.is_empty() { name.to_string() } else { format!("{path}.{name}") };
                     let Some(under) = known.under(name) else {
-                        taken.push(known.refused(name, key.span().start, path));
+                        let at = key.span().start;
+                        // Suggestions are too slow to compute for any number of keys.
+                        taken.push(if taken.len() < SHOWN_MAX && name.len() <= MISSPELLED_BYTES_MAX {
+                            known.refused(name, at, path)
+                        } else {
+                            Unknown { at, key: path, text: "unknown key".into(), is_foreign: false }
+                        });
                         return None;
                     };
                     under.take(&mut value, &path, taken);

@@ -44,6 +44,15 @@ impl Written {
         Self(keys)
     }
 
+    /// The `content_type` of a destination, or its default. It is read from here because a further field in the public
+    /// `RocketMqConfig` would break struct literals.
+    pub(crate) fn content_type(&self, destination: &str) -> String {
+        let written = self.0.get(&format!("destination.{}.content_type", step(destination)));
+        written
+            .and_then(|json| serde_json::from_str(json).ok())
+            .unwrap_or_else(|| consign_broker::envelope::JSON.into())
+    }
+
     /// What `new` has that differs. Only changeable values are shown; the others may be secret.
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
@@ -91,12 +100,17 @@ fn changeable(key: &str) -> bool {
     (within("relay") && !FIXED.contains(&key)) || within("retry") || within("route") || of_destination
 }
 
+/// A name as part of a key.
+fn step(name: &str) -> String {
+    if name.contains('.') { format!("{name:?}") } else { name.to_owned() }
+}
+
 /// Values that are not there have no key, so that a missing table and one without entries are the same.
 fn flatten(key: String, value: &Value, keys: &mut BTreeMap<String, String>) {
     match value {
         Value::Object(entries) => {
             for (name, value) in entries {
-                let name = if name.contains('.') { format!("{name:?}") } else { name.clone() };
+                let name = step(name);
                 let inner = if key.is_empty() { name } else { format!("{key}.{name}") };
                 flatten(inner, value, keys);
             }

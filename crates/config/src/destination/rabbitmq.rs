@@ -65,6 +65,7 @@ pub fn rabbitmq(checker: &mut Checker<'_>, key: &str, raw: RawRabbitMq) -> Optio
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     let channels = checker.within(&format!("{key}.channels"), raw.channels, 1..=CHANNELS_MAX);
+    super::check_content_type(checker, key, raw.content_type.as_deref());
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
     let url_key = format!("{key}.url");

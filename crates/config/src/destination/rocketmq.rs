@@ -162,6 +162,7 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     let bodies = [("reject", EmptyBody::Reject), ("placeholder", EmptyBody::Placeholder)];
     let empty_body = raw.empty_body.as_deref().unwrap_or("reject");
     let empty_body = checker.choice(&format!("{key}.empty_body"), empty_body, &bodies);
+    super::check_content_type(checker, key, raw.content_type.as_deref());
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);

@@ -58,7 +58,18 @@ pub async fn destination(
     config: &RocketMqConfig,
     clock: ProcessClock,
 ) -> anyhow::Result<RocketMqDestination> {
+    typed_destination(source, config, consign_broker::envelope::JSON.into(), clock).await
+}
+
+/// The same with another default content type.
+pub(super) async fn typed_destination(
+    source: String,
+    config: &RocketMqConfig,
+    content_type: String,
+    clock: ProcessClock,
+) -> anyhow::Result<RocketMqDestination> {
     let mut options = DestinationOptions::new(connect_options(config)?);
+    options.content_type = content_type;
     let relayed = config.topics.iter().filter(|topic| config.may_send_to(topic));
     options.topics = relayed.map(|topic| topic.name.clone()).collect();
     options.message_type = config.message_type;

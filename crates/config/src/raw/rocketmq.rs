@@ -14,6 +14,7 @@ pub struct RawRocketMq {
     pub tls_client_cert_file: Option<String>,
     pub tls_client_key_file: Option<String>,
     pub message_bytes_max: Option<u64>,
+    pub content_type: Option<String>,
     pub endpoints: Vec<String>,
     pub remoting_endpoints: Vec<String>,
     pub name_servers: Vec<String>,

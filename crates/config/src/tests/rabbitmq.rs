@@ -219,3 +219,18 @@ mod strangers {
         );
     }
 }
+
+#[test]
+fn a_destination_has_its_own_content_type_or_json() {
+    let with = |value: &str| {
+        let text = WHOLE.replace("exchange = {", &format!("content_type = {value:?}\nexchange = {{"));
+        super::read(&text).map(|config| config.written.content_type("points"))
+    };
+
+    assert_eq!(super::read(WHOLE).unwrap().written.content_type("points"), "application/json");
+    assert_eq!(
+        (with("application/avro").unwrap(), with("").unwrap()),
+        ("application/avro".into(), String::new())
+    );
+    assert!(with("avro").unwrap_err().to_string().contains("content_type: is not a media type"));
+}
