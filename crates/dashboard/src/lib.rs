@@ -109,10 +109,7 @@ impl Dashboard {
             tasks.spawn(server::answer(listener, pages::Site::new(Arc::clone(self), settings.clone())));
             tasks.spawn(board::count(Arc::clone(self)));
         }
-        if cfg!(feature = "otel") {
-            otlp::start(self, tasks).await?;
-        }
-        Ok(())
+        otlp::start(self, tasks).await
     }
 
     /// Takes the config that the process has reloaded.
