@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! connect ─► commit the doubt ─┬ there was none ───────────────────────────────────────────► send
+//!                              ├ the id has records of another request ───────────────────► people
 //!                              ├ its answer is known ──────────────────────────────────────► that answer
 //!                              └ there was one ─┬ look-up ─┬ found ────────────────────────► that answer
 //!                                               │          ├ absent, long enough after it ─► send
@@ -14,6 +15,7 @@
 //! replay, an older relay, a hand (`docs/decisions/0018`).
 
 mod answer;
+mod fingerprint;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +27,7 @@ use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, stands};
 
 pub use answer::{Answer, Ending, LearntBy, Verdict, key_of};
+pub use fingerprint::{Fingerprint, IdConflict};
 
 /// What a second copy of a request does at a provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +128,16 @@ pub trait Doubts: Send + Sync {
     /// Gives the effect's key and its past. Where there was no doubt there is one now, under the departure's token.
     fn depart(&self, copy: &Departure) -> impl Future<Output = Result<(String, Past), StoreError>> + Send;
 
+    /// As [`Doubts::depart`], but records of another request under the same id never count as this request's past. The store
+    /// either replaces them and assigns a new key, or reports the conflict and records nothing. The default compares nothing.
+    fn depart_checked(
+        &self,
+        copy: &Departure,
+        _request: &Fingerprint,
+    ) -> impl Future<Output = Result<Result<(String, Past), IdConflict>, StoreError>> + Send {
+        async { self.depart(copy).await.map(Ok) }
+    }
+
     /// Makes this copy the last one of a doubt. False when that is no longer `last`, or an answer was heard meanwhile.
     fn depart_again(
         &self,
@@ -164,6 +177,11 @@ pub trait Conversation: Send {
 
     /// Asks whether the effect was done; `None` says that the provider shows none.
     fn look_up(&mut self, key: &str) -> impl Future<Output = Result<Option<Answer>, Outcome>> + Send;
+
+    /// How long the answer to the last look-up had been in a cache.
+    fn lookup_age(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// One attempt at an effect.
@@ -194,8 +212,9 @@ impl Attempt {
             token: format!("{:032x}", self.token),
             within: provider.left(),
         };
-        let (key, past) = match doubts.depart(&copy).await {
-            Ok(known) => known,
+        let request = Fingerprint::new(&self.event, self.terms.second_copy == SecondCopy::Harmless);
+        let (key, past) = match doubts.depart_checked(&copy, &request).await {
+            Ok(known) => known.map_err(|conflict| conflict.outcome())?,
             Err(error) => {
                 if matches!(error, StoreError::CommitUnknown(_)) {
                     land(doubts, &copy, true).await;
@@ -247,9 +266,18 @@ impl Attempt {
             if let Some(found) = provider.look_up(key).await? {
                 return Ok(Some(found));
             }
-            let rest = settled.saturating_sub(doubt.quiet);
-            if (!rest.is_zero() || doubt.quiet.is_zero()) && stands(Safeguard::SettledLookup) {
-                let reason = "the look-up finds nothing, and the last copy may still be at work".into();
+            // A cached answer describes the provider as it was when the answer was made.
+            let age = provider.lookup_age();
+            let quiet = doubt.quiet.saturating_sub(age);
+            let rest = settled.saturating_sub(quiet);
+            if (!rest.is_zero() || quiet.is_zero()) && stands(Safeguard::SettledLookup) {
+                let reason = match age.as_secs() {
+                    0 => "the look-up finds nothing, and the last copy may still be at work".into(),
+                    age => format!(
+                        "the look-up finds nothing, but its answer came from a cache and is {age} s old, too old to rule out \
+                         the last call: turn off caching for the look-up url"
+                    ),
+                };
                 return Err(Outcome::Doubtful { reason, again: Some(rest) });
             }
         }

@@ -12,6 +12,9 @@ pub const NAME_BYTES_MAX: usize = 255;
 /// The header, with the value `1`, of a copy whose event may have been published before.
 pub const REPEAT: &str = "consign-repeat";
 
+/// W3C Trace Context asks participants to pass on at least 512 characters; many servers refuse a header of 8 KiB.
+const TRACE_HEADER_BYTES_MAX: usize = 2048;
+
 /// The id of an event, stable for ever: every copy of the event carries it as its message id.
 ///
 /// It is kept exactly as stored. `A`, `a` and `a ` are three different ids.
@@ -97,9 +100,19 @@ impl Event {
         }
     }
 
-    /// Its headers of W3C Trace Context.
+    /// Its W3C Trace Context headers, under their names as written, in any case. A `traceparent` that is malformed is left out
+    /// together with its `tracestate`; a `tracestate` is left out when it is not printable ASCII or exceeds 2,048 bytes.
     pub fn trace_context(&self) -> impl Iterator<Item = &(String, String)> {
-        self.headers.iter().filter(|(name, _)| matches!(name.as_str(), "traceparent" | "tracestate"))
+        let find = |wanted: &str, is_valid: fn(&str) -> bool| {
+            self.headers.iter().find(|(name, value)| {
+                name.eq_ignore_ascii_case(wanted)
+                    && value.len() <= TRACE_HEADER_BYTES_MAX
+                    && value.bytes().all(|byte| matches!(byte, b'\t' | b' '..=b'~'))
+                    && is_valid(value.trim())
+            })
+        };
+        let parent = find("traceparent", is_traceparent);
+        parent.into_iter().chain(parent.and_then(|_| find("tracestate", |state| !state.is_empty())))
     }
 
     /// The size that counts against byte limits: the payload plus a flat allowance for the rest.
@@ -118,6 +131,17 @@ impl Event {
         check_length("event_type", &self.event_type)?;
         self.route_key.as_deref().map_or(Ok(()), |key| check_length("route_key", key))
     }
+}
+
+/// Version, trace id, parent id and flags in lower-case hexadecimal. Only versions after 00 may add fields.
+fn is_traceparent(value: &str) -> bool {
+    let mut fields = value.split('-');
+    let is_well_formed = [2, 32, 16, 2].into_iter().all(|digits| {
+        fields.next().is_some_and(|field| {
+            field.len() == digits && field.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+        })
+    });
+    is_well_formed && (fields.next().is_none() || !value.starts_with("00"))
 }
 
 /// What makes a row impossible to publish, whatever the broker.

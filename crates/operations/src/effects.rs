@@ -161,10 +161,13 @@ pub async fn resolve(
         follow_up: follow_up.clone(),
         ..Answer::bare(Verdict::Confirmed, LearntBy::Person)
     };
-    let (key, harmless) = (
-        outbox.effects(std::slice::from_ref(id)).await?.key(id),
-        options.second_copy == SecondCopy::Harmless,
+    let records = outbox.effects(std::slice::from_ref(id)).await?;
+    ensure!(
+        records.done(id.as_str()).is_none() || outbox.effects_of(&event).await?.done(id.as_str()).is_some(),
+        "the event was never sent, because its id was used before for another request: run `consign dead requeue ID \
+         --new-effect`, or discard it"
     );
+    let (key, harmless) = (records.key(id), options.second_copy == SecondCopy::Harmless);
     let ending = Ending { event: Arc::new(event), destination, key, answer, conclusive: true, harmless };
     ensure!(
         outbox.resolve_effect(ending, audit).await?,

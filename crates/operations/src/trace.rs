@@ -100,7 +100,12 @@ impl Tracer<'_> {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
         }
         if config.providers().any(|(name, _)| name.as_str() == destination) {
-            let records = ask(store.effects(std::slice::from_ref(&event.id))).await;
+            // A result that an earlier event left under the same id proves nothing about an unsent one.
+            let records = if traced.status == "SENT" {
+                ask(store.effects(std::slice::from_ref(&event.id))).await
+            } else {
+                ask(store.effects_of(event)).await
+            };
             return provider::tell(&mut lines, config, (event_id, destination), &records, self.contents);
         }
         let mut asked = Vec::new();

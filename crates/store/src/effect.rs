@@ -1,6 +1,7 @@
 //! Effects at providers, beside their outbox: a doubt from before the first byte, a result from the settle on.
 //!
-//! - `doubts`: what attempts write. `ending`: what settles write. `people`: what operators see and decide.
+//! - `tables`: their keys and migration. `doubts`, `departure`: what attempts write. `ending`, `follow_up`: what settles write.
+//! - `people`: what operators see and decide.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,14 +12,15 @@ use consign_core::route::DestinationName;
 
 use crate::diagnostic::cut;
 use crate::packet;
-use crate::session::{Query, Row, Session, query};
+use crate::session::{Query, Row};
 use crate::settling::count;
-use crate::sql::{DOUBT_SELECT, EFFECT_DELETE, RESULT_SELECT};
-use crate::statement::padded;
 
+mod departure;
 mod doubts;
 pub(crate) mod ending;
+pub(crate) mod follow_up;
 mod people;
+pub(crate) mod tables;
 
 pub use doubts::EffectDoubts;
 pub use people::OpenEffects;
@@ -32,7 +34,7 @@ const NAME_BYTES_MAX: usize = 255;
 pub struct DoubtRecord {
     pub event_id: String,
     pub destination: String,
-    /// The key that people gave it, in place of the event's own.
+    /// The idempotency key that it was assigned in place of the one derived from its id.
     pub key: Option<String>,
     /// `None` when no copy can have had an effect.
     pub doubt: Option<Doubted>,
@@ -79,22 +81,6 @@ impl EffectRecords {
         let given = self.doubts.get(id.as_str()).and_then(|doubt| doubt.key.clone());
         let used = || self.results.get(id.as_str()).map(|result| result.key.clone());
         given.or_else(used).unwrap_or_else(|| key_of(id))
-    }
-
-    /// Results are read last: a settle that ends a doubt meanwhile is seen in one of the two.
-    async fn read(session: &mut Session<'_>, ids: &[&str], locked: bool) -> Result<Self, sqlx::Error> {
-        let mut records = Self::default();
-        for list in lists(ids) {
-            let doubts = query(&session.own_list_where(DOUBT_SELECT, list.len(), [("locked", locked)]));
-            for row in doubts.bind_all(padded(list)).fetch_all(session).await? {
-                records.doubts.insert(row.get("event_id")?, DoubtRecord::read(&row)?);
-            }
-            let results = query(&session.own_list(RESULT_SELECT, list.len()));
-            for row in results.bind_all(padded(list)).fetch_all(session).await? {
-                records.results.insert(row.get("event_id")?, ResultRecord::read(&row)?);
-            }
-        }
-        Ok(records)
     }
 }
 
@@ -178,25 +164,4 @@ fn name(text: &str) -> &str {
 
 fn lists<'l, 'i>(ids: &'l [&'i str]) -> impl Iterator<Item = &'l [&'i str]> {
     packet::pieces(ids, |rest| packet::list(rest, |id| packet::weight(1, id.len())))
-}
-
-/// One of the two tables.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Table {
-    Doubts,
-    Results,
-}
-
-impl Table {
-    fn word(self) -> [(&'static str, bool); 1] {
-        [("doubt", self == Self::Doubts)]
-    }
-
-    async fn delete(self, session: &mut Session<'_>, ids: &[&str]) -> Result<(), sqlx::Error> {
-        for list in lists(ids) {
-            let delete = query(&session.own_list_where(EFFECT_DELETE, list.len(), self.word()));
-            delete.bind_all(padded(list)).execute(session).await?;
-        }
-        Ok(())
-    }
 }

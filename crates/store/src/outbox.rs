@@ -144,6 +144,11 @@ impl<D: Backend> Outbox<D> {
         self.shared.prepared.forget();
     }
 
+    /// The same outbox without the type of its database.
+    pub(crate) fn erased(&self) -> Outbox {
+        Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared) }
+    }
+
     pub(crate) fn store(&self) -> &Database {
         &self.shared.database
     }

@@ -24,6 +24,9 @@ const NAMED_MAX: usize = 10;
 /// A unit of work runs at most this often, as long as each run finds further such rows.
 const TRIES: usize = 4;
 
+/// An id that no event has.
+pub(crate) const NO_ROW: &str = "consign-no-such-row";
+
 /// Ids to leave out.
 pub(crate) type Passed = Arc<BTreeSet<String>>;
 
@@ -76,6 +79,7 @@ impl Refusals {
     ) -> Result<(), UnitError> {
         for list in lists(ids) {
             let Err(error) = change.make(session, list).await else { continue };
+            let error = attribute(error, try_out(change, session, &[NO_ROW.into()])).await;
             if is_refusal(&error.meaning()) {
                 self.note(change.name(), culprits(change, session, list).await?);
             }
@@ -116,7 +120,10 @@ async fn culprits<C: Change>(
     while let Some(piece) = pieces.pop() {
         let Err(error) = try_out(change, session, piece).await else { continue };
         match (error.meaning(), piece) {
-            (meaning, _) if !is_refusal(&meaning) => return Err(error),
+            // The caller has ruled out the schema.
+            (meaning, _) if !is_refusal(&meaning) && !matches!(meaning, StoreError::Schema(_)) => {
+                return Err(error);
+            }
             (meaning, [id]) => culprits.push((id.clone(), meaning)),
             (_, piece) => {
                 let (front, back) = piece.split_at(piece.len() / 2);
@@ -137,7 +144,20 @@ async fn try_out<C: Change>(change: &C, session: &mut Session<'_>, ids: &[String
     result
 }
 
+/// Reclassifies an error that names the schema but is caused by rows, as when a trigger fails for some events. `without_rows` runs
+/// the statement for [`NO_ROW`]: a statement that does not fit the schema fails then, too.
+pub(crate) async fn attribute(
+    error: UnitError,
+    without_rows: impl Future<Output = Result<(), UnitError>>,
+) -> UnitError {
+    let StoreError::Schema(text) = error.meaning() else { return error };
+    match without_rows.await {
+        Ok(()) | Err(UnitError::Store(StoreError::Mismatch(_))) => StoreError::Data(text).into(),
+        Err(_) => error,
+    }
+}
+
 /// True when the database works and says no.
-fn is_refusal(error: &StoreError) -> bool {
+pub(crate) fn is_refusal(error: &StoreError) -> bool {
     matches!(error, StoreError::Data(_) | StoreError::Mismatch(_))
 }

@@ -140,6 +140,7 @@ files! {
     DOUBT_LAND = "doubt_land";
     DOUBT_RENEW = "doubt_renew";
     DOUBT_SELECT = "doubt_select";
+    EFFECT_ADOPT = "effect_adopt";
     EFFECT_COUNT = "effect_count";
     EFFECT_DELETE = "effect_delete";
     EFFECT_DOUBLE = "effect_double";
@@ -155,6 +156,7 @@ files! {
     RESULT_SELECT = "result_select";
     CREATE_CONSIGN_EFFECT_DOUBT = "create_consign_effect_doubt";
     CREATE_CONSIGN_EFFECT_RESULT = "create_consign_effect_result";
+    EXTEND_CONSIGN_EFFECT = "extend_consign_effect";
     CREATE_CONSIGN_IDEMPOTENCY = "create_consign_idempotency";
     CREATE_OUTBOX_EVENT = "create_outbox_event";
     EXTEND_OUTBOX_EVENT = "extend_outbox_event";

@@ -58,7 +58,8 @@ impl Store {
 
     /// One outbox, to look at and to decide about.
     pub fn outbox(&self, outbox: &OutboxConfig) -> anyhow::Result<Outbox> {
-        Ok(Outbox::new(self.holding(outbox), outbox_mapping(outbox)?, OPERATOR))
+        let keeping = Keeping { on_sent: outbox.on_sent, ..Keeping::default() };
+        Ok(Outbox::with_keeping(self.holding(outbox), outbox_mapping(outbox)?, OPERATOR, keeping))
     }
 
     /// The inbox. It looks for the payloads that conflicts are compared with in the first outbox of its own database, whose

@@ -132,7 +132,10 @@ impl Ending {
             event_type,
             payload: Some(payload.into()),
             business_key: event.business_key.clone(),
-            headers: event.trace_context().cloned().collect(),
+            headers: event
+                .trace_context()
+                .map(|(name, value)| (name.to_ascii_lowercase(), value.clone()))
+                .collect(),
             destination: None,
             route_key: None,
             delay: Duration::ZERO,

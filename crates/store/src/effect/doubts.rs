@@ -1,32 +1,33 @@
-//! What attempts write: a doubt before each copy. Those that come while one COMMIT is under way share the next.
+//! What attempts write: a doubt before each call. Calls that arrive while one COMMIT is under way share the next.
 
 use std::sync::Arc;
 
-use consign_core::effect::{Departure, Doubts, Ending, Past};
+use consign_core::effect::{Departure, Doubts, Ending, Fingerprint, IdConflict, Past};
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{EffectRecords, ending};
-use crate::database::{Backend, Database, Purpose};
+use super::departure::{Call, Departed, depart};
+use super::ending;
+use super::tables::Tables;
+use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
 use crate::outbox::Outbox;
-use crate::session::{Bind, Query, Session, query};
+use crate::session::{Bind, Query, query};
 use crate::settling::micros;
-use crate::sql::{DOUBT_AGAIN, DOUBT_DEPART, DOUBT_LAND};
-use crate::statement::padded;
+use crate::sql::{DOUBT_AGAIN, DOUBT_LAND};
 use crate::text::Text;
 
 /// Departures of one statement, which is to stay one packet.
 const TOGETHER_MAX: usize = 64;
 
-type Waiting = (Departure, oneshot::Sender<Result<(String, Past), StoreError>>);
+type Waiting = (Call, oneshot::Sender<Result<Departed, StoreError>>);
 
 /// The doubts about the effects of one outbox. Cloning it shares everything.
 #[derive(Clone, Debug)]
 pub struct EffectDoubts {
-    database: Database,
+    outbox: Outbox,
     departures: mpsc::Sender<Waiting>,
 }
 
@@ -34,77 +35,65 @@ impl<D: Backend> Outbox<D> {
     /// Where attempts keep their doubts. Needs a tokio runtime.
     pub fn doubts(&self) -> EffectDoubts {
         let (departures, waiting) = mpsc::channel(TOGETHER_MAX);
-        tokio::spawn(write(self.store().clone(), self.mapping().table().as_str().into(), waiting));
-        EffectDoubts { database: self.store().clone(), departures }
+        tokio::spawn(write(self.erased(), waiting));
+        EffectDoubts { outbox: self.erased(), departures }
     }
 }
 
-async fn write(database: Database, outbox: Arc<str>, mut waiting: mpsc::Receiver<Waiting>) {
+async fn write(outbox: Outbox, mut waiting: mpsc::Receiver<Waiting>) {
     let mut batch = Vec::new();
     while waiting.recv_many(&mut batch, TOGETHER_MAX).await > 0 {
         // Rows are changed in key order, as everywhere.
-        batch.sort_by(|one, other| one.0.id.cmp(&other.0.id));
-        let (copies, outbox): (Vec<_>, _) =
-            (batch.iter().map(|(copy, _)| copy.clone()).collect(), Arc::clone(&outbox));
-        let unit = database.transact(Purpose::Claim, move |session| {
-            async move { depart(session, &outbox, &copies).await.map_err(migrated) }.boxed()
-        });
-        let records = unit.await;
+        batch.sort_by(|one, other| one.0.copy.id.cmp(&other.0.copy.id));
+        let (calls, askers): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
+        let calls = Arc::from(calls);
+        let mut departed = commit(&outbox, Arc::clone(&calls)).await;
+        // Two outboxes that use one id at the same moment deadlock, and the second try sees the other's row.
+        if matches!(departed, Err(StoreError::Contended(_))) {
+            departed = commit(&outbox, calls).await;
+        }
         failpoint::pass("effect.after_doubt");
-        for (copy, asker) in batch.drain(..) {
-            let known = records
-                .as_ref()
-                .map_err(Clone::clone)
-                .and_then(|records| Ok((records.key(&copy.id), past(records, &copy)?)));
-            // Who is gone sends nothing.
-            let _ = asker.send(known);
+        for (place, asker) in askers.into_iter().enumerate() {
+            // An attempt that has stopped waiting sends no request.
+            let _ = asker.send(departed.as_ref().map(|all| all[place].clone()).map_err(Clone::clone));
         }
     }
 }
 
-async fn depart(
-    session: &mut Session<'_>,
-    outbox: &str,
-    copies: &[Departure],
-) -> Result<EffectRecords, sqlx::Error> {
-    let insert = padded(copies).fold(query(&session.own_list(DOUBT_DEPART, copies.len())), |insert, copy| {
-        let insert = insert.bind(&copy.id).bind(outbox).bind(copy.destination.as_str());
-        insert.bind(&copy.token).bind(Bind::After(micros(copy.within)))
+async fn commit(outbox: &Outbox, calls: Arc<[Call]>) -> Result<Vec<Departed>, StoreError> {
+    let prepared = outbox.prepared().await?;
+    let unit = outbox.store().transact(Purpose::Claim, move |session| {
+        async move { depart(session, &prepared, &calls).await.map_err(migrated) }.boxed()
     });
-    insert.execute(session).await?;
-    failpoint::pass("effect.before_doubt");
-    let ids: Vec<&str> = copies.iter().map(|copy| copy.id.as_str()).collect();
-    EffectRecords::read(session, &ids, false).await
-}
-
-fn past(records: &EffectRecords, copy: &Departure) -> Result<Past, StoreError> {
-    let (id, here) = (copy.id.as_str(), copy.destination.as_str());
-    match (records.done(id), records.doubt(id)) {
-        (Some(result), _) if result.destination == here => {
-            Ok(Past::Done(result.answer.clone(), result.since))
-        }
-        // No other provider knows its key.
-        (Some(result), _) => Ok(Past::Done(result.answer.clone(), std::time::Duration::MAX)),
-        (None, Some(doubt)) if doubt.token == copy.token => Ok(Past::Clear),
-        (None, Some(doubt)) => Ok(Past::Doubted(doubt.clone())),
-        (None, None) => {
-            Err(StoreError::Mismatch(format!("the doubt about {id:?} was written and is not there")))
-        }
-    }
+    outbox.noting(unit.await)
 }
 
 impl EffectDoubts {
     /// Keeps an answer that no settle will bring.
     pub async fn hear(&self, ending: Arc<Ending>) -> Result<(), StoreError> {
-        self.database
-            .transact(Purpose::Settle, |session| {
-                async move { Ok(ending::hear(session, &ending).await?) }.boxed()
-            })
-            .await
+        let prepared = self.outbox.prepared().await?;
+        let unit = self.outbox.store().transact(Purpose::Settle, |session| {
+            async move {
+                let tables = Tables::of(session, &prepared).await?;
+                Ok(ending::hear(session, tables, &ending).await?)
+            }
+            .boxed()
+        });
+        unit.await
     }
 
-    async fn change(&self, update: Query) -> Result<bool, StoreError> {
-        self.database
+    async fn enqueue(&self, copy: &Departure, request: Option<Fingerprint>) -> Result<Departed, StoreError> {
+        let (asker, answer) = oneshot::channel();
+        // Without a writer the asker is dropped.
+        drop(self.departures.send((Call { copy: copy.clone(), request }, asker)).await);
+        answer.await.unwrap_or_else(|_| Err(StoreError::CommitUnknown("the runtime ended".into())))
+    }
+
+    /// Completes `update` with the key and the token of a doubt, and runs it.
+    async fn change(&self, update: Query, copy: &Departure, token: &str) -> Result<bool, StoreError> {
+        let update = update.bind(&copy.id).bind(self.outbox.mapping().table().as_str()).bind(token);
+        let store = self.outbox.store();
+        store
             .transact(Purpose::Claim, |session| async { Ok(update.execute(session).await? == 1) }.boxed())
             .await
     }
@@ -112,20 +101,27 @@ impl EffectDoubts {
 
 impl Doubts for EffectDoubts {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
-        let (asker, answer) = oneshot::channel();
-        // Without a writer the asker is dropped.
-        drop(self.departures.send((copy.clone(), asker)).await);
-        answer.await.unwrap_or_else(|_| Err(StoreError::CommitUnknown("the runtime ended".into())))
+        self.enqueue(copy, None)
+            .await?
+            .map_err(|conflict| StoreError::Schema(format!("{conflict}: run `consign migrate`")))
+    }
+
+    async fn depart_checked(
+        &self,
+        copy: &Departure,
+        request: &Fingerprint,
+    ) -> Result<Result<(String, Past), IdConflict>, StoreError> {
+        self.enqueue(copy, Some(request.clone())).await
     }
 
     async fn depart_again(&self, copy: &Departure, last: &str) -> Result<bool, StoreError> {
         let update =
-            query(&Text::own(self.database.dialect(), DOUBT_AGAIN)).bind(Bind::After(micros(copy.within)));
-        self.change(update.bind(&copy.token).bind(&copy.id).bind(last)).await
+            query(&Text::own(self.outbox.dialect(), DOUBT_AGAIN)).bind(Bind::After(micros(copy.within)));
+        self.change(update.bind(&copy.token), copy, last).await
     }
 
     async fn land(&self, copy: &Departure, cleared: bool) -> Result<(), StoreError> {
-        let update = query(&Text::own_where(self.database.dialect(), DOUBT_LAND, [("cleared", cleared)]));
-        self.change(update.bind(&copy.id).bind(&copy.token)).await.map(drop)
+        let update = query(&Text::own_where(self.outbox.dialect(), DOUBT_LAND, [("cleared", cleared)]));
+        self.change(update, copy, &copy.token).await.map(drop)
     }
 }

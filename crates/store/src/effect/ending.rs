@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use consign_core::effect::{Ending, Verdict};
+use consign_core::effect::{Ending, Fingerprint, Verdict};
 use consign_core::event::NewEvent;
 use consign_core::ports::StoreError;
 use consign_core::settle::{SettleBatch, Settled, Transition};
 
-use super::{EffectRecords, Table, bind_answer, name};
+use super::follow_up::Detail;
+use super::tables::{Table, Tables};
+use super::{EffectRecords, bind_answer, name};
 use crate::append::AppendError;
-use crate::mapping::OutboxMapping;
 use crate::outbox::append::Appending;
 use crate::outbox::prepared::Prepared;
 use crate::packet;
@@ -20,19 +21,19 @@ use crate::unit::UnitError;
 
 /// The answers in a batch: the place of each, and whether its settlement ends the row as it says.
 #[derive(Debug)]
-pub(crate) struct Endings(Vec<(usize, Arc<Ending>, bool)>);
+pub(crate) struct Endings(Vec<(usize, Arc<Ending>, bool)>, Detail);
 
 impl Endings {
-    pub(crate) fn of(batch: &SettleBatch) -> Self {
+    pub(crate) fn of(batch: &SettleBatch, detail: Detail) -> Self {
         let answered = batch.settlements.iter().enumerate().filter_map(|(place, settlement)| {
             let ending = settlement.ending()?;
             let ends = matches!(
                 (settlement.to(), ending.answer.verdict),
                 (Transition::Sent(_), Verdict::Confirmed) | (Transition::Dead { .. }, Verdict::Rejected)
             );
-            Some((place, Arc::clone(ending), ends))
+            Some((place, detail.recorded(ending), ends))
         });
-        Self(answered.collect())
+        Self(answered.collect(), detail)
     }
 
     /// After the rows were changed. A fenced relay writes neither result nor event; it only leaves word of what it heard.
@@ -42,36 +43,51 @@ impl Endings {
         prepared: &Prepared,
         answers: &[Settled],
     ) -> Result<(), UnitError> {
-        let mut ended = Vec::new();
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let (tables, mut ended) = (Tables::of(session, prepared).await?, Vec::new());
         for (place, ending, ends) in &self.0 {
             if *ends && answers[*place] == Settled::Applied {
                 ended.push(&**ending);
             } else {
-                hear(session, ending).await?;
+                hear(session, tables, ending).await?;
             }
         }
         ended.sort_by_key(|ending| &ending.event.id);
-        record(session, prepared, &ended).await
+        record(session, tables, &ended, self.1).await
     }
 }
 
 /// Keeps an answer for whoever holds the event next, and compares it with what is known.
-pub(super) async fn hear(session: &mut Session<'_>, ending: &Ending) -> Result<(), sqlx::Error> {
+pub(super) async fn hear(
+    session: &mut Session<'_>,
+    tables: Tables<'_>,
+    ending: &Ending,
+) -> Result<(), sqlx::Error> {
     if ending.conclusive {
-        bind_answer(query(&session.own(DOUBT_HEAR)), &ending.answer)
+        bind_answer(query(&session.own_where(DOUBT_HEAR, tables.word())), &ending.answer)
             .bind(&ending.event.id)
+            .bind(tables.outbox)
+            .bind_all(digest(tables, ending))
             .execute(session)
             .await?;
-        for table in [Table::Doubts, Table::Results] {
-            compare(session, table, ending, ending.answer.done_as()).await?;
+        for table in Table::BOTH {
+            compare(session, tables, table, ending, ending.answer.done_as()).await?;
         }
     }
     Ok(())
 }
 
+/// The digest of the request, where the tables have a column for it.
+fn digest(tables: Tables<'_>, ending: &Ending) -> Option<String> {
+    tables.migrated.then(|| Fingerprint::new(&ending.event, ending.harmless).digest)
+}
+
 /// Notes a reference that is not the recorded one.
 async fn compare(
     session: &mut Session<'_>,
+    tables: Tables<'_>,
     table: Table,
     ending: &Ending,
     reference: Option<&str>,
@@ -81,6 +97,7 @@ async fn compare(
     let update = query(&session.own_where(EFFECT_DOUBLE, table.word()))
         .bind(reference)
         .bind(&event.id)
+        .bind(tables.outbox)
         .bind(reference);
     if update.execute(session).await? > 0 {
         tracing::error!(event_id = %event.id, %destination, reference, "the provider did an effect twice: see `consign effects list`");
@@ -91,11 +108,12 @@ async fn compare(
 /// Records the answers to events that this transaction has ended.
 pub(super) async fn record(
     session: &mut Session<'_>,
-    prepared: &Prepared,
+    tables: Tables<'_>,
     endings: &[&Ending],
+    detail: Detail,
 ) -> Result<(), UnitError> {
     let ids: Vec<&str> = endings.iter().map(|ending| ending.event.id.as_str()).collect();
-    let known = EffectRecords::read(session, &ids, true).await?;
+    let known = tables.read(session, &ids, true).await?.records;
     let (mut new, mut replaced, mut cleared, mut follow_ups) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for (&ending, &id) in endings.iter().zip(&ids) {
@@ -103,53 +121,54 @@ pub(super) async fn record(
             cleared.push(id);
         }
         if known.done(id).is_some() {
-            compare(session, Table::Results, ending, ending.answer.done_as()).await?;
+            compare(session, tables, Table::Results, ending, ending.answer.done_as()).await?;
             continue;
         }
         let rejected = known.results.get(id).map(|result| &result.answer);
         if !rejected
             .is_some_and(|before| before.verdict == ending.answer.verdict && before.follow_up.is_some())
         {
-            follow_ups.extend(ending.follow_up());
+            follow_ups.extend(detail.follow_up(ending, &tables.prepared.shape.columns["payload"]));
         }
         replaced.extend(rejected.map(|_| id));
         new.push(ending);
     }
-    Table::Results.delete(session, &replaced).await?;
-    insert(session, prepared, &new, &known).await?;
+    tables.delete(session, Table::Results, &replaced).await?;
+    insert(session, tables, &new, &known).await?;
     for ending in new {
         let Some(record) = known.doubts.get(ending.event.id.as_str()) else { continue };
         let heard = record.doubt.as_ref().and_then(|doubt| doubt.heard.as_ref()?.done_as());
         for late in [heard, record.second_reference.as_deref()] {
-            compare(session, Table::Results, ending, late).await?;
+            compare(session, tables, Table::Results, ending, late).await?;
         }
     }
-    Table::Doubts.delete(session, &cleared).await?;
-    append(session, prepared, follow_ups).await
+    tables.delete(session, Table::Doubts, &cleared).await?;
+    append(session, tables.prepared, follow_ups).await
 }
 
 async fn insert(
     session: &mut Session<'_>,
-    prepared: &Prepared,
+    tables: Tables<'_>,
     endings: &[&Ending],
     known: &EffectRecords,
 ) -> Result<(), sqlx::Error> {
-    const REST_BYTES: usize = 300;
-    let outbox = prepared.names[OutboxMapping::TABLE].as_str();
+    const REST_BYTES: usize = 400;
     for rows in
         packet::pieces(endings, |rest| packet::rows(rest, |ending| REST_BYTES + ending.answer.body.len()))
     {
-        let insert =
-            rows.iter().fold(query(&session.own_list(RESULT_INSERT, rows.len())), |insert, ending| {
+        let insert = rows.iter().fold(
+            query(&session.own_list_where(RESULT_INSERT, rows.len(), tables.word())),
+            |insert, ending| {
                 let insert = insert
                     .bind(&ending.event.id)
-                    .bind(outbox)
+                    .bind(tables.outbox)
                     .bind(ending.destination.as_str())
                     .bind(&ending.key);
                 let left =
                     known.doubt(ending.event.id.as_str()).map(|doubt| Bind::Before(micros(doubt.since)));
-                bind_answer(insert, &ending.answer).bind(left)
-            });
+                bind_answer(insert, &ending.answer).bind_all(digest(tables, ending)).bind(left)
+            },
+        );
         insert.execute(session).await?;
     }
     Ok(())

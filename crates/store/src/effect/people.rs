@@ -3,13 +3,14 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use consign_core::effect::Ending;
-use consign_core::event::EventId;
+use consign_core::effect::{Ending, Fingerprint};
+use consign_core::event::{Event, EventId};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
-use uuid::Uuid;
 
-use super::{DoubtRecord, EffectRecords, ResultRecord, Table, ending};
+use super::follow_up::Detail;
+use super::tables::{Known, Table, Tables};
+use super::{DoubtRecord, EffectRecords, ResultRecord, ending};
 use crate::audit;
 use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
@@ -21,9 +22,7 @@ use crate::record::Audit;
 use crate::record::draft::AuditDraft;
 use crate::session::{Bind, Row, Session, query};
 use crate::settling::{count, micros};
-use crate::sql::{
-    DOUBT_RENEW, DOUBT_SELECT, EFFECT_COUNT, EVENTS_STANDING, RESULT_PAGE, RESULT_RESOLVE, RESULT_SELECT,
-};
+use crate::sql::{DOUBT_SELECT, EFFECT_COUNT, EVENTS_STANDING, RESULT_PAGE, RESULT_RESOLVE, RESULT_SELECT};
 use crate::statement::{LIST_MAX, padded};
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
@@ -47,9 +46,39 @@ impl<D: Backend> Outbox<D> {
     /// # Errors
     /// The database cannot be reached, or lacks the tables.
     pub async fn effects(&self, ids: &[EventId]) -> Result<EffectRecords, StoreError> {
-        let ids = ids.to_vec();
+        Ok(self.known(ids.to_vec()).await?.records)
+    }
+
+    /// What is recorded of this event's effect, without a confirmed result that another request left under the same id.
+    ///
+    /// # Errors
+    /// As [`Outbox::effects`].
+    pub async fn effects_of(&self, event: &Event) -> Result<EffectRecords, StoreError> {
+        let (mut known, prepared) = (self.known(vec![event.id.clone()]).await?, self.prepared().await?);
+        if known.result_conflict(event.id.as_str(), &Fingerprint::new(event, false), &prepared).is_some() {
+            known.records.results.clear();
+        }
+        Ok(known.records)
+    }
+
+    /// True when both effect tables are keyed by outbox and id and keep digests; `consign migrate` brings them there.
+    ///
+    /// # Errors
+    /// The database cannot be reached.
+    pub async fn effect_tables_are_current(&self) -> Result<bool, StoreError> {
+        self.store()
+            .read(|session| async { Ok(super::tables::migration(session).await?.is_empty()) }.boxed())
+            .await
+    }
+
+    async fn known(&self, ids: Vec<EventId>) -> Result<Known, StoreError> {
+        let prepared = self.prepared().await?;
         let reading = self.store().read(move |session| {
-            async move { EffectRecords::read(session, &texts(&ids), false).await.map_err(migrated) }.boxed()
+            async move {
+                let tables = Tables::of(session, &prepared).await?;
+                tables.read(session, &texts(&ids), false).await.map_err(migrated)
+            }
+            .boxed()
         });
         reading.await
     }
@@ -97,7 +126,8 @@ impl<D: Backend> Outbox<D> {
     /// # Errors
     /// As [`Outbox::effects`].
     pub async fn resolve_double(&self, id: &EventId, audit: &Audit) -> Result<bool, StoreError> {
-        let update = query(&Text::own(self.dialect(), RESULT_RESOLVE)).bind(id);
+        let update =
+            query(&Text::own(self.dialect(), RESULT_RESOLVE)).bind(id).bind(self.mapping().table().as_str());
         let line = AuditDraft::new(audit, "event_double_resolve", id.as_str());
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
@@ -146,7 +176,7 @@ async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> 
             there.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;
         let gone: Vec<&str> = old.iter().filter(|id| !there.contains(*id)).map(String::as_str).collect();
         if !gone.is_empty() {
-            Table::Results.delete(session, &gone).await?;
+            Tables::of(session, prepared).await?.delete(session, Table::Results, &gone).await?;
             return Ok(true);
         }
         skipped += old.len() as u64;
@@ -178,20 +208,21 @@ impl Sequel {
         changed: &[EventId],
     ) -> Result<(), UnitError> {
         let ids = texts(changed);
+        let tables = Tables::of(session, prepared).await?;
         match self {
             Self::Resolved(ending) if !ids.is_empty() => {
-                ending::record(session, prepared, &[ending]).await.map_err(migrated)?;
+                ending::record(session, tables, &[ending], Detail::Full).await.map_err(migrated)?;
             }
-            Self::Discarded if are_kept(session).await? => Table::Doubts.delete(session, &ids).await?,
+            Self::Discarded if are_kept(session).await? => {
+                tables.delete(session, Table::Doubts, &ids).await?;
+            }
             Self::Resolved(_) | Self::Discarded => {}
             Self::Renewed => {
-                Table::Doubts.delete(session, &ids).await.map_err(migrated)?;
-                Table::Results.delete(session, &ids).await?;
+                if !tables.read(session, &ids, true).await.map_err(migrated)?.others.is_empty() {
+                    tables.allow_shared_ids(session).await?;
+                }
                 for id in ids {
-                    let insert = query(&session.own(DOUBT_RENEW))
-                        .bind(id)
-                        .bind(prepared.names[OutboxMapping::TABLE].as_str());
-                    insert.bind(Uuid::new_v4().to_string()).execute(session).await?;
+                    tables.renew(session, id).await?;
                 }
             }
         }

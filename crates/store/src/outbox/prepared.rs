@@ -4,6 +4,7 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
 use crate::dialect::Dialect;
+use crate::effect::tables::Layout;
 use crate::findings::{ids, remedy, words};
 use crate::ids::Ids;
 use crate::introspection::look::{self, index_on};
@@ -55,6 +56,7 @@ pub(crate) struct Prepared {
     pub(super) own_words: [(&'static str, bool); 2],
     pub(crate) log: AttemptTexts,
     pub(crate) refusals: Refusals,
+    pub(crate) effect_layout: Layout,
     /// `None` where no relay can own the table.
     pub(super) ownership: Option<Ownership>,
 }
@@ -125,6 +127,7 @@ impl Prepared {
             own_words,
             log,
             refusals: Refusals::default(),
+            effect_layout: Layout::default(),
             ownership: Ownership::read(session, mapping).await?,
             names: names.clone(),
             time_zone: None,

@@ -10,27 +10,62 @@ use futures_util::FutureExt;
 
 use crate::database::{Database, Purpose};
 use crate::effect::ending::Endings;
+use crate::effect::follow_up::Detail;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
+use crate::refusals::{self, is_refusal};
 use crate::session::{Bind, Session, query};
 use crate::settling::{Change, Groups, Order, groups, orders};
 use crate::statement::{lists, padded};
 use crate::unit::UnitError;
 
-/// Settles all orders in one transaction. The quick way assumes that every row still carries its token; when one
-/// does not, everything is rolled back and done again row by row under locks, to answer for each.
+/// Settles a batch. When the database rejects a single settlement that carries a provider's answer, the settle is repeated with
+/// less of the answer. The relay's engine splits a larger batch down to such a settlement.
 pub(crate) async fn settle(
     database: &Database,
     prepared: Arc<Prepared>,
     batch: &SettleBatch,
     unclaimed: Option<Arc<Unclaimed>>,
 ) -> Result<Vec<Settled>, StoreError> {
+    let attempt = |detail| settle_with(database, Arc::clone(&prepared), batch, unclaimed.clone(), detail);
+    let error = match attempt(Detail::Full).await {
+        Err(error) if is_refusal(&error) => error,
+        result => return result,
+    };
+    if let [only] = &batch.settlements[..]
+        && only.ending().is_some()
+    {
+        for detail in Detail::REDUCED {
+            match attempt(detail).await {
+                Ok(answers) => {
+                    let (event_id, omitted) = (only.id().as_str(), detail.omitted());
+                    tracing::warn!(event_id, omitted, %error, "the database rejected the provider's answer, which was recorded in part");
+                    return Ok(answers);
+                }
+                Err(other) if !is_refusal(&other) => return Err(other),
+                Err(_) => {}
+            }
+        }
+    }
+    Err(error)
+}
+
+/// Settles all orders in one transaction. The quick way assumes that every row still carries its token; when one
+/// does not, everything is rolled back and done again row by row under locks, to answer for each.
+async fn settle_with(
+    database: &Database,
+    prepared: Arc<Prepared>,
+    batch: &SettleBatch,
+    unclaimed: Option<Arc<Unclaimed>>,
+    detail: Detail,
+) -> Result<Vec<Settled>, StoreError> {
     if batch.settlements.is_empty() {
         return Ok(Vec::new());
     }
-    let (orders, endings, repeat) = (Arc::new(orders(batch)), Endings::of(batch), batch.repeat);
+    let (orders, endings, repeat) = (Arc::new(orders(batch)), Endings::of(batch, detail), batch.repeat);
     if !repeat {
-        let (prepared, orders, endings) = (Arc::clone(&prepared), Arc::clone(&orders), Endings::of(batch));
+        let (prepared, orders, endings) =
+            (Arc::clone(&prepared), Arc::clone(&orders), Endings::of(batch, detail));
         let unclaimed = unclaimed.clone();
         let quick = database
             .transact(Purpose::Settle, move |session| {
@@ -45,7 +80,8 @@ pub(crate) async fn settle(
                 .boxed()
             })
             .await;
-        if !matches!(quick, Err(StoreError::Mismatch(_))) {
+        // Only the exact way finds out whether a row causes an error that names the schema in exclusive mode.
+        if !matches!(quick, Err(StoreError::Mismatch(_) | StoreError::Schema(_))) {
             return quick;
         }
     }
@@ -88,7 +124,16 @@ async fn change_all(
         let ids = ids.iter().copied().collect::<Vec<_>>();
         for list in lists(&ids) {
             prepared.log.settled(session, token, change, list).await?;
-            let changed = change_list(session, prepared, token, change, list).await?;
+            let changed = match change_list(session, prepared, token, change, list).await {
+                Ok(changed) => changed,
+                Err(error) => {
+                    let without_rows = async {
+                        change_list(session, prepared, token, change, &[refusals::NO_ROW]).await?;
+                        Ok(())
+                    };
+                    return Err(refusals::attribute(error.into(), without_rows).await);
+                }
+            };
             if changed != list.len() as u64 {
                 let wanted = list.len();
                 return Err(StoreError::Mismatch(format!(

@@ -111,9 +111,31 @@ pub(crate) async fn outbox(
     if shape.column("event_id").is_none_or(|column| !column.numbered) {
         let indexes = introspection::indexes(connection, table).await?;
         findings.push(unique_key(&indexes, table, "outbox-key", &[mapping.names()["event_id"].as_str()]));
+    } else if !has_autoincrement(connection, table).await? {
+        findings.push(Finding::warning(
+            "outbox-id-reused",
+            subject(table, &shape.columns["event_id"]),
+            "is an INTEGER PRIMARY KEY without AUTOINCREMENT, so SQLite reuses the id of a deleted last row: consumers and \
+             providers may take a new event for a duplicate",
+            declared_anew("it is INTEGER PRIMARY KEY AUTOINCREMENT"),
+        ));
     }
     findings.push(claim_plan(connection, mapping, shape).await?);
     Ok(findings)
+}
+
+/// No pragma reports AUTOINCREMENT, so the table's definition is searched for the keyword.
+async fn has_autoincrement(
+    connection: &mut SqliteConnection,
+    table: &Identifier,
+) -> Result<bool, sqlx::Error> {
+    const DEFINITION: &str = "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ? COLLATE NOCASE";
+    let row = query(DEFINITION).bind(table.local()).persistent(false).fetch_one(connection).await?;
+    let definition: String = row.try_get(0)?;
+    let code = definition.lines().map(|line| line.split_once("--").map_or(line, |(code, _)| code));
+    let mut words =
+        code.flat_map(|line| line.split(|character: char| !character.is_alphanumeric() && character != '_'));
+    Ok(words.any(|word| word.eq_ignore_ascii_case("AUTOINCREMENT")))
 }
 
 /// Checks what is SQLite's own about a marker table.

@@ -16,6 +16,10 @@ use futures_util::future::join_all;
 
 use crate::site::{Place, Site};
 
+mod calls;
+mod rejected_rows;
+mod reused_ids;
+
 on_every_database!(
     one_copy_of_many_is_the_first,
     result_and_follow_up_are_written_under_the_lease_token_or_not_at_all

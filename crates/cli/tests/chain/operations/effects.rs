@@ -18,6 +18,7 @@ on_both! {
     a_doubt_is_looked_up_or_left_to_people_on_every_path
     an_effect_that_was_done_twice_is_found_and_shown_everywhere
     no_kill_around_a_request_charges_twice
+    a_reused_id_is_dead_lettered_and_sent_on_request
 }
 
 const UNFINISHED: &str = "SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')";
@@ -211,6 +212,31 @@ async fn an_effect_that_was_done_twice_is_found_and_shown_everywhere(site: Site)
     assert!(!site.call(&["doctor", "--json"]).stdout.contains("effect-doubled"));
     site.json(&["status"]);
     assert_eq!(site.number(FOLLOW_UPS).await, 1);
+}
+
+async fn a_reused_id_is_dead_lettered_and_sent_on_request(site: Site) {
+    let stub = provider(&site).await;
+    let is_outdated = || site.call(&["doctor", "--json"]).stdout.contains("effect-table-outdated");
+    site.run("ALTER TABLE consign_effect_result DROP COLUMN digest").await;
+    assert!(is_outdated());
+    assert_eq!(site.call(&["migrate"]).code, 0);
+    assert!(!is_outdated());
+    request(&site, "blind", 1, &[]).await;
+    let relay = site.start();
+    site.until(FOLLOW_UPS, 1).await;
+
+    site.run("DELETE FROM outbox_event WHERE event_id = 'e-1'").await;
+    site.event("e-1", "blind", &json!({ "order": 2, "quirks": [] }).to_string()).await;
+
+    assert_eq!(dead(&site).await, ["e-1"]);
+    assert!(!answered(&["e-1"], &site.config, 0).stdout.contains("the provider has answered"));
+    assert!(
+        site.json_of_failure(&["dead", "resolve", "e-1", "--done", "x"]).to_string().contains("never sent")
+    );
+    site.json(&["dead", "requeue", "e-1", "--new-effect"]);
+    site.until(FOLLOW_UPS, 2).await;
+    drain(relay).await;
+    assert_eq!(charged(&stub).await, [1, 2]);
 }
 
 async fn no_kill_around_a_request_charges_twice(site: Site) {

@@ -26,11 +26,21 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
     };
     let fix =
         "see `consign effects list`, undo one of each at the provider, and run `consign effects resolve`";
+    let outdated = (config.has_effects() && !outbox.effect_tables_are_current().await?).then(|| {
+        Finding::warning(
+            "effect-table-outdated",
+            "consign_effect_result",
+            "the effect tables identify a call by its event id alone: an event waits when another outbox has used its id, and a \
+             reused id is not always noticed",
+            "run `consign migrate`",
+        )
+    });
     let found = doubled.into_iter().filter(|(_, count)| *count > 0);
     Ok(found
         .map(|(name, count)| {
             Finding::error("effect-doubled", name, format!("did {count} effects twice"), fix)
         })
+        .chain(outdated)
         .collect())
 }
 

@@ -1,6 +1,7 @@
 -- Purpose: effects of which a copy may have left, from before its first byte until the settle that records the result.
 -- Why: a row without `doubtful_since` is no doubt: its copy was refused, or people gave the effect a new key. The columns from
 --   `outcome` on hold an answer that came too late for its settle. Dates are in UTC, where no hour comes twice.
+--   `digest` identifies the content of the request; a row without one was written before the column existed.
 CREATE TABLE IF NOT EXISTS `consign_effect_doubt` (
     `event_id` VARCHAR(255) NOT NULL,
     `outbox` VARCHAR(160) NOT NULL,
@@ -18,5 +19,6 @@ CREATE TABLE IF NOT EXISTS `consign_effect_doubt` (
     `body_cut` BOOLEAN NOT NULL DEFAULT FALSE,
     `follow_up` VARCHAR(255) NULL,
     `second_reference` VARCHAR(255) NULL,
-    PRIMARY KEY (`event_id`)
+    `digest` VARCHAR(64) NULL,
+    PRIMARY KEY (`event_id`, `outbox`)
 ) ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = /*M! utf8mb4_nopad_bin */ /*!80000 utf8mb4_0900_bin */;

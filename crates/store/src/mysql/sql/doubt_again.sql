@@ -6,6 +6,6 @@ UPDATE `consign_effect_doubt`
 SET `quiet_since` = UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND,
     `token` = ?,
     `doubtful_since` = COALESCE(`doubtful_since`, UTC_TIMESTAMP(6))
-WHERE `event_id` = ?
+WHERE `event_id` = ? AND `outbox` = ?
     AND `token` = ?
     AND `outcome` IS NULL;

@@ -5,5 +5,5 @@
 UPDATE `consign_effect_doubt`
 SET `quiet_since` = LEAST(`quiet_since`, UTC_TIMESTAMP(6))
 -- ? cleared: , `doubtful_since` = NULL
-WHERE `event_id` = ?
+WHERE `event_id` = ? AND `outbox` = ?
     AND `token` = ?;

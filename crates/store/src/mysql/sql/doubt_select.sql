@@ -1,13 +1,15 @@
--- Purpose: the doubts about the events named; with `listed` the oldest at a destination, of which no copy is under way.
+-- Purpose: the doubts under these ids, in any outbox; with `listed` the oldest at a destination, of which no copy is under way.
 -- Locks: none; with `locked` the rows, by primary key ascending.
 -- Index: primary key. A list reads the table, which holds only what is not settled.
-SELECT `event_id`, `destination`, `effect_key`, `second_reference`,
+SELECT `event_id`, `outbox`, `destination`, `effect_key`, `second_reference`,
+-- ? digest:     `digest`,
     `outcome`, `learnt_by`, `status`, `reference`, `request_id`, `body`, `body_cut`, `follow_up`,
     `token`,
     DATE_FORMAT(`doubtful_since`, '%Y-%m-%d %H:%i:%s') AS dated,
     TIMESTAMPDIFF(MICROSECOND, `doubtful_since`, UTC_TIMESTAMP(6)) AS since_micros,
     TIMESTAMPDIFF(MICROSECOND, `quiet_since`, UTC_TIMESTAMP(6)) AS quiet_micros
 FROM `consign_effect_doubt`
+-- ? locked: FORCE INDEX (PRIMARY)
 WHERE `event_id` IN (?) -- ? !listed
 -- ? listed: WHERE `outbox` = ? AND `destination` = ? AND `quiet_since` <= UTC_TIMESTAMP(6)
 -- ? listed:     AND `doubtful_since` <= UTC_TIMESTAMP(6) - INTERVAL ? MICROSECOND

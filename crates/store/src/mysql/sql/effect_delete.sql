@@ -3,4 +3,4 @@
 -- Index: primary key.
 DELETE FROM `consign_effect_result` -- ? !doubt
 -- ? doubt: DELETE FROM `consign_effect_doubt`
-WHERE `event_id` IN (?);
+WHERE `event_id` IN (?) AND `outbox` = ?;

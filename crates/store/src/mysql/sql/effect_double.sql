@@ -5,6 +5,6 @@
 UPDATE `consign_effect_result` SET `doubled` = TRUE, -- ? !doubt
 -- ? doubt: UPDATE `consign_effect_doubt` SET
     `second_reference` = ?
-WHERE `event_id` = ?
+WHERE `event_id` = ? AND `outbox` = ?
     AND `outcome` = 'confirmed'
     AND ? NOT IN (`reference`, COALESCE(`second_reference`, `reference`));

@@ -3,8 +3,11 @@
 -- Guards: it runs in the transaction that has just ended their events: a fenced relay never gets here.
 INSERT INTO `consign_effect_result` (`event_id`, `outbox`, `destination`, `effect_key`,
     `outcome`, `learnt_by`, `status`, `reference`, `request_id`, `body`, `body_cut`, `follow_up`,
+-- ? digest:     `digest`,
     `first_left_at`, `answered_at`) VALUES
 -- @row
-    (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, UTC_TIMESTAMP(6) - INTERVAL ? MICROSECOND, NOW(6))
+    (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?,
+-- ? digest:     ?,
+    UTC_TIMESTAMP(6) - INTERVAL ? MICROSECOND, NOW(6))
 -- @end
 ;

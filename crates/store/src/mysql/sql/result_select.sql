@@ -1,10 +1,12 @@
--- Purpose: the results of the events named; with `listed` the newest at a destination, those done twice or the others.
+-- Purpose: the results under these ids, in any outbox; with `listed` the newest at a destination, those done twice or the others.
 -- Locks: none.
 -- Index: primary key; for a list `idx_outbox`, in order.
-SELECT `event_id`, `destination`, `effect_key`, `second_reference`,
+SELECT `event_id`, `outbox`, `destination`, `effect_key`, `second_reference`,
+-- ? digest:     `digest`,
     `outcome`, `learnt_by`, `status`, `reference`, `request_id`, `body`, `body_cut`, `follow_up`,
     `doubled`,
     DATE_FORMAT(`answered_at`, '%Y-%m-%d %H:%i:%s.%f') AS dated,
+    TIMESTAMPDIFF(MICROSECOND, '1970-01-01', `first_left_at`) AS started_micros,
     TIMESTAMPDIFF(MICROSECOND, `first_left_at`, UTC_TIMESTAMP(6)) AS since_micros
 FROM `consign_effect_result`
 WHERE `event_id` IN (?) -- ? !listed

@@ -10,6 +10,7 @@ use consign_core::settle::SettleBatch;
 
 use super::{Shared, Table};
 use crate::outbox::ownership::hex;
+use crate::refusals::{NO_ROW, attribute};
 use crate::session::{Bind, Query, Session, query};
 use crate::settling::{Change, Order, micros};
 use crate::statement::{lists, padded};
@@ -89,10 +90,14 @@ impl Unclaimed {
         }
         for (token, rows) in by_token {
             for list in lists(&rows) {
-                let update = query(self.table.mark.sized(list.len()))
-                    .bind(token)
-                    .bind(Bind::After(micros(self.lease)));
-                self.bind(update, list).execute(session).await?;
+                let mark = |list: &[(&str, i64)]| {
+                    let update = query(self.table.mark.sized(list.len())).bind(token);
+                    self.bind(update.bind(Bind::After(micros(self.lease))), list)
+                };
+                if let Err(error) = mark(list).execute(session).await {
+                    let without_rows = async { Ok(mark(&[(NO_ROW, 0)]).execute(session).await.map(drop)?) };
+                    return Err(attribute(error.into(), without_rows).await);
+                }
             }
         }
         Ok(())

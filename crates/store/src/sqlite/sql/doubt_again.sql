@@ -6,6 +6,6 @@ UPDATE "consign_effect_doubt"
 SET "quiet_since" = strftime('%Y-%m-%d %H:%M:%f000', 'now', ?),
     "token" = ?,
     "doubtful_since" = COALESCE("doubtful_since", strftime('%Y-%m-%d %H:%M:%f000', 'now'))
-WHERE "event_id" = ?
+WHERE "event_id" = ? AND "outbox" = ?
     AND "token" = ?
     AND "outcome" IS NULL;

@@ -5,5 +5,5 @@
 UPDATE "consign_effect_doubt"
 SET "quiet_since" = MIN("quiet_since", strftime('%Y-%m-%d %H:%M:%f000', 'now'))
 -- ? cleared: , "doubtful_since" = NULL
-WHERE "event_id" = ?
+WHERE "event_id" = ? AND "outbox" = ?
     AND "token" = ?;

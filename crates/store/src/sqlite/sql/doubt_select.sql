@@ -1,7 +1,8 @@
--- Purpose: the doubts about the events named; with `listed` the oldest at a destination, of which no copy is under way.
+-- Purpose: the doubts under these ids, in any outbox; with `listed` the oldest at a destination, of which no copy is under way.
 -- Locks: none.
 -- Index: primary key. A list reads the table, which holds only what is not settled.
-SELECT "event_id", "destination", "effect_key", "second_reference",
+SELECT "event_id", "outbox", "destination", "effect_key", "second_reference",
+-- ? digest:     "digest",
     "outcome", "learnt_by", "status", "reference", "request_id", "body", "body_cut", "follow_up",
     "token",
     substr("doubtful_since", 1, 19) AS dated,

@@ -1,10 +1,12 @@
--- Purpose: the results of the events named; with `listed` the newest at a destination, those done twice or the others.
+-- Purpose: the results under these ids, in any outbox; with `listed` the newest at a destination, those done twice or the others.
 -- Locks: none.
 -- Index: primary key; for a list `consign_effect_result_outbox`, in order.
-SELECT "event_id", "destination", "effect_key", "second_reference",
+SELECT "event_id", "outbox", "destination", "effect_key", "second_reference",
+-- ? digest:     "digest",
     "outcome", "learnt_by", "status", "reference", "request_id", "body", "body_cut", "follow_up",
     "doubled",
     "answered_at" AS dated,
+    CAST((julianday("first_left_at") - julianday('1970-01-01')) * 86400000.0 AS INTEGER) * 1000 AS started_micros,
     CAST((julianday('now') - julianday("first_left_at")) * 86400000.0 AS INTEGER) * 1000 AS since_micros
 FROM "consign_effect_result"
 WHERE "event_id" IN (?) -- ? !listed

@@ -174,6 +174,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("effect_double", (Index("PRIMARY"), 0)),
         ("result_resolve", (Index("PRIMARY"), 0)),
         ("effect_delete", (Index("PRIMARY"), 0)),
+        ("effect_adopt", (Index("PRIMARY"), 0)),
         ("effect_count", (Any, 1)),
         ("result_page", (Any, 4)),
         ("event_resolve", (Index("PRIMARY"), 0)),
@@ -186,7 +187,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
 }
 
 /// The others, in an order in which they run on an empty database.
-const DEFINITIONS: [&str; 36] = [
+const DEFINITIONS: [&str; 37] = [
     "session",
     "session_unlimited",
     "session_isolation",
@@ -216,6 +217,7 @@ const DEFINITIONS: [&str; 36] = [
     "extend_consign_attempt",
     "extend_consign_conflict",
     "extend_consign_dead_delivery",
+    "extend_consign_effect",
     "add_comparison_column",
     "migrate_lock",
     "migrate_unlock",

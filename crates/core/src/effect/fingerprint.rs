@@ -1,0 +1,86 @@
+//! Tells the request that a record was written for from another request that reuses its event id.
+
+use std::time::Duration;
+
+use sha2::{Digest, Sha256};
+
+use crate::event::{Aggregate, Event};
+use crate::outcome::Outcome;
+use crate::route::DestinationName;
+
+/// How often an event is tried again while it waits for `consign migrate`.
+const MIGRATION_POLL: Duration = Duration::from_secs(10);
+
+/// What a store compares with the records that it has under an event's id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Fingerprint {
+    /// SHA-256 of the event's type, aggregate, business key and payload, as 64 hexadecimal digits.
+    pub digest: String,
+    /// When the event's row was created, in microseconds since the Unix epoch.
+    pub created_at_micros: Option<i64>,
+    /// A duplicate call does no harm, so the request may replace the records of another one.
+    pub harmless: bool,
+}
+
+impl Fingerprint {
+    /// Digests are stored, so their input must never change. Headers, routing and dates are left out: relays, operators and
+    /// `ON UPDATE` clauses change them while the request stays the same.
+    pub fn new(event: &Event, harmless: bool) -> Self {
+        let Aggregate { kind, id, version } = &event.aggregate;
+        let version = version.map(|version| version.to_string());
+        let texts = [
+            Some(&event.event_type),
+            kind.as_ref(),
+            id.as_ref(),
+            version.as_ref(),
+            event.business_key.as_ref(),
+        ];
+        let fields =
+            texts.into_iter().map(|text| text.map(String::as_bytes)).chain([event.payload.as_deref()]);
+        let mut hasher = Sha256::new();
+        for field in fields.map(Option::unwrap_or_default) {
+            hasher.update((field.len() as u64).to_be_bytes());
+            hasher.update(field);
+        }
+        let digest =
+            hasher.finalize().iter().flat_map(|byte| [byte >> 4, byte & 0x0f]).map(hex_digit).collect();
+        Self { digest, created_at_micros: event.created_at_micros, harmless }
+    }
+}
+
+fn hex_digit(nibble: u8) -> char {
+    char::from(b"0123456789abcdef"[usize::from(nibble)])
+}
+
+/// Why the records under an event's id allow neither a call nor a result. Nothing was sent.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum IdConflict {
+    /// A request with other content was confirmed.
+    #[error("the event id was used before, for a request with other content that {0} confirmed")]
+    Confirmed(DestinationName),
+    /// A request with other content is in doubt.
+    #[error("the event id was used before, for a request with other content that {0} may have carried out")]
+    InDoubt(DestinationName),
+    /// The result is of an earlier row, and either it has no digest or the table assigned the id to both rows.
+    #[error("the event id was used before, for an earlier row whose request {0} confirmed")]
+    EarlierRow(DestinationName),
+    /// The tables are keyed by the id alone, and this other outbox has a record under it.
+    #[error("the outbox {0} has used the same event id, and the effect tables cannot keep both calls")]
+    OtherOutbox(String),
+}
+
+impl IdConflict {
+    pub(super) fn outcome(&self) -> Outcome {
+        let (advice, again) = match self {
+            // The row may be the same request after an edit, and a new key would then repeat its effect.
+            Self::Confirmed(_) | Self::InDoubt(_) | Self::EarlierRow(_) => (
+                "run `consign dead requeue ID --new-effect` to send it under a new idempotency key, or discard it",
+                None,
+            ),
+            Self::OtherOutbox(_) => ("run `consign migrate`", Some(MIGRATION_POLL)),
+        };
+        Outcome::Doubtful { reason: format!("not sent: {self}; {advice}"), again }
+    }
+}

@@ -1,0 +1,199 @@
+//! The transaction before a call: it records the doubt, and checks that earlier records under the id are of the same request.
+
+use consign_core::effect::{Departure, Fingerprint, IdConflict, Past};
+use consign_core::ports::StoreError;
+use consign_failpoint as failpoint;
+
+use super::EffectRecords;
+use super::tables::{Known, Origin, Table, Tables};
+use crate::dialect::Dialect;
+use crate::introspection::look;
+use crate::mapping::{Identifier, OutboxMapping};
+use crate::outbox::prepared::Prepared;
+use crate::session::{Bind, Session, query};
+use crate::settling::micros;
+use crate::sql::{DOUBT_DEPART, EFFECT_ADOPT};
+use crate::statement::padded;
+use crate::text::Text;
+use crate::unit::UnitError;
+
+/// A call that is about to start. Without a fingerprint, every record of its outbox and id counts as its own.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub copy: Departure,
+    pub request: Option<Fingerprint>,
+}
+
+/// The call's idempotency key and its past, or why it must not be made.
+pub(super) type Departed = Result<(String, Past), IdConflict>;
+
+/// Gives one result for each call, in their order.
+pub(super) async fn depart(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    calls: &[Call],
+) -> Result<Vec<Departed>, UnitError> {
+    let tables = Tables::of(session, prepared).await?;
+    insert(session, tables, calls).await?;
+    // The read locks, so that of two outboxes that use one id at the same moment, at least one sees the other.
+    let known = tables.read(session, &calls.iter().map(Call::id).collect::<Vec<_>>(), true).await?;
+    failpoint::pass("effect.before_doubt");
+    let mut departed = Vec::with_capacity(calls.len());
+    for call in calls {
+        let is_shared = known.others.contains_key(call.id());
+        departed.push(
+            if is_shared || call.conflict(&known, tables).is_some() || call.was_corrected(&known) {
+                depart_reused(session, tables, call).await?
+            } else {
+                Ok(past(&known.records, &call.copy)?)
+            },
+        );
+    }
+    Ok(departed)
+}
+
+/// Writes a doubt for each call that has none.
+async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -> Result<(), sqlx::Error> {
+    let mut insert = query(&session.own_list_where(DOUBT_DEPART, calls.len(), tables.word()));
+    for Call { copy, request } in padded(calls) {
+        insert = insert.bind(&copy.id).bind(tables.outbox).bind(copy.destination.as_str());
+        insert = insert.bind(&copy.token).bind(Bind::After(micros(copy.within)));
+        if tables.migrated {
+            insert = insert.bind(request.as_ref().map(|request| &request.digest));
+        }
+    }
+    insert.execute(session).await.map(drop)
+}
+
+/// Writes the doubt of one call unless it has one, and reads all rows under its id.
+async fn record(session: &mut Session<'_>, tables: Tables<'_>, call: &Call) -> Result<Known, sqlx::Error> {
+    insert(session, tables, std::slice::from_ref(call)).await?;
+    tables.read(session, &[call.id()], false).await
+}
+
+/// Handles a call whose id has records of another outbox or of another request.
+async fn depart_reused(
+    session: &mut Session<'_>,
+    tables: Tables<'_>,
+    call: &Call,
+) -> Result<Departed, UnitError> {
+    let id = call.id();
+    let mut known = record(session, tables, call).await?;
+    if call.is_first(&known) && adopt(session, tables, call, &known).await? {
+        known = record(session, tables, call).await?;
+    }
+    let other = known.others.get(id).and_then(|others| others.first()).map(|other| other.outbox.clone());
+    let conflict = call.conflict(&known, tables);
+    // The key derives from the id, so the provider would take this call for a duplicate of the other one.
+    let needs_new_key =
+        conflict.is_some() || call.was_corrected(&known) || other.is_some() && call.is_first(&known);
+    let refusal = match &other {
+        Some(outbox) if !tables.migrated => Some(IdConflict::OtherOutbox(outbox.clone())),
+        Some(_) | None => conflict.filter(|_| call.request.as_ref().is_some_and(|request| !request.harmless)),
+    };
+    if let Some(conflict) = refusal {
+        if call.owns_doubt(&known) {
+            tables.delete(session, Table::Doubts, &[id]).await?;
+        }
+        return Ok(Err(conflict));
+    }
+    if other.is_some() && !known.records.doubts.contains_key(id) {
+        tables.allow_shared_ids(session).await?;
+    }
+    if needs_new_key {
+        tables.renew(session, id).await?;
+    }
+    Ok(Ok(past(&record(session, tables, call).await?.records, &call.copy)?))
+}
+
+/// Takes over the records that this outbox wrote under another name, which would otherwise stop guarding their event. Returns
+/// whether there were any.
+async fn adopt(
+    session: &mut Session<'_>,
+    tables: Tables<'_>,
+    call: &Call,
+    known: &Known,
+) -> Result<bool, UnitError> {
+    for other in known.others.get(call.id()).into_iter().flatten() {
+        if is_former_name(session, tables, call, other).await? {
+            tables.delete(session, Table::Doubts, &[call.id()]).await?;
+            for table in Table::BOTH {
+                let update = query(&session.own_where(EFFECT_ADOPT, table.word())).bind(tables.outbox);
+                update.bind(call.id()).bind(&other.outbox).execute(session).await?;
+            }
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// True when the record names this outbox's table in another spelling, or a table that is gone, as after a `RENAME TABLE`.
+async fn is_former_name(
+    session: &mut Session<'_>,
+    tables: Tables<'_>,
+    call: &Call,
+    record: &Origin,
+) -> Result<bool, UnitError> {
+    let Ok(named) = Identifier::table(&record.outbox) else { return Ok(false) };
+    let own = &tables.prepared.names[OutboxMapping::TABLE];
+    if named.local().eq_ignore_ascii_case(own.local()) {
+        let current: Option<String> = match session.dialect() {
+            Dialect::MySql => {
+                query(&Text::written(Dialect::MySql, "SELECT DATABASE()")).fetch_one(session).await?.get(0)?
+            }
+            Dialect::Sqlite => None,
+        };
+        if named.schema().or(current.as_deref()) == own.schema().or(current.as_deref()) {
+            return Ok(true);
+        }
+    }
+    // A table that this account may not see looks as if it were gone, so the record must also fit the call.
+    let fits = record.destination == call.copy.destination.as_str()
+        && !call.request.as_ref().is_some_and(|request| record.differs_from(request));
+    Ok(fits && !look::exists(session, &named).await?)
+}
+
+impl Call {
+    fn id(&self) -> &str {
+        self.copy.id.as_str()
+    }
+
+    fn owns_doubt(&self, known: &Known) -> bool {
+        let doubt = known.records.doubts.get(self.id()).and_then(|record| record.doubt.as_ref());
+        doubt.is_some_and(|doubt| doubt.token == self.copy.token)
+    }
+
+    /// True when the outbox has no result, no earlier call in doubt and no assigned key under the id.
+    fn is_first(&self, known: &Known) -> bool {
+        let doubt = known.records.doubts.get(self.id());
+        !known.records.results.contains_key(self.id())
+            && doubt.is_none_or(|doubt| doubt.key.is_none() && self.owns_doubt(known))
+    }
+
+    fn conflict(&self, known: &Known, tables: Tables<'_>) -> Option<IdConflict> {
+        let request = self.request.as_ref()?;
+        let of_result = known.result_conflict(self.id(), request, tables.prepared);
+        of_result.or_else(|| known.doubt_conflict(self.id(), request))
+    }
+
+    /// True when the provider rejected other content under the id, and no call is in doubt.
+    fn was_corrected(&self, known: &Known) -> bool {
+        self.owns_doubt(known)
+            && self.request.as_ref().is_some_and(|request| known.rejected_another(self.id(), request))
+    }
+}
+
+fn past(records: &EffectRecords, copy: &Departure) -> Result<(String, Past), StoreError> {
+    let (id, here) = (copy.id.as_str(), copy.destination.as_str());
+    let past = match (records.done(id), records.doubt(id)) {
+        (Some(result), _) if result.destination == here => Past::Done(result.answer.clone(), result.since),
+        // No other provider knows its key.
+        (Some(result), _) => Past::Done(result.answer.clone(), std::time::Duration::MAX),
+        (None, Some(doubt)) if doubt.token == copy.token => Past::Clear,
+        (None, Some(doubt)) => Past::Doubted(doubt.clone()),
+        (None, None) => {
+            return Err(StoreError::Mismatch(format!("the doubt about {id:?} was written and is not there")));
+        }
+    };
+    Ok((records.key(&copy.id), past))
+}

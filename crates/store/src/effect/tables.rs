@@ -1,0 +1,259 @@
+//! The two effect tables as one outbox sees them, and their migration.
+//!
+//! Rows are keyed by event id and outbox, and keep a digest of their request. Tables that have not been migrated are keyed by the
+//! id alone and lack the digest; every statement runs on both layouts.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_core::effect::{Fingerprint, IdConflict, Verdict};
+use consign_core::route::DestinationName;
+use uuid::Uuid;
+
+use super::{DoubtRecord, EffectRecords, ResultRecord, lists};
+use crate::dialect::Dialect;
+use crate::introspection::look::own_columns;
+use crate::mapping::{Identifier, Names, OutboxMapping};
+use crate::outbox::prepared::Prepared;
+use crate::session::{Row, Session, query};
+use crate::sql::{
+    CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, DOUBT_RENEW, DOUBT_SELECT, EFFECT_DELETE,
+    EXTEND_CONSIGN_EFFECT, RESULT_SELECT,
+};
+use crate::statement::padded;
+use crate::text::taken;
+use crate::unit::UnitError;
+
+/// How often a running relay checks whether outdated tables have been migrated.
+const LAYOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// A `created_at` column without fractions rounds by up to this much.
+const ROUNDING_MICROS: i64 = 1_000_000;
+/// See `sqlite/sql/create_consign_effect_doubt.sql`.
+const DROP_ID_INDEX: &str = "DROP INDEX IF EXISTS \"consign_effect_doubt_id\"";
+
+/// One of the two tables.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Table {
+    Doubts,
+    Results,
+}
+
+impl Table {
+    pub(super) const BOTH: [Self; 2] = [Self::Doubts, Self::Results];
+
+    pub(super) fn word(self) -> [(&'static str, bool); 1] {
+        [("doubt", self == Self::Doubts)]
+    }
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Doubts => "consign_effect_doubt",
+            Self::Results => "consign_effect_result",
+        }
+    }
+
+    /// `None` when the table does not exist.
+    async fn is_migrated(self, session: &mut Session<'_>) -> Result<Option<bool>, UnitError> {
+        Ok(own_columns(session, self.name(), &["digest"]).await?.map(|present| present.contains("digest")))
+    }
+}
+
+/// The statements that create or migrate the tables; none when both are up to date.
+pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
+    let (dialect, mut statements) = (session.dialect(), Vec::new());
+    for (table, file) in
+        Table::BOTH.into_iter().zip([CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT])
+    {
+        let create = session.own(file).as_str().to_owned();
+        let name = Identifier::table(table.name()).expect("a constant name");
+        let names = Names::from([(Table::Results.name(), name)]);
+        let extend = |restore| {
+            let words: BTreeSet<String> = taken([("restore", restore)]).collect();
+            dialect.rendering().names(&names).present(&words).render(dialect.wording(EXTEND_CONSIGN_EFFECT))
+        };
+        match (table.is_migrated(session).await?, dialect) {
+            (None, _) => statements.push(create),
+            (Some(false), Dialect::MySql) => statements.push(extend(false)),
+            (Some(false), Dialect::Sqlite) => {
+                statements.push([extend(false), create, extend(true)].join(";\n"));
+            }
+            (Some(true), _) => {}
+        }
+    }
+    Ok(statements)
+}
+
+/// Whether the tables were migrated when they were last checked, and when that was.
+#[derive(Debug, Default)]
+pub(crate) struct Layout(Mutex<Option<(bool, Instant)>>);
+
+impl Layout {
+    async fn is_migrated(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
+        let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((migrated, at)) = known
+            && (migrated || at.elapsed() < LAYOUT_CHECK_INTERVAL)
+        {
+            return Ok(migrated);
+        }
+        let mut migrated = true;
+        for table in Table::BOTH {
+            migrated &= table.is_migrated(session).await? == Some(true);
+        }
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((migrated, Instant::now()));
+        Ok(migrated)
+    }
+}
+
+/// The tables, for one outbox.
+#[derive(Clone, Copy)]
+pub(super) struct Tables<'p> {
+    pub prepared: &'p Prepared,
+    /// The name of the outbox's table, as the config spells it.
+    pub outbox: &'p str,
+    pub migrated: bool,
+}
+
+/// What a row says about the request that it was written for.
+pub(super) struct Origin {
+    pub outbox: String,
+    pub destination: String,
+    /// `None` in a row that was written without one.
+    digest: Option<String>,
+    /// When the first call of a result started, in microseconds since the Unix epoch.
+    started_micros: Option<i64>,
+}
+
+impl Origin {
+    pub(super) fn differs_from(&self, request: &Fingerprint) -> bool {
+        self.digest.as_ref().is_some_and(|digest| *digest != request.digest)
+    }
+}
+
+/// All rows under some event ids.
+#[derive(Default)]
+pub(super) struct Known {
+    /// Those of this outbox.
+    pub records: EffectRecords,
+    doubts: HashMap<String, Origin>,
+    results: HashMap<String, Origin>,
+    /// Those of other outboxes.
+    pub others: HashMap<String, Vec<Origin>>,
+}
+
+impl Known {
+    /// Why the confirmed result under this id must not count for `request`.
+    pub(super) fn result_conflict(
+        &self,
+        id: &str,
+        request: &Fingerprint,
+        prepared: &Prepared,
+    ) -> Option<IdConflict> {
+        let origin = self.records.done(id).and(self.results.get(id))?;
+        let destination = DestinationName::new(origin.destination.as_str());
+        if origin.differs_from(request) {
+            return Some(IdConflict::Confirmed(destination));
+        }
+        // A producer that writes the same id and content again means the same request. A table that repeats a number does not.
+        if origin.digest.is_some() && !prepared.shape.columns["event_id"].numbered {
+            return None;
+        }
+        let dates = request.created_at_micros.zip(origin.started_micros);
+        let is_younger = dates.is_some_and(|(created, started)| created > started + ROUNDING_MICROS);
+        (prepared.deletes_sent || is_younger).then_some(IdConflict::EarlierRow(destination))
+    }
+
+    /// Why the in-doubt call under this id must not count for `request`.
+    pub(super) fn doubt_conflict(&self, id: &str, request: &Fingerprint) -> Option<IdConflict> {
+        let doubt = self.records.doubt(id)?;
+        self.doubts[id].differs_from(request).then(|| IdConflict::InDoubt(doubt.destination.clone()))
+    }
+
+    /// True when the provider rejected other content under this id.
+    pub(super) fn rejected_another(&self, id: &str, request: &Fingerprint) -> bool {
+        let result = self.records.results.get(id);
+        result.is_some_and(|result| result.answer.verdict == Verdict::Rejected)
+            && self.results[id].differs_from(request)
+    }
+}
+
+impl<'p> Tables<'p> {
+    pub(super) async fn of(session: &mut Session<'_>, prepared: &'p Prepared) -> Result<Self, UnitError> {
+        let migrated = prepared.effect_layout.is_migrated(session).await?;
+        Ok(Self { prepared, outbox: prepared.names[OutboxMapping::TABLE].as_str(), migrated })
+    }
+
+    pub(super) const fn word(self) -> [(&'static str, bool); 1] {
+        [("digest", self.migrated)]
+    }
+
+    /// Results are read last, so a settle that ends a doubt meanwhile is seen in one of the two tables.
+    pub(super) async fn read(
+        self,
+        session: &mut Session<'_>,
+        ids: &[&str],
+        locked: bool,
+    ) -> Result<Known, sqlx::Error> {
+        let mut known = Known::default();
+        for list in lists(ids) {
+            for (table, file) in Table::BOTH.into_iter().zip([DOUBT_SELECT, RESULT_SELECT]) {
+                let words = [("locked", locked), ("digest", self.migrated)];
+                let select = query(&session.own_list_where(file, list.len(), words));
+                for row in select.bind_all(padded(list)).fetch_all(session).await? {
+                    self.add(&mut known, table, &row)?;
+                }
+            }
+        }
+        Ok(known)
+    }
+
+    fn add(self, known: &mut Known, table: Table, row: &Row) -> Result<(), sqlx::Error> {
+        let id: String = row.get("event_id")?;
+        let origin = Origin {
+            outbox: row.get("outbox")?,
+            destination: row.get("destination")?,
+            digest: if self.migrated { row.get("digest")? } else { None },
+            started_micros: if table == Table::Results { row.get("started_micros")? } else { None },
+        };
+        if origin.outbox != self.outbox {
+            known.others.entry(id).or_default().push(origin);
+        } else if table == Table::Doubts {
+            known.records.doubts.insert(id.clone(), DoubtRecord::read(row)?);
+            known.doubts.insert(id, origin);
+        } else {
+            known.records.results.insert(id.clone(), ResultRecord::read(row)?);
+            known.results.insert(id, origin);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn delete(
+        self,
+        session: &mut Session<'_>,
+        table: Table,
+        ids: &[&str],
+    ) -> Result<(), sqlx::Error> {
+        for list in lists(ids) {
+            let delete = query(&session.own_list_where(EFFECT_DELETE, list.len(), table.word()));
+            delete.bind_all(padded(list)).bind(self.outbox).execute(session).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the records of an event and gives its next call a random idempotency key.
+    pub(super) async fn renew(self, session: &mut Session<'_>, id: &str) -> Result<(), sqlx::Error> {
+        for table in Table::BOTH {
+            self.delete(session, table, &[id]).await?;
+        }
+        let insert = query(&session.own(DOUBT_RENEW)).bind(id).bind(self.outbox);
+        insert.bind(Uuid::new_v4().to_string()).execute(session).await.map(drop)
+    }
+
+    /// Lets several outboxes have a doubt under one id.
+    pub(super) async fn allow_shared_ids(self, session: &mut Session<'_>) -> Result<(), sqlx::Error> {
+        if self.migrated && session.dialect() == Dialect::Sqlite {
+            session.run(DROP_ID_INDEX).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,8 @@
+-- Purpose: keys an effect table by event id and outbox, and adds the digest of the request. It runs for both tables.
+-- Locks: the write lock, held by the migration, which takes everything back when a step fails.
+-- Why: SQLite cannot change a primary key. The rows are set aside, the table is created anew, and `restore` puts the rows back.
+--   No table is renamed, since that fails while a view names a missing table. `digest` is the last column.
+-- ? !restore: CREATE TABLE "consign_effect_copy" AS SELECT * FROM "consign_effect_result";
+-- ? !restore: DROP TABLE "consign_effect_result";
+-- ? restore: INSERT INTO "consign_effect_result" SELECT *, NULL FROM "consign_effect_copy";
+-- ? restore: DROP TABLE "consign_effect_copy";

@@ -1,0 +1,132 @@
+//! Runs real attempts against a real store and a scripted provider.
+
+use std::time::Duration;
+
+use consign_core::effect::{Answer, Attempt, Conversation, LearntBy, Reply, SecondCopy, Terms, Verdict};
+use consign_core::lease::{ClaimRequest, PublishLimits};
+use consign_core::outcome::{Doubt, Outcome};
+use consign_core::ports::OutboxStore;
+use consign_core::route::{DestinationName, Route};
+use consign_core::settle::{SettleBatch, Settled};
+use consign_core::time::Monotonic;
+use consign_store::ids::IdSettings;
+use consign_store::mapping::{Identifier, OutboxMapping};
+use consign_store::retention::{Keeping, OnSent};
+use consign_store::{Outbox, PayloadColumn, Schema};
+
+use super::HOUR;
+use crate::site::Site;
+
+pub const RECOGNISED: SecondCopy = SecondCopy::Recognised(Duration::from_hours(24));
+pub const NO_ANSWER: Reply = Reply::Open(Outcome::Unknown(Doubt::ConfirmTimedOut));
+
+pub fn confirmation(reference: &str) -> Answer {
+    Answer {
+        status: Some(200),
+        reference: Some(reference.into()),
+        ..Answer::bare(Verdict::Confirmed, LearntBy::Answer)
+    }
+}
+
+pub fn done(reference: &str) -> Reply {
+    Reply::Decided(confirmation(reference))
+}
+
+pub async fn open(site: &Site, table: &str, on_sent: OnSent) -> Outbox {
+    let ids = IdSettings { prefix: (table == "numbered").then(|| "n-".into()), ..IdSettings::default() };
+    let mapping = OutboxMapping::new(Identifier::table(table).unwrap()).with_ids(ids);
+    Outbox::with_keeping(
+        site.database().await,
+        mapping,
+        "relay-test",
+        Keeping { on_sent, ..Keeping::default() },
+    )
+}
+
+/// Creates an outbox table, and no effect tables.
+pub async fn create(site: &Site, table: &str, on_sent: OnSent) -> Outbox {
+    let outbox = open(site, table, on_sent).await;
+    let schema =
+        Schema::new(site.database().await).with_outbox(outbox.mapping().clone(), PayloadColumn::LongBlob);
+    schema.apply().await.unwrap();
+    outbox
+}
+
+pub async fn migrate(site: &Site) -> Vec<String> {
+    Schema::new(site.database().await).with_effects().apply().await.unwrap()
+}
+
+/// Makes `id` the only event of the outbox.
+pub async fn write(site: &Site, outbox: &Outbox, id: &str, payload: &str) {
+    let (table, due) = (outbox.mapping().table(), site.ago(Duration::from_mins(1)));
+    site.run(&format!(
+        "DELETE FROM {table}; INSERT INTO {table} (event_id, aggregate_id, event_type, payload, status, attempts, \
+         available_at, created_at) VALUES ('{id}', 42, 'Refund', '{payload}', 'NEW', 0, {due}, {due})"
+    ))
+    .await;
+}
+
+/// What an attempt did.
+#[derive(Debug)]
+pub struct Called {
+    /// The idempotency key of its request, if it sent one.
+    pub key: Option<String>,
+    pub outcome: Outcome,
+}
+
+impl Called {
+    /// True when it sent nothing and dead-letters its event with this text in the reason.
+    pub fn is_dead(&self, text: &str) -> bool {
+        self.key.is_none()
+            && matches!(&self.outcome, Outcome::Doubtful { reason, again: None } if reason.contains(text))
+    }
+
+    /// True when it sent nothing and took a recorded confirmation for its own.
+    pub fn is_replayed(&self) -> bool {
+        self.key.is_none() && matches!(self.outcome, Outcome::Confirmed(_))
+    }
+}
+
+/// Claims the due event, runs one attempt, and settles a confirmation.
+pub async fn call(outbox: &Outbox, second_copy: SecondCopy, reply: Reply) -> Called {
+    let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));
+    let mut bits = [0; 16];
+    getrandom::fill(&mut bits).unwrap();
+    let claim = outbox.claim(ClaimRequest::new(1, 1 << 20, HOUR, bits, now)).await.unwrap().claims.remove(0);
+    let route = Route { destination: destination.clone(), key: String::new() };
+    let (publish, pending) =
+        claim.start(now, PublishLimits { deadline: HOUR, margin: Duration::ZERO }, route).unwrap();
+    let terms = Terms { second_copy, settled: None };
+    let attempt = Attempt { event: publish.event, destination, terms, token: u128::from_be_bytes(bits) };
+    let mut provider = Scripted { reply, key: None };
+    let outcome = attempt.run(&mut provider, &outbox.doubts()).await;
+    if let Outcome::Confirmed(proof) = &outcome {
+        let batch = SettleBatch { settlements: vec![pending.confirmed(proof.clone())], repeat: false };
+        assert_eq!(outbox.settle(&batch).await, Ok(vec![Settled::Applied]));
+    }
+    Called { key: provider.key, outcome }
+}
+
+struct Scripted {
+    reply: Reply,
+    key: Option<String>,
+}
+
+impl Conversation for Scripted {
+    fn left(&self) -> Duration {
+        HOUR
+    }
+
+    async fn connect(&mut self) -> Result<(), Outcome> {
+        Ok(())
+    }
+
+    async fn send(&mut self, key: &str) -> Reply {
+        self.key = Some(key.into());
+        self.reply.clone()
+    }
+
+    async fn look_up(&mut self, _: &str) -> Result<Option<Answer>, Outcome> {
+        Ok(None)
+    }
+}
