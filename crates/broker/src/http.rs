@@ -3,8 +3,9 @@
 //! Outcomes come from evidence, never from the text of an error: a provider that charged and hung up looks like a connection that
 //! was closed just before. So connections are our own, and nothing here sends a second copy.
 //!
-//! - `url`, `request`, `signing`: what leaves. `guard`, `connection`: where to, and whether a byte has. `rules`: what answers mean.
+//! - `url`, `request`, `signing`: what leaves. `guard`, `connection`: where to, and whether a byte has. `body`, `rules`: what answers mean.
 
+mod body;
 mod connection;
 mod guard;
 mod request;
@@ -13,6 +14,8 @@ mod signing;
 #[cfg(test)]
 mod tests;
 mod url;
+#[cfg(test)]
+mod wire_tests;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -163,7 +166,7 @@ impl Provider {
 
     /// One attempt's talk about an event.
     pub fn talk<'p>(&'p self, event: &'p Event, deadline: Instant) -> impl Conversation + 'p {
-        Talk { provider: self, event, deadline, ready: None }
+        Talk { provider: self, event, deadline, ready: None, lookup_age: Duration::ZERO }
     }
 
     fn credentials(&self) -> Arc<Credentials> {
@@ -176,6 +179,7 @@ struct Talk<'p> {
     event: &'p Event,
     deadline: Instant,
     ready: Option<(Request, Connection)>,
+    lookup_age: Duration,
 }
 
 impl Talk<'_> {
@@ -218,6 +222,7 @@ impl Conversation for Talk<'_> {
         let response = match exchanging.await {
             Ok(response) => response,
             Err(Failure::Lost(why)) => return Reply::Open(Outcome::Unknown(Doubt::ConnectionLost(why))),
+            Err(Failure::Unreadable(why)) => return Reply::Open(Outcome::Unknown(Doubt::Inconclusive(why))),
             Err(Failure::Silent) => return Reply::Open(Outcome::Unknown(Doubt::ConfirmTimedOut)),
             Err(failure @ (Failure::Forbidden(_) | Failure::Unsent(_))) => {
                 return Reply::Undone(unsent(failure));
@@ -231,6 +236,7 @@ impl Conversation for Talk<'_> {
         if !locked_out.swap(refused, Ordering::Relaxed) && refused {
             tracing::error!(destination = %name, status = response.status, "the provider refuses our credentials: correct auth or auth_file, and send SIGHUP");
         }
+        let _span = tracing::warn_span!("answer", destination = %name, event_id = %self.event.id).entered();
         rules::reply(options, &response)
     }
 
@@ -238,7 +244,7 @@ impl Conversation for Talk<'_> {
         let Provider { options, lookup_host, .. } = self.provider;
         let (lookup, host) =
             options.lookup.as_ref().zip(lookup_host.as_ref()).expect("its terms say whether it can");
-        let request = request::get(&lookup.url, &self.provider.credentials(), self.event, key)
+        let request = request::lookup(&lookup.url, &self.provider.credentials(), self.event, key)
             .map_err(|reason| Outcome::Rejected { reason })?;
         let until = self.soon();
         let asking = async { host.connect(until).await?.exchange(request, until, Duration::ZERO).await };
@@ -246,7 +252,12 @@ impl Conversation for Talk<'_> {
             reason: format!("the look-up failed: {failure}"),
             retry_after: None,
         })?;
+        self.lookup_age = response.age();
         lookup.read(&response, options.answer_bytes)
+    }
+
+    fn lookup_age(&self) -> Duration {
+        self.lookup_age
     }
 }
 

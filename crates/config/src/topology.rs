@@ -63,6 +63,7 @@ pub async fn check_destination(config: &Config, name: &DestinationName) -> anyho
         }
         Some(DestinationConfig::Http(options)) => {
             findings.push(parts::providers::finding(name, options).await);
+            findings.extend(parts::providers::outlasts_drain(name, options, config.relay.settings.drain));
         }
         None => {}
     }

@@ -12,6 +12,9 @@ use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::{AlertDescription, ClientConfig, Error, RootCertStore};
 
+const VERSION_1: &str = "is an X.509 version 1 certificate, which is not supported: issue a version 3 certificate (`openssl x509 -req` \
+                         needs an extension for that, given with -extfile)";
+
 /// TLS settings. The server certificate is always verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsOptions {
@@ -58,13 +61,21 @@ impl Tls {
     /// Whether a read failed because the server does not take the client's certificate. In TLS 1.3 a client hears that only after it
     /// has begun to write, and none of that was read (RFC 8446, section 4.4.2.4).
     pub fn turned_away(error: &std::io::Error) -> bool {
-        use AlertDescription::{
-            BadCertificate, CertificateExpired, CertificateRequired, CertificateRevoked, UnknownCA,
-        };
+        use AlertDescription as Alert;
+        // Only a handshake sends these (RFC 8446, section 6.2). `handshake_failure` is missing on purpose: a TLS 1.2 server
+        // also sends it when a renegotiation fails, after it has read the request.
         matches!(
             error.get_ref().and_then(|inner| inner.downcast_ref()),
             Some(Error::AlertReceived(
-                BadCertificate | CertificateExpired | CertificateRequired | CertificateRevoked | UnknownCA
+                Alert::AccessDenied
+                    | Alert::BadCertificate
+                    | Alert::CertificateExpired
+                    | Alert::CertificateRequired
+                    | Alert::CertificateRevoked
+                    | Alert::CertificateUnknown
+                    | Alert::DecryptError
+                    | Alert::UnknownCA
+                    | Alert::UnsupportedCertificate
             ))
         )
     }
@@ -74,7 +85,13 @@ impl Tls {
         let name = self.server_name.as_deref().unwrap_or(host);
         let server = ServerName::try_from(name.to_owned())
             .map_err(|_| TlsError(format!("server name {name:?} is neither a host name nor an address")))?;
-        self.connector.connect(server, stream).await.map_err(|error| TlsError(error.to_string()))
+        self.connector.connect(server, stream).await.map_err(|error| {
+            TlsError(if is_version_1(&error) {
+                format!("the server's certificate {VERSION_1}")
+            } else {
+                error.to_string()
+            })
+        })
     }
 }
 
@@ -90,10 +107,19 @@ fn client_config(tls: &TlsOptions) -> Result<ClientConfig, TlsError> {
             let chain = certificates(certificate)?;
             let key = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
             let config = builder.with_client_auth_cert(chain, key);
-            config.map_err(|error| TlsError(error.to_string()))
+            config.map_err(|error| {
+                let problem =
+                    if is_version_1(&error) { VERSION_1.into() } else { format!("is not usable: {error}") };
+                TlsError(format!("the client certificate {} {problem}", certificate.display()))
+            })
         }
         _ => Err(TlsError("client_cert and client_key must be set together".to_owned())),
     }
+}
+
+/// rustls passes this error of webpki on without a variant of its own.
+fn is_version_1(error: &dyn fmt::Debug) -> bool {
+    format!("{error:?}").contains("UnsupportedCertVersion")
 }
 
 fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, TlsError> {
@@ -125,4 +151,18 @@ fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
 
 fn unreadable(file: &Path, error: &dyn fmt::Display) -> TlsError {
     TlsError(format!("file {} is not usable: {error}", file.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Java answers most bad certificates with 46, OpenSSL one for another purpose with 43.
+    #[test]
+    fn only_alerts_about_the_handshake_prove_that_no_request_was_read() {
+        let proves =
+            |code: &u8| Tls::turned_away(&std::io::Error::other(Error::AlertReceived((*code).into())));
+
+        assert_eq!((0..=255).filter(proves).collect::<Vec<_>>(), [42, 43, 44, 45, 46, 48, 49, 51, 116]);
+    }
 }

@@ -12,21 +12,22 @@ use consign_socket::{Tls, TlsError};
 use http_body_util::{BodyExt, Full};
 use hyper::HeaderMap;
 use hyper::client::conn::http1::{Builder, SendRequest};
+use hyper::header::AGE;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::lookup_host;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::body::BODY_BYTES_MAX;
 use super::guard::{self, Network};
 use super::request::Request;
 use super::{Options, Url};
 
 /// Node.js and Apache close an idle connection after five seconds.
 const IDLE_MAX: Duration = Duration::from_secs(4);
-const HEAD_BYTES_MAX: usize = 16 << 10;
-/// So much of a body is read; then the connection is closed.
-const BODY_BYTES_MAX: usize = 64 << 10;
+const HEAD_BYTES_MAX: usize = 64 << 10;
+const HEADERS_MAX: usize = 1000;
 /// How long a connection may take to be done with its last request.
 const READY_WITHIN: Duration = Duration::from_millis(100);
 
@@ -41,6 +42,9 @@ pub(super) enum Failure {
     /// Bytes have left.
     #[error("{0}")]
     Lost(String),
+    /// Bytes have left, and the head of the response cannot be parsed.
+    #[error("{0}")]
+    Unreadable(String),
     /// Bytes have left.
     #[error("no answer in time")]
     Silent,
@@ -53,6 +57,17 @@ pub(super) struct Response {
     pub body: Vec<u8>,
     /// The body came to its end.
     pub whole: bool,
+}
+
+impl Response {
+    /// How long it has been in a cache (RFC 9111, section 5.1). Of several values the largest counts.
+    pub fn age(&self) -> Duration {
+        let lists = self.headers.get_all(AGE).iter().filter_map(|value| value.to_str().ok());
+        let values = lists.flat_map(|list| list.split(',')).map(str::trim);
+        let numbers =
+            values.filter(|value| !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit()));
+        Duration::from_secs(numbers.map(|digits| digits.parse().unwrap_or(u64::MAX)).max().unwrap_or(0))
+    }
 }
 
 #[derive(Debug)]
@@ -125,8 +140,14 @@ impl Connection {
     async fn over(stream: Box<dyn Stream>) -> hyper::Result<Self> {
         let gate = Arc::default();
         let gated = TokioIo::new(Gated { stream, gate: Arc::clone(&gate) });
-        let (sender, connection) =
-            Builder::new().max_buf_size(HEAD_BYTES_MAX).title_case_headers(true).handshake(gated).await?;
+        let (sender, connection) = Builder::new()
+            .max_buf_size(HEAD_BYTES_MAX)
+            .max_headers(HEADERS_MAX)
+            // RFC 9112, section 5.2: a client must unfold them.
+            .allow_obsolete_multiline_headers_in_responses(true)
+            .title_case_headers(true)
+            .handshake(gated)
+            .await?;
         let mut driver = JoinSet::new();
         driver.spawn(connection);
         Ok(Self { sender, gate, _driver: driver })
@@ -150,7 +171,7 @@ impl Connection {
         let (head, mut body) =
             match timeout_at(deadline + longer, self.sender.send_request(request.map(Full::new))).await {
                 Ok(Ok(response)) => response.into_parts(),
-                Ok(Err(error)) => return Err(self.shut(Failure::Lost(described(&error)))),
+                Ok(Err(error)) => return Err(self.shut(failure(&error))),
                 Err(_) => return Err(self.shut(Failure::Silent)),
             };
         failpoint::pass("effect.after_head");
@@ -170,6 +191,7 @@ impl Connection {
         };
         let until = if Instant::now() < deadline { deadline } else { deadline + longer };
         response.whole = timeout_at(until, reading).await.unwrap_or(false);
+        response.decompress();
         Ok(response)
     }
 
@@ -178,7 +200,7 @@ impl Connection {
         let Gate { passed, turned_away, .. } = std::mem::take(&mut *lock(&self.gate));
         match (turned_away, passed) {
             (true, _) => {
-                Failure::Unsent("the provider wants another certificate: see tls_client_cert_file".into())
+                Failure::Unsent("the provider refused the TLS client certificate, or requires one: check tls_client_cert_file".into())
             }
             (false, true) => failure,
             (false, false) => Failure::Unsent(failure.to_string()),
@@ -186,8 +208,15 @@ impl Connection {
     }
 }
 
-fn described(error: &hyper::Error) -> String {
-    std::error::Error::source(error).map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+fn failure(error: &hyper::Error) -> Failure {
+    if error.is_parse() {
+        return Failure::Unreadable(format!(
+            "the head of the response cannot be read ({error}): it must be HTTP/1.1 with at most {HEADERS_MAX} headers and \
+             {HEAD_BYTES_MAX} bytes"
+        ));
+    }
+    let cause = std::error::Error::source(error);
+    Failure::Lost(cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -25,6 +25,9 @@ const NEVER: [Network; 5] = [
     v6(0xfd00, 0xec2, 32),
 ];
 
+/// NAT64's well-known prefix: the last 32 bits are the IPv4 address that is reached (RFC 6052, section 2.1).
+const NAT64: Network = v6(0x64, 0xff9b, 96);
+
 const PUBLIC: [Network; 2] = [v4(0, 0, 0, 0, 0), v6(0x2000, 0, 3)];
 
 /// IANA's registries of addresses for special purposes (RFC 6890).
@@ -77,10 +80,17 @@ impl FromStr for Network {
 /// Says why the address must not be connected to.
 pub(super) fn check(address: IpAddr, encrypted: bool, allowed: &[Network]) -> Result<(), String> {
     let address = address.to_canonical();
-    let among = |networks: &[Network]| networks.iter().any(|network| network.contains(address));
+    let reached = match address {
+        IpAddr::V6(translated) if NAT64.contains(address) => {
+            let [.., a, b, c, d] = translated.octets();
+            IpAddr::from([a, b, c, d])
+        }
+        IpAddr::V4(_) | IpAddr::V6(_) => address,
+    };
+    let among = |networks: &[Network]| networks.iter().any(|network| network.contains(reached));
     let why = if among(&NEVER) {
         "is link-local or a cloud's own, and is never connected to: correct the url"
-    } else if among(allowed) {
+    } else if among(allowed) || allowed.iter().any(|network| network.contains(address)) {
         return Ok(());
     } else if !among(&PUBLIC) || among(&SPECIAL) {
         "is not public: name its network in allow_networks if it is meant"

@@ -1,16 +1,18 @@
 //! An event as a request. The row holds the body, so every copy has the same bytes.
 
+use std::collections::HashMap;
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 use consign_core::event::Event;
-use consign_core::json::Json;
+use consign_core::json::{Json, unmarked};
 use consign_core::route::DestinationName;
 use hyper::Method;
 use hyper::header::{
-    ACCEPT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderName, HeaderValue, USER_AGENT,
+    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderName, HeaderValue, USER_AGENT,
 };
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use serde_json::value::RawValue;
 
 use super::{Credentials, Options, Url, signing, today};
 use crate::envelope;
@@ -54,7 +56,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
         .headers_mut()
         .extend([(CONTENT_TYPE, HeaderValue::from_static(media)), (CONTENT_LENGTH, bytes.into())]);
     for (name, value) in event.trace_context() {
-        set(&mut request, name, value)?;
+        set(&mut request, name, value.trim())?;
     }
     if options.encoding == Encoding::CloudEvents {
         for (name, value) in envelope::headers(event, &format!("consign/{name}")) {
@@ -93,7 +95,19 @@ pub(super) fn seal(
     Ok(request)
 }
 
-pub(super) fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result<Request, String> {
+/// A look-up. Caches may keep a 404 without being told to (RFC 9110, section 15.5.5), and a stale "absent" would repeat a call.
+pub(super) fn lookup(
+    url: &Url,
+    credentials: &Credentials,
+    event: &Event,
+    key: &str,
+) -> Result<Request, String> {
+    let mut request = get(url, credentials, event, key)?;
+    request.headers_mut().append(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+    Ok(request)
+}
+
+fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result<Request, String> {
     let mut request = Request::default();
     *request.uri_mut() = url.target(event, key)?;
     request.headers_mut().extend([
@@ -122,12 +136,15 @@ fn form(payload: &[u8]) -> Result<Bytes, String> {
         Ok(other) => return Err(format!("the payload is {}: {FIX}", other.kind())),
         Err(invalid) => return Err(format!("the payload is {invalid}: {FIX}")),
     };
+    // `Json` keeps a number's value only, and a provider may sign or compare `10.50` as text.
+    let written: HashMap<String, &RawValue> = serde_json::from_slice(unmarked(payload))
+        .map_err(|_| format!("the payload is not valid JSON: {FIX}"))?;
     let mut form = form_urlencoded::Serializer::new(String::new());
     for (name, value) in &fields {
         match value {
             Json::Null => continue,
             Json::Text(text) => form.append_pair(name, text),
-            Json::Boolean(_) | Json::Number(_) => form.append_pair(name, &value.canonical()),
+            Json::Boolean(_) | Json::Number(_) => form.append_pair(name, written[name].get()),
             Json::Array(_) | Json::Object(_) => {
                 return Err(format!("{name:?} of the payload is {}: {FIX}", value.kind()));
             }

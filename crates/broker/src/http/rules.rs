@@ -118,13 +118,6 @@ impl Response {
     }
 }
 
-fn reference(body: Option<&Json>, pointer: Option<&str>) -> Option<String> {
-    match body?.pointer(pointer?)? {
-        Json::Text(text) => Some(text.clone()).filter(|text| !text.is_empty()),
-        other => other.number_text(),
-    }
-}
-
 pub(super) fn reply(options: &Options, response: &Response) -> Reply {
     let (status, body) = (response.status, response.json());
     let answer = |verdict| response.answer(verdict, LearntBy::Answer, options.answer_bytes);
@@ -170,7 +163,7 @@ pub(super) fn reply(options: &Options, response: &Response) -> Reply {
     };
     match meaning {
         Meaning::Decided(verdict) => Reply::Decided(Answer {
-            reference: matching.and_then(|rule| reference(body.as_ref(), rule.reference.as_deref())),
+            reference: matching.and_then(|rule| response.expected_reference(rule.reference.as_deref()?)),
             follow_up: matching.and_then(|rule| rule.event.clone()),
             ..answer(verdict)
         }),
@@ -189,9 +182,12 @@ impl Lookup {
     pub(super) fn read(&self, response: &Response, kept: usize) -> Result<Option<Answer>, Outcome> {
         let body = response.json();
         let holds = |condition: &Condition| condition.holds(response.status, body.as_ref());
-        let reference = reference(body.as_ref(), self.reference.as_deref());
-        let named =
-            if self.reference.is_some() { body.as_ref().map(|_| reference.is_some()) } else { Some(true) };
+        let reference = self.reference.as_deref().and_then(|pointer| response.reference(pointer).ok());
+        let named = if self.reference.is_none() || reference.is_some() {
+            Some(true)
+        } else {
+            body.as_ref().map(|_| false)
+        };
         let found = holds(&self.found).and_then(|holds| if holds { named } else { Some(false) });
         match (found, holds(&self.absent)) {
             (Some(true), absent) if absent == Some(false) || reference.is_some() => Ok(Some(Answer {
@@ -200,7 +196,11 @@ impl Lookup {
                 ..response.answer(Verdict::Confirmed, LearntBy::Lookup, kept)
             })),
             (Some(false), Some(true)) => Ok(None),
-            _ => Err(response.refusal("neither found nor absent: the look-up")),
+            _ => {
+                let cause =
+                    response.lenient_json().err().map(|cause| format!(" ({cause})")).unwrap_or_default();
+                Err(response.refusal(&format!("neither found nor absent{cause}: the look-up")))
+            }
         }
     }
 }

@@ -7,11 +7,11 @@ use consign_core::json::Json;
 use super::connection::Response;
 use super::*;
 
-fn options(url: &str) -> Options {
+pub(super) fn options(url: &str) -> Options {
     Options::new(url.parse().unwrap(), SecondCopy::Harmless)
 }
 
-fn event(aggregate: &str, payload: &str) -> Event {
+pub(super) fn event(aggregate: &str, payload: &str) -> Event {
     Event {
         id: EventId::stored("e-1"),
         aggregate: Aggregate { id: Some(aggregate.into()), ..Aggregate::default() },
@@ -25,7 +25,7 @@ fn event(aggregate: &str, payload: &str) -> Event {
     }
 }
 
-fn sealed(options: &Options, event: &Event) -> Result<Request, String> {
+pub(super) fn sealed(options: &Options, event: &Event) -> Result<Request, String> {
     request::seal(
         request::post(options, &DestinationName::new("pay"), event)?,
         options,
@@ -40,7 +40,7 @@ fn response(status: u16, headers: &[(&'static str, &str)], body: &str) -> Respon
     Response { status, headers: headers.collect(), body: body.into(), whole: true }
 }
 
-fn condition(status: u16, values: &[(&str, &str)]) -> Condition {
+pub(super) fn condition(status: u16, values: &[(&str, &str)]) -> Condition {
     let values =
         values.iter().map(|(pointer, json)| ((*pointer).into(), vec![Json::parse(json.as_bytes()).unwrap()]));
     Condition { statuses: vec![status..=status], values: values.collect() }
@@ -136,13 +136,10 @@ fn an_events_text_stays_text_in_url_and_headers() {
     let mut options = options("https://pay.example/o/{aggregate_id}/refunds?k={key}");
     options.encoding = Encoding::CloudEvents;
     let request = sealed(&options, &event("../a?b#c\r\n", "{}")).unwrap();
-    let mut broken = event("1", "{}");
-    broken.headers.push(("traceparent".into(), "x\r\nHost: other".into()));
 
     assert_eq!(request.uri(), "/o/..%2Fa%3Fb%23c%0D%0A/refunds?k=k");
     assert_eq!(request.headers()["ce-type"], "Refund%20%E9%80%80%E6%AC%BE");
     assert!(!request.headers().contains_key("authorization"));
-    assert!(sealed(&options, &broken).unwrap_err().contains("traceparent"));
     assert!(sealed(&options, &event("..", "{}")).unwrap_err().contains("aggregate_id"));
     assert!(sealed(&options, &event("1", &" ".repeat((1 << 20) + 1))).unwrap_err().contains("1048577 bytes"));
     assert_eq!(format!("{:?}", options.url), "https://pay.example");
@@ -167,6 +164,10 @@ fn a_form_is_a_flat_object_with_exact_numbers() {
     assert_eq!(
         body(r#"{"to":"+1 &b=","n":9007199254740993,"x":null}"#).unwrap(),
         "n=9007199254740993&to=%2B1+%26b%3D"
+    );
+    assert_eq!(
+        body(r#"{"a": 10.50 ,"b":20.00,"c":1E3,"d":-0.0,"\u0065":1e999,"f":true,"b":2.0}"#).unwrap(),
+        "a=10.50&b=2.0&c=1E3&d=-0.0&e=1e999&f=true"
     );
     assert!(body(r#"{"a":{}}"#).unwrap_err().contains("\"a\" of the payload is an object"));
 }
@@ -196,7 +197,7 @@ fn only_public_and_named_addresses_pass_the_guard() {
         guard::check(address.parse().unwrap(), encrypted, &allowed).is_ok()
     };
     let all = ["0.0.0.0/0", "::/0"];
-    for address in ["172.32.0.1", "100.128.0.1", "2600::1"] {
+    for address in ["172.32.0.1", "100.128.0.1", "2600::1", "64:ff9b::172.32.0.1"] {
         assert!(passes(address, true, &[]) && !passes(address, false, &[]), "{address}");
     }
     for address in [
@@ -207,12 +208,14 @@ fn only_public_and_named_addresses_pass_the_guard() {
         "::1",
         "::ffff:10.0.0.1",
         "64:ff9b::a00:1",
+        "64:ff9b::7f00:1",
+        "64:ff9b:1::172.32.0.1",
         "2002::1",
         "fc00::1",
     ] {
         assert!(!passes(address, true, &["10.1.0.0/16"]) && passes(address, false, &all), "{address}");
     }
-    for address in ["169.254.0.1", "::ffff:169.254.0.1", "fe80::1", "168.63.129.16"] {
+    for address in ["169.254.0.1", "::ffff:169.254.0.1", "64:ff9b::169.254.0.1", "fe80::1", "168.63.129.16"] {
         assert!(!passes(address, true, &all), "{address}");
     }
 }

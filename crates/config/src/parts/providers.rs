@@ -71,3 +71,21 @@ pub async fn finding(name: &DestinationName, options: &Options) -> Finding {
         ),
     }
 }
+
+/// Warns when a shutdown may abandon a request that is still within its deadline.
+pub fn outlasts_drain(name: &DestinationName, options: &Options, drain: Duration) -> Option<Finding> {
+    let (deadline, drain) = (options.limits.deadline.as_secs(), drain.as_secs());
+    (deadline > drain).then(|| {
+        Finding::warning(
+            "provider-deadline",
+            name.as_str(),
+            format!(
+                "a request may take {deadline} s, but a stopping relay waits only {drain} s for it: a shutdown can leave calls in doubt"
+            ),
+            format!(
+                "write drain_seconds = {deadline} under [relay] and let the supervisor wait longer than that (TimeoutStopSec in \
+                 systemd, terminationGracePeriodSeconds in Kubernetes), or lower deadline_seconds"
+            ),
+        )
+    })
+}

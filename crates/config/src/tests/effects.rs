@@ -52,3 +52,20 @@ fn credentials_change_without_a_restart_and_are_never_shown() {
     );
     assert!(!format!("{before:?}").contains("s3cret"));
 }
+
+#[test]
+fn a_deadline_beyond_the_drain_is_reported_until_the_drain_is_raised() {
+    let options = consign::effects::Options::new(
+        "https://pay.example".parse().unwrap(),
+        consign::effects::SecondCopy::Harmful,
+    );
+    let name = consign_core::route::DestinationName::new("pay");
+    let finding = |drain| {
+        crate::parts::providers::outlasts_drain(&name, &options, std::time::Duration::from_secs(drain))
+    };
+
+    let fix = finding(14).unwrap().fix;
+
+    assert!(fix.contains("drain_seconds = 15") && fix.contains("TimeoutStopSec"), "{fix}");
+    assert_eq!(finding(15), None);
+}
