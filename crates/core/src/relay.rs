@@ -139,6 +139,8 @@ pub struct Relay<D> {
     unreadable: Unreadable,
     /// When the store last took an event for SENT.
     sent_at: Option<Monotonic>,
+    /// The refusals to mark an event SENT since then.
+    refusing: Option<settler::Refusing>,
     /// When the rows without a route come back.
     strays: BTreeMap<Duration, Returns>,
     /// When the rows come back that the store refuses to settle.
@@ -181,6 +183,7 @@ impl<D: Draw> Relay<D> {
             ways: Ways::new(now),
             unreadable: Unreadable::default(),
             sent_at: None,
+            refusing: None,
             strays: BTreeMap::new(),
             unsettleable: Returns::few(),
             notices: Notices::default(),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::event::EventId;
 use crate::ports::StoreError;
 use crate::safeguard::{Safeguard, stands};
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
@@ -11,6 +12,14 @@ use super::{Command, Phase, Relay, Report};
 
 /// A row that the store refuses to settle comes back after this long, or after the longest retry delay if that is shorter.
 const UNSETTLEABLE_DELAY: Duration = Duration::from_mins(1);
+
+/// A series of refusals to mark an event SENT, with no success in between.
+#[derive(Debug)]
+pub(super) struct Refusing {
+    since: Monotonic,
+    first: EventId,
+    several: bool,
+}
 
 impl<D: Draw> Relay<D> {
     pub(super) fn push_settlement(&mut self, now: Monotonic, settlement: Settlement) {
@@ -63,7 +72,7 @@ impl<D: Draw> Relay<D> {
                 Settled::Applied | Settled::AlreadyApplied => match settlement.to() {
                     Transition::Sent(_) => {
                         self.totals.sent += 1;
-                        self.sent_at = Some(now);
+                        (self.sent_at, self.refusing) = (Some(now), None);
                         self.follow(now, settlement);
                     }
                     Transition::Retry { .. } => self.totals.retried += 1,
@@ -144,8 +153,11 @@ impl<D: Draw> Relay<D> {
         }
         let (attempts_max, age_min) = self.routes.least_before_dead(&self.settings.retry);
         let exhausted = tries.attempt >= attempts_max && tries.age >= age_min;
-        // A column that lacks the word refuses everybody, and nobody is to die of that.
-        let takes_others = self.sent_at >= Some(now.minus(tries.age));
+        let round = UNSETTLEABLE_DELAY.min(self.settings.retry.cap);
+        // A table that refuses every event is at fault itself, and no event is dead-lettered for that.
+        let refuses_all =
+            matches!(refused.to(), Transition::Sent(_)) && self.refuses_all(now, refused.id(), round);
+        let takes_others = self.sent_at >= Some(now.minus(tries.age)) && !refuses_all;
         let why = format!("the status {status} was refused: {error}");
         let to = match refused.to() {
             Transition::Retry { .. } | Transition::Release { .. } => return self.cut_chain(now, &refused),
@@ -153,7 +165,7 @@ impl<D: Draw> Relay<D> {
                 Transition::Dead { reason: format!("given up after {} attempts: {why}", tries.attempt) }
             }
             Transition::Sent(_) | Transition::Dead { .. } => {
-                let delay = self.unsettleable.next(now, UNSETTLEABLE_DELAY.min(self.settings.retry.cap));
+                let delay = self.unsettleable.next(now, round);
                 match refused.trial() {
                     Trial::Tried => Transition::Retry { delay, why },
                     Trial::Untried => Transition::Release { delay, why },
@@ -161,5 +173,13 @@ impl<D: Draw> Relay<D> {
             }
         };
         self.push_settlement(now, refused.instead(to));
+    }
+
+    /// Notes a refusal. True once the store has refused several events and accepted none for a whole `round` of retries.
+    fn refuses_all(&mut self, now: Monotonic, id: &EventId, round: Duration) -> bool {
+        let series =
+            self.refusing.get_or_insert_with(|| Refusing { since: now, first: id.clone(), several: false });
+        series.several |= series.first != *id;
+        series.several && now.since(series.since) >= round
     }
 }

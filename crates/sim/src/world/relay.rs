@@ -163,6 +163,8 @@ pub(super) struct Slot {
     pub settle_open: bool,
     /// The last settle failed.
     settle_failing: bool,
+    /// The store has just refused a row in a batch of this many, and the other rows must not wait for it.
+    refused_batch: Option<usize>,
     pub paused_until: Monotonic,
     pub learnt: [Learnt; DESTINATIONS.len()],
     /// What it has seen of events that fail, and of those that do not.
@@ -189,6 +191,7 @@ impl Slot {
             flights: BTreeMap::new(),
             settle_open: false,
             settle_failing: false,
+            refused_batch: None,
             paused_until: Monotonic::default(),
             learnt: [Learnt::default(); DESTINATIONS.len()],
             memory: Memory::default(),
@@ -376,9 +379,11 @@ impl World {
                     slot.leases.retain(|lease| lease.row != row || lease.token != token);
                 }
             }
-            Input::SettleFailed(_, error) => {
+            Input::SettleFailed(batch, error) => {
                 // A store that refuses a row works.
                 (slot.settle_open, slot.settle_failing) = (false, !matches!(error, StoreError::Data(_)));
+                let goes_on = !slot.settle_failing && slot.drain_ends.is_none_or(|ends| self.book.now < ends);
+                slot.refused_batch = Some(batch.settlements.len()).filter(|rows| goes_on && *rows > 1);
                 self.book.met.meet(Met::SettleFailed);
             }
             Input::Readiness(name, readiness) => {
@@ -433,6 +438,7 @@ impl World {
                     let open = self.slots[relay].settle_open;
                     require!(self.book, "B3", None, !open, "two settles at a time");
                     self.slots[relay].settle_open = true;
+                    self.slots[relay].refused_batch.take_if(|rows| batch.settlements.len() < *rows);
                     let unclaimed = self.unclaimed(relay, &batch);
                     self.send_to_store(relay, Work::Settle(batch, unclaimed));
                 }
@@ -479,6 +485,8 @@ impl World {
         if let Some(timer) = slot.timer {
             require!(self.book, "L0", None, timer > now, "a timer of relay {relay} is due already");
         }
+        let is_split = slot.refused_batch.take().is_none();
+        require!(self.book, "L12", None, is_split, "a batch with a refused row was not split at once");
         let (held, most) = (engine.held(), slot.held_max);
         require!(self.book, "B1", None, held <= most, "relay {relay} holds {held} rows, at most {most}");
         // Past the end of its drain it leaves leases to end by themselves.

@@ -105,6 +105,25 @@ fn an_event_that_cannot_be_marked_sent_is_given_up_after_its_last_attempt() {
 }
 
 #[test]
+fn no_event_is_given_up_while_the_store_refuses_to_mark_any_event_sent() {
+    let mut harness = Harness::with_defaults();
+    harness.others_succeed("a");
+    for attempt in [1, 20] {
+        harness.claimed(["e0", "e1"].map(|id| row(id, "a").attempt(attempt).age(Duration::from_hours(1))));
+        harness.land("e0", confirmed());
+        harness.land("e1", confirmed());
+
+        let settled = settle_by(&mut harness, &["NEW", "DEAD"]);
+
+        assert!(
+            matches!(&settled[..], [(_, Transition::Retry { .. }), (_, Transition::Retry { .. })]),
+            "{settled:?}"
+        );
+        harness.pass(MINUTE);
+    }
+}
+
+#[test]
 fn an_event_that_takes_no_status_at_all_is_left_to_its_lease_and_the_claims_go_on() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 2, "a"));
