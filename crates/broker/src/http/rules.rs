@@ -197,8 +197,9 @@ impl Lookup {
             })),
             (Some(false), Some(true)) => Ok(None),
             _ => {
-                let cause =
-                    response.lenient_json().err().map(|cause| format!(" ({cause})")).unwrap_or_default();
+                let needs_body = found.is_none() || holds(&self.absent).is_none();
+                let cause = response.lenient_json().err().filter(|_| needs_body);
+                let cause = cause.map(|cause| format!(" ({cause})")).unwrap_or_default();
                 Err(response.refusal(&format!("neither found nor absent{cause}: the look-up")))
             }
         }

@@ -63,6 +63,28 @@ async fn one_copy_of_many_is_the_first(place: Place) {
     assert!(is_first(13).await);
 }
 
+/// The locking read names only the first column of the key, and must not reach the next row.
+#[test]
+fn a_locked_doubt_holds_up_no_call_under_another_id() {
+    consign_conformance::waiting::run(async {
+        for place in [Place::MYSQL, Place::MARIADB] {
+            let (site, outbox) = site(place).await;
+            let doubts = outbox.doubts();
+            let held = site
+                .hold("INSERT INTO consign_effect_doubt (event_id, outbox, destination) VALUES ('b', 'outbox_event', ''), ('d', 'outbox_event', '')")
+                .await;
+
+            for ids in [&["a"][..], &["a", "c", "e"]] {
+                let copies: Vec<_> =
+                    ids.iter().map(|id| Departure { id: EventId::stored(*id), ..copy(1) }).collect();
+                let departed = join_all(copies.iter().map(|copy| doubts.depart(copy))).await;
+                assert!(departed.iter().all(Result::is_ok), "{place:?}: {departed:?}");
+            }
+            held.release().await;
+        }
+    });
+}
+
 /// Claims the event, and has it answered under this reference with a body that no column of JSON takes.
 async fn answered(outbox: &Outbox, reference: u8, follow_up: &str) -> SettleBatch {
     let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));

@@ -120,6 +120,7 @@ fn no_event_is_given_up_while_the_store_refuses_to_mark_any_event_sent() {
             "{settled:?}"
         );
         harness.pass(MINUTE);
+        harness.claimed([]);
     }
 }
 
