@@ -281,6 +281,24 @@ async fn no_kill_around_a_request_charges_twice(site: Site) {
     assert_eq!(site.number(FOLLOW_UPS).await, 11);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_that_the_outbox_rejects_hold_up_no_event() {
+    let site = Site::on_mysql_and_rabbitmq().await;
+    let stub = provider(&site).await;
+    site.run("ALTER TABLE outbox_event ADD CHECK (CAST(payload AS CHAR) NOT LIKE '%answer%\"id\"%')").await;
+    for order in 1..=5 {
+        request(&site, "blind", order, &[]).await;
+    }
+
+    let relay = site.start();
+
+    assert_eq!(dead(&site).await, [""; 0]);
+    eventually(SOON, || async { relay.log().contains("recorded in part") }).await;
+    drain(relay).await;
+    assert_eq!(charged(&stub).await, [1, 2, 3, 4, 5]);
+    assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%ch\\_%'")).await, 5);
+}
+
 /// An owner leaves no claim behind, so the doubt alone tells its heir of the request.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_owner_charges_nobody_twice() {
