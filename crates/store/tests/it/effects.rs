@@ -16,6 +16,10 @@ use futures_util::future::join_all;
 
 use crate::site::{Place, Site};
 
+mod calls;
+mod rejected_rows;
+mod reused_ids;
+
 on_every_database!(
     one_copy_of_many_is_the_first,
     result_and_follow_up_are_written_under_the_lease_token_or_not_at_all
@@ -57,6 +61,28 @@ async fn one_copy_of_many_is_the_first(place: Place) {
     assert!(!is_first(12).await, "a late refusal of the first copy says nothing about the second");
     relays[0].land(&copy(10), true).await.unwrap();
     assert!(is_first(13).await);
+}
+
+/// The locking read names only the first column of the key, and must not reach the next row.
+#[test]
+fn a_locked_doubt_holds_up_no_call_under_another_id() {
+    consign_conformance::waiting::run(async {
+        for place in [Place::MYSQL, Place::MARIADB] {
+            let (site, outbox) = site(place).await;
+            let doubts = outbox.doubts();
+            let held = site
+                .hold("INSERT INTO consign_effect_doubt (event_id, outbox, destination) VALUES ('b', 'outbox_event', ''), ('d', 'outbox_event', '')")
+                .await;
+
+            for ids in [&["a"][..], &["a", "c", "e"]] {
+                let copies: Vec<_> =
+                    ids.iter().map(|id| Departure { id: EventId::stored(*id), ..copy(1) }).collect();
+                let departed = join_all(copies.iter().map(|copy| doubts.depart(copy))).await;
+                assert!(departed.iter().all(Result::is_ok), "{place:?}: {departed:?}");
+            }
+            held.release().await;
+        }
+    });
 }
 
 /// Claims the event, and has it answered under this reference with a body that no column of JSON takes.
