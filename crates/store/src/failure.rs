@@ -26,7 +26,7 @@ pub(crate) fn store_error(error: &sqlx::Error) -> StoreError {
     }
 }
 
-/// What an answer of a database means.
+/// Classifies an error that a database sent. An unknown one is no outage: the database answered.
 pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
     #[cfg(feature = "mysql")]
     if let Some(server) = answer.try_downcast_ref() {
@@ -36,7 +36,7 @@ pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
     if let Some(file) = answer.try_downcast_ref() {
         return sqlite::failure::classify(file);
     }
-    StoreError::Unavailable(answer.to_string())
+    StoreError::Data(answer.to_string())
 }
 
 /// An error over a table of consign's own, which an older version may not have made.

@@ -33,6 +33,27 @@ impl<D: Backend> Parking for Inbox<D> {
         let unit = self
             .store()
             .transact(Purpose::General, move |session| async move { insert(session, &draft).await }.boxed());
+        let refusal = match unit.await {
+            Err(StoreError::Data(refusal)) => refusal,
+            other => return other,
+        };
+        // The caller gives up a message that cannot be parked, so the message must be the cause. If the table rejects an empty
+        // message too, this is an outage with an unknown code. The probe is always rolled back.
+        let empty = Message::default();
+        let probe = ParkDelivery { business_key: None, message: &empty, detail: "", step: None, ..*parked };
+        let probe = ParkedDraft::new(&probe)?;
+        let unit = self.store().transact(Purpose::General, move |session| {
+            async move {
+                Err(match insert(session, &probe).await {
+                    Ok(()) => StoreError::Data(refusal).into(),
+                    Err(error) if matches!(error.meaning(), StoreError::Data(_)) => {
+                        StoreError::Unavailable(refusal).into()
+                    }
+                    Err(error) => error,
+                })
+            }
+            .boxed()
+        });
         unit.await
     }
 

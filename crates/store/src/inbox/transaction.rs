@@ -32,6 +32,8 @@ use crate::unit::{self, UnitError, Work, shielded};
 const WATCH: &str = "SET autocommit = 0; SAVEPOINT consign_unit";
 /// Tells in the middle of a transaction whether the savepoint still stands.
 const STANDS: &str = "RELEASE SAVEPOINT consign_unit; SAVEPOINT consign_unit";
+/// The same without a savepoint from the start: outside a transaction, a savepoint is gone with its own statement.
+const IS_OPEN: &str = "SAVEPOINT consign_open; RELEASE SAVEPOINT consign_open";
 
 /// One open inbox transaction. Dropping it rolls back.
 ///
@@ -180,14 +182,20 @@ impl Open {
     /// itself.
     pub(crate) async fn judge_statement(&mut self, error: &UnitError) -> StoreError {
         let error = self.judge(error);
-        if matches!(error, StoreError::Data(_)) && self.watched {
-            let stands = self.step(|session| async move { Ok(session.run(STANDS).await?) }.boxed()).await;
-            if let Err(gone) = stands {
-                let meaning = self.ended_early(&gone);
-                self.fail(meaning);
-            }
+        if matches!(error, StoreError::Data(_))
+            && let Err(gone) = self.check_open().await
+        {
+            let meaning = self.ended_early(&gone);
+            self.fail(meaning);
         }
         error
+    }
+
+    /// Fails unless the connection works and the transaction is still open. Call it after a failed statement: an error's code
+    /// does not tell whether the server undid the statement or the whole transaction.
+    pub(crate) async fn check_open(&mut self) -> Result<(), UnitError> {
+        let check = if self.watched { STANDS } else { IS_OPEN };
+        self.step(move |session| async move { Ok(session.run(check).await?) }.boxed()).await
     }
 
     fn ended_early(&self, error: &UnitError) -> StoreError {

@@ -21,7 +21,6 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, MySql, MySqlConnection, Ro
 
 use crate::database::Purpose;
 use crate::dialect::Dialect;
-use crate::failure::store_error;
 use crate::mysql::encryption::{self, Encryption};
 use crate::mysql::failure;
 use crate::mysql::reserve::{Lent, Reserve};
@@ -284,10 +283,10 @@ impl Database {
         }
     }
 
-    /// The same, with what the error means.
+    /// The same for an error met while connecting or beginning a transaction, with what it means.
     fn judge(&self, error: &sqlx::Error) -> StoreError {
         self.note(error);
-        encryption::explained(store_error(error))
+        encryption::explained(failure::connect_error(error))
     }
 
     /// The same for a failed COMMIT.

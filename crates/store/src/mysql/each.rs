@@ -156,6 +156,10 @@ impl Open {
                 }
                 // The server undid the statement and nothing else. One after another tells whose fault it was.
                 Err(error) if self.may_go_on_after(&error, statement) => {
+                    if self.check_open().await.is_err() {
+                        let error = self.judge(&error);
+                        return Err(EachError { at: None, error: self.fail(error) });
+                    }
                     self.one_by_one(statement, values, &members, &mut rows).await?;
                 }
                 Err(error) => return Err(EachError { at: None, error: self.judge(&error) }),

@@ -9,6 +9,13 @@ use crate::failure::store_error;
 /// Longer server messages are cut.
 const MESSAGE_BYTES_MAX: usize = 300;
 
+/// Errors that concern the whole server: it is read-only; the session is gone or killed; there are no more connections, prepared
+/// statements, memory or locks; a disk is full or fails; the replication group refuses; access is denied.
+const OUTAGES: [u16; 31] = [
+    1290, 1792, 1836, 1036, 1874, 1053, 2006, 2013, 4031, 1317, 1927, 1040, 1203, 1226, 1461, 1037, 1041,
+    1135, 1206, 1637, 1021, 1114, 1026, 1030, 1180, 1598, 3100, 3101, 1045, 1044, 1698,
+];
+
 /// What a failed COMMIT means. Only these answers prove that nothing was committed.
 pub(crate) fn commit_error(error: &sqlx::Error) -> CommitError {
     // Deadlock and lock wait (certification in clusters), refused by the replication group, read-only.
@@ -39,45 +46,51 @@ fn server_error(error: &sqlx::Error) -> Option<&MySqlDatabaseError> {
     error.as_database_error().and_then(|database| database.try_downcast_ref::<MySqlDatabaseError>())
 }
 
-/// What an answer of the server means.
+/// Classifies an error that the server sent.
+///
+/// Only errors that are known to concern the server, the schema or a lock are listed. Every other error is
+/// [`StoreError::Data`]: the server is up and rejected this statement, so the caller retries the rows one by one and learns from
+/// the others whether a row is at fault.
 pub(crate) fn classify(server: &MySqlDatabaseError) -> StoreError {
     let text = format!("{} ({})", readable(server.message()), server.number());
-    match server.number() {
+    let class = server.code().and_then(|state| state.get(..2)).unwrap_or_default();
+    match (server.number(), class) {
+        // A SIGNAL of a trigger or routine, by its default numbers or its conventional class. A packet that is too large has the
+        // class of connection errors.
+        (1643 | 1644 | 1153, _) | (_, "45") => StoreError::Data(text),
         // Deadlock, lock wait, NOWAIT, snapshot changed (MariaDB), statement limit (MySQL, MariaDB).
-        1213 | 1205 | 3572 | 1020 | 3024 | 1969 => StoreError::Contended(text),
-        // Read-only, shutting down, gone, too many connections or prepared statements, killed, disk or table full, group
-        // refused.
-        1290 | 1792 | 1836 | 1053 | 2006 | 2013 | 1040 | 1203 | 1226 | 1461 | 1317 | 1927 | 1021 | 1041
-        | 1114 | 3101 | 1045 | 1044 | 1698 => StoreError::Unavailable(text),
+        (1213 | 1205 | 3572 | 1020 | 3024 | 1969, _) => StoreError::Contended(text),
+        (number, _) if OUTAGES.contains(&number) => StoreError::Unavailable(text),
         // ProxySQL, between a session that it has bound to one server and a rule that sends the statement to another.
-        9006 => StoreError::Unavailable(format!(
+        (9006, _) => StoreError::Unavailable(format!(
             "{text}: let it send all statements of consign's user to the writer"
         )),
         // Unknown column, table or database, missing privileges, syntax, no default, statement-based binary log; a sort
         // that has no room for one row, which no statement needs as long as the indexes are there.
-        1038 | 1054 | 1146 | 1049 | 1142 | 1143 | 1227 | 1370 | 1064 | 1364 | 1136 | 1305 | 1665 => {
-            StoreError::Schema(text)
-        }
-        // Too long, out of range, invalid JSON or text, NULL, truncated, duplicate, too big a packet.
-        1406 | 1264 | 3140 | 3141 | 3144 | 1366 | 1048 | 1265 | 1292 | 1690 | 1367 | 1411 | 1062 | 1451
-        | 1452 | 1153 | 3819 | 4025 => StoreError::Data(text),
-        _ => match server.code().map(|state| &state[..2.min(state.len())]) {
-            Some("22" | "23" | "45") => StoreError::Data(text),
-            Some("42") => StoreError::Schema(text),
-            Some("40") => StoreError::Contended(text),
-            _ => StoreError::Unavailable(text),
-        },
+        (1038 | 1054 | 1146 | 1049 | 1142 | 1143 | 1227 | 1370 | 1064 | 1364 | 1136 | 1305 | 1665, _)
+        | (_, "42") => StoreError::Schema(text),
+        (_, "40") => StoreError::Contended(text),
+        // Errors of the client library, which a proxy passes on, and a proxy's own; the standard's class of connection errors.
+        (2000..3000 | 9000..10_000, _) | (_, "08") => StoreError::Unavailable(text),
+        _ => StoreError::Data(text),
+    }
+}
+
+/// Classifies an error met while connecting or beginning a transaction. No row was sent yet, so none can be at fault.
+pub(crate) fn connect_error(error: &sqlx::Error) -> StoreError {
+    match store_error(error) {
+        StoreError::Data(text) => StoreError::Unavailable(text),
+        other => other,
     }
 }
 
 /// The server's message without the values it quotes: they may come from payloads. What is quoted last, after
 /// `column`, `key`, `table` and the like, is a name and stays.
 fn readable(message: &str) -> String {
-    let shown = match (message.find(": '"), message.find("entry '")) {
-        (Some(at), _) => redacted(message, at + 2),
-        (None, Some(at)) => redacted(message, at + 6),
-        (None, None) => message.to_owned(),
-    };
+    let opening = [": '", "entry '", "string '"]
+        .iter()
+        .find_map(|before| message.find(before).map(|at| at + before.len() - 1));
+    let shown = opening.map_or_else(|| message.to_owned(), |at| redacted(message, at));
     crate::diagnostic::cut(&shown, MESSAGE_BYTES_MAX).to_owned()
 }
 
@@ -105,6 +118,10 @@ mod tests {
         assert_eq!(
             readable("Truncated incorrect DOUBLE value: 'secret'"),
             "Truncated incorrect DOUBLE value: (value)"
+        );
+        assert_eq!(
+            readable("Cannot convert string 'secret' from utf8mb4 to latin1"),
+            "Cannot convert string (value) from utf8mb4 to latin1"
         );
         assert_eq!(readable("Unknown column 'x' in 'field list'"), "Unknown column 'x' in 'field list'");
     }

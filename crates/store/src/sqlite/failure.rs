@@ -40,10 +40,10 @@ pub(crate) fn classify(database: &SqliteError) -> StoreError {
         Some(BUSY | LOCKED | 9 | 17) => StoreError::Contended(text),
         // Generic: SQLite's prose tells a wrong statement from a wrong value.
         Some(1) if is_wrong_statement(&text) => StoreError::Schema(text),
-        // Too big, constraint, type mismatch, out of range.
-        Some(1 | 18 | CONSTRAINT | 20 | 25) => StoreError::Data(text),
-        // Permission, memory, read-only, I/O, corrupt, full, cannot open, not a database.
-        _ => StoreError::Unavailable(text),
+        // Permission, memory, read-only, I/O, corrupt, full, cannot open, locking protocol, file too large, not a database.
+        Some(3 | 7 | READONLY | 10 | 11 | FULL | 14 | 15 | 22 | 26) => StoreError::Unavailable(text),
+        // SQLite works and rejected this statement: a constraint, RAISE, a value that is too big or of the wrong type.
+        _ => StoreError::Data(text),
     }
 }
 

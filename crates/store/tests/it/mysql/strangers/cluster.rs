@@ -43,7 +43,7 @@ async fn other_refusals_of_the_lock_are_errors(server: Server) {
     let migrated = schema(&bench, ("HY000", 1105, "Unknown error")).await.apply().await;
 
     assert!(
-        matches!(&migrated, Err(StoreError::Unavailable(text)) if text.contains("Unknown error")),
+        matches!(&migrated, Err(StoreError::Data(text)) if text.contains("Unknown error")),
         "{migrated:?}"
     );
 }
