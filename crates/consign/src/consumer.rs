@@ -26,10 +26,12 @@ use crate::shutdown::{Shutdown, ShutdownTrigger};
 
 mod parked;
 mod process;
+mod progress;
 mod shared;
 
 use parked::{ParkedSource, Wake};
 use process::Process;
+pub use progress::Progress;
 pub use shared::{SharedQueue, SharedSource, Strays};
 
 /// What a consumer makes of a message: the operation, and the business change to run with its marker.
@@ -78,6 +80,11 @@ pub trait Observe: Send + Sync {
     /// A batch of deliveries is done with after this long; `totals` are those of the consumer since its start.
     fn finished(&self, totals: &ConsumerTotals, took: Duration) {
         let _ = (totals, took);
+    }
+
+    /// The consumer starts. `progress` tells at any later time whether it is stalled.
+    fn started(&self, progress: Progress) {
+        let _ = progress;
     }
 }
 
@@ -136,7 +143,10 @@ where
         let parked =
             ParkedSource::new(Arc::clone(&store), self.consumer.name(), Arc::clone(&wake), self.clock);
         let lanes = Lanes::new(self.settings.workers, bounds);
+        let progress = Progress::default();
+        self.observer.started(progress.clone());
         let process = Process {
+            progress,
             consumer: self.consumer.name().to_owned(),
             observer: self.observer,
             clock: self.clock,
@@ -283,6 +293,7 @@ where
     }
 
     fn start(&mut self, batch: Batch<AnyReceipt<Q::Receipt, S>, C::Handler>) {
+        self.worker.surroundings.progress.began();
         let worker = Arc::clone(&self.worker);
         self.working.push(tokio::spawn(async move {
             let (lane, begun) = (batch.lane, Instant::now());
@@ -312,6 +323,7 @@ where
                 self.lanes.accept(Unit { delivery, operation, handler }, wait);
             }
             Err(reason) => {
+                self.worker.surroundings.progress.began();
                 let worker = Arc::clone(&self.worker);
                 self.working.push(tokio::spawn(async move {
                     let begun = Instant::now();
@@ -325,6 +337,9 @@ where
     fn finished(&mut self, finished: Result<Finished, tokio::task::JoinError>) {
         let (lane, report, took) = finished.expect("a broken invariant in a worker ends the process");
         self.totals += report.totals;
+        let ConsumerTotals { applied, duplicates, conflicts, stale, dead, .. } = report.totals;
+        let completed = applied + duplicates + conflicts + stale + dead > 0;
+        self.worker.surroundings.progress.ended(completed, !self.working.is_empty());
         self.worker.surroundings.observer.finished(&self.totals, took);
         if let Some(lane) = lane {
             self.lanes.finished(lane, report.course);

@@ -8,6 +8,7 @@
 //!                                    ├ refused, and its broker keeps it ─► handed back
 //!                                    ├ refused too often ─► dead letter, then ack or put aside
 //!                                    ├ refused like all others ─► parked, and the consumer pauses
+//!                                    ├ older than a purge of markers ─► dead delivery in the table, then ack
 //!                                    └ the store is away ─► in hand, and again
 //! ```
 //!
@@ -168,6 +169,12 @@ pub trait Surroundings: Send + Sync {
 
     /// Something happened. Called between a commit and its acknowledgement: it must not block.
     fn tell(&self, news: &News<'_>);
+
+    /// As [`Surroundings::tell`], with the id of the message, for news of a delivery that may have no business key.
+    fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
+        let _ = message_id;
+        self.tell(news);
+    }
 }
 
 /// What happens to deliveries, for tracing and metrics.

@@ -1,7 +1,8 @@
 //! The inbox: marker and business change in one transaction, commit, then ack.
 //!
 //! ```text
-//! Delivery ─► begin ─► marker ─► guard ─► handler ─► commit ─► Committed ─ack─► done
+//! Delivery ─► begin ─► marker ─► guard ─► cut-off ─► handler ─► commit ─► Committed ─ack─► done
+//!                        │         │         └ older than a purge ─► rollback
 //!                        │         └ stale | gap ─► rollback
 //!                        └ taken ─► rollback ─► read marker ─► Duplicate | Conflict (recorded)
 //! ```
@@ -20,6 +21,7 @@ use crate::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking, StoreError};
 use crate::safeguard::{Safeguard, stands};
 
 mod batch;
+pub mod cutoff;
 mod unit;
 #[cfg(feature = "mutants")]
 mod wrong;
@@ -59,6 +61,30 @@ pub enum ProcessError {
     /// COMMIT got no answer. The redelivery finds the marker if it was applied.
     #[error("{0}")]
     CommitUnknown(StoreError),
+}
+
+/// What the inbox knows about a failure beyond its error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// What the error says.
+    AsReported,
+    /// The error looks like an outage or a schema error, but only the handler's statement failed: the message may be the cause.
+    Statement,
+    /// The event is older than the [cut-off](cutoff) of a purge.
+    BeforeCutoff,
+}
+
+/// Why one operation was not applied.
+#[derive(Clone, Debug)]
+struct Failure {
+    error: ProcessError,
+    cause: Cause,
+}
+
+impl From<ProcessError> for Failure {
+    fn from(error: ProcessError) -> Self {
+        Self { error, cause: Cause::AsReported }
+    }
 }
 
 /// A handler's failure; everything is rolled back.
@@ -207,7 +233,7 @@ impl<R: Receipt> Committed<R> {
     /// be put aside, or that stops the consumer.
     pub fn refuse(self, reason: impl Into<String>) -> Failed<R> {
         let Self { message, receipt, .. } = self;
-        Failed { error: ProcessError::Handler(reason.into()), message, receipt }
+        Failed::refused(Delivery { message, receipt }, reason)
     }
 }
 
@@ -226,6 +252,7 @@ pub struct Failed<R> {
     pub error: ProcessError,
     /// The message.
     pub message: Message,
+    pub(crate) cause: Cause,
     receipt: R,
 }
 
@@ -233,7 +260,7 @@ impl<R: Receipt> Failed<R> {
     /// A delivery that was refused before any transaction: invalid, undecodable, without a key.
     pub fn refused(delivery: Delivery<R>, reason: impl Into<String>) -> Self {
         let Delivery { message, receipt } = delivery;
-        Self { error: ProcessError::Handler(reason.into()), message, receipt }
+        Self { error: ProcessError::Handler(reason.into()), cause: Cause::AsReported, message, receipt }
     }
 
     /// The delivery as it was, to be processed again without bothering the broker: what a store that is away calls
@@ -394,12 +421,12 @@ impl<R, H> Unit<R, H> {
     reason = "either side holds the delivery: boxing one would only move it once more"
 )]
 fn conclude<R>(
-    result: Result<Processed, ProcessError>,
+    result: Result<Processed, Failure>,
     message: Message,
     receipt: R,
 ) -> Result<Committed<R>, Failed<R>> {
     match result {
         Ok(processed) => Ok(Committed { processed, message, receipt }),
-        Err(error) => Err(Failed { error, message, receipt }),
+        Err(Failure { error, cause }) => Err(Failed { error, message, cause, receipt }),
     }
 }

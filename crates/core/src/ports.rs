@@ -239,6 +239,23 @@ pub trait InboxTransaction: Send + Sized {
         StoreError::Data(error.to_string())
     }
 
+    /// Called after a handler failed with an error other than [`StoreError::Data`]. True when the database rejected the
+    /// handler's statement and nothing else: it answered, the error is no lock wait, and the transaction is still open. The
+    /// message may then be the cause, whatever the error's code says. The caller rolls back afterwards.
+    fn only_statement_failed(&mut self) -> impl Future<Output = bool> + Send {
+        async { false }
+    }
+
+    /// The time since the Unix epoch before which markers of this consumer may have been purged; `None` when none were. Called
+    /// after the markers were inserted, it covers every purge that had deleted one of them.
+    fn purge_cutoff(
+        &mut self,
+        consumer: &str,
+    ) -> impl Future<Output = Result<Option<Duration>, StoreError>> + Send {
+        let _ = consumer;
+        async { Ok(None) }
+    }
+
     /// Commits.
     fn commit(self) -> impl Future<Output = Result<(), CommitError>> + Send;
 

@@ -85,6 +85,9 @@ safeguards! {
     OthersSucceed "others-succeed" "A refused delivery is put aside only after another one was applied.",
     OnlyRefusalsCount "only-refusals-count" "What a broker delivered, and no handler refused, is no attempt.",
     GapEnds "gap-ends" "The wait for a missing step has an end.",
+    StatementErrorIsIsolated "statement-error-is-isolated" "An error that looks like an outage, and fails only a handler's statement, is retried for that delivery alone.",
+    OutageNeedsLaterSuccess "outage-needs-later-success" "An error that looks like an outage counts against a delivery only after another one was applied later.",
+    PurgeCutoff "purge-cutoff" "An event without a marker that is older than the cut-off of a purge is not applied.",
 }
 
 /// True unless a test has taken the guard away.

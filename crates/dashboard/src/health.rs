@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use consign::metrics::consumed::MeasuredConsumer;
 use consign::shutdown::Shutdown;
 use futures_util::FutureExt;
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -23,13 +24,20 @@ pub struct Health {
     turns: Mutex<BTreeMap<String, Instant>>,
     /// What is not ready, and why.
     hindrances: Mutex<BTreeMap<String, &'static str>>,
+    /// The consumers whose progress counts, by their part.
+    consumers: Mutex<BTreeMap<String, Arc<MeasuredConsumer>>>,
 }
 
 impl Health {
     /// A process that starts.
     pub fn new(shutdown: Shutdown) -> Self {
         let hindrances = BTreeMap::from([(Self::PROCESS.to_owned(), "starts")]);
-        Self { shutdown, turns: Mutex::default(), hindrances: Mutex::new(hindrances) }
+        Self {
+            shutdown,
+            turns: Mutex::default(),
+            hindrances: Mutex::new(hindrances),
+            consumers: Mutex::default(),
+        }
     }
 
     /// The part that is the process itself.
@@ -42,6 +50,11 @@ impl Health {
             Some(why) => hindrances.insert(part.to_owned(), why),
             None => hindrances.remove(part),
         };
+    }
+
+    /// Makes the process unready while this consumer makes no progress although messages wait.
+    pub fn watch(&self, part: String, consumer: Arc<MeasuredConsumer>) {
+        lock(&self.consumers).insert(part, consumer);
     }
 
     /// Whether the process has begun its work.
@@ -80,6 +93,9 @@ impl Health {
         if self.shutdown.clone().requested().now_or_never().is_some() {
             unready.push(format!("{}: drains", Self::PROCESS));
         }
+        for (part, consumer) in lock(&self.consumers).iter() {
+            unready.extend(consumer.stall().map(|why| format!("{part}: {why}")));
+        }
         unready.extend(self.stuck());
         unready
     }
@@ -87,8 +103,6 @@ impl Health {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use consign::shutdown::shutdown;
     use tokio::time::sleep;
 

@@ -6,6 +6,7 @@
 use consign_config::Config;
 use consign_config::parts::Store;
 use consign_core::event::EventId;
+use consign_core::inbox::cutoff;
 
 use crate::horizon;
 
@@ -47,6 +48,12 @@ pub async fn too_old(
     ids: &[LetterId],
     filters: &Filters,
 ) -> anyhow::Result<Option<String>> {
+    if let Some(id) = before_cutoff(store, config, ids, filters).await? {
+        return Ok(Some(format!(
+            "the event of {id} is older than the cut-off of a marker purge, so a requeue may apply it a second time; \
+             check whether its consumer has applied it, and give --force if not"
+        )));
+    }
     let horizon = config.inbox.replay_horizon;
     let mut oldest = None;
     if ids.is_empty() {
@@ -63,4 +70,24 @@ pub async fn too_old(
         let refusal = horizon::refusal(config, &oldest);
         format!("{refusal}; see whether its consumers have applied it, and give --force if not")
     }))
+}
+
+/// One of the chosen deliveries that waits because its marker may have been purged.
+async fn before_cutoff(
+    store: &Store,
+    config: &Config,
+    ids: &[LetterId],
+    filters: &Filters,
+) -> anyhow::Result<Option<LetterId>> {
+    if ids.is_empty() {
+        let Some(filters) = filters.with_reason(cutoff::REASON) else { return Ok(None) };
+        return Ok(filters.letters(store, config, 1).await?.letters.first().map(Letter::id));
+    }
+    for id in ids.iter().filter(|id| matches!(id, LetterId::Delivery(_))) {
+        let letter = find(store, config, id).await?;
+        if letter.is_some_and(|letter| letter.is_dead() && letter.reason() == Some(cutoff::REASON)) {
+            return Ok(Some(id.clone()));
+        }
+    }
+    Ok(None)
 }

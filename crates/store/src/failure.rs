@@ -57,6 +57,15 @@ pub(crate) fn is_duplicate(error: &sqlx::Error) -> bool {
     error.as_database_error().is_some_and(DatabaseError::is_unique_violation)
 }
 
+/// True when a statement failed because another session holds a lock. That can hit one message for hours while all others
+/// succeed, and is still not the message's fault.
+pub(crate) fn is_lock_wait(error: &dyn DatabaseError) -> bool {
+    // A trigger can raise the codes of these errors, so the text counts too. consign's sessions get errors in English.
+    const TEXTS: [&str; 4] = ["lock wait timeout", "deadlock", "nowait", "is locked"];
+    let message = error.message().to_ascii_lowercase();
+    matches!(answer(error), StoreError::Contended(_)) && TEXTS.iter().any(|text| message.contains(text))
+}
+
 /// True when there is no savepoint of that name: the transaction that set it has ended.
 pub(crate) fn is_savepoint_gone(error: &sqlx::Error) -> bool {
     let Some(answer) = error.as_database_error() else { return false };

@@ -11,6 +11,7 @@ use futures_util::FutureExt;
 
 use crate::database::{Backend, Database, Purpose};
 use crate::findings;
+use crate::inbox::cutoff::Cutoffs;
 use crate::inbox::marker::Prepared;
 use crate::kept::Kept;
 use crate::mapping::{MarkerMapping, OutboxMapping};
@@ -21,6 +22,7 @@ use crate::trouble;
 mod apply;
 mod check;
 mod conflict;
+mod cutoff;
 mod dead;
 pub(crate) mod held;
 pub(crate) mod marker;
@@ -46,6 +48,7 @@ pub(crate) struct Shared {
     mapping: MarkerMapping,
     outbox: Option<OutboxMapping>,
     prepared: Kept<Prepared>,
+    cutoffs: Cutoffs,
 }
 
 impl<D: Backend> Inbox<D> {
@@ -63,7 +66,13 @@ impl<D: Backend> Inbox<D> {
     }
 
     fn made(backend: D, mapping: MarkerMapping, outbox: Option<OutboxMapping>) -> Self {
-        let shared = Shared { database: backend.clone().into(), mapping, outbox, prepared: Kept::default() };
+        let shared = Shared {
+            database: backend.clone().into(),
+            mapping,
+            outbox,
+            prepared: Kept::default(),
+            cutoffs: Cutoffs::default(),
+        };
         Self { backend, shared: Arc::new(shared) }
     }
 

@@ -30,6 +30,14 @@ pub(crate) fn meaning(
     StoreError::Data(error.to_string())
 }
 
+/// The error that a database sent, among an error and its sources.
+pub(crate) fn answer<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a dyn DatabaseError> {
+    std::iter::successors(Some(error), |&error| error.source()).find_map(|error| {
+        let sent = error.downcast_ref::<sqlx::Error>().and_then(sqlx::Error::as_database_error);
+        sent.or_else(|| error.downcast_ref::<Box<dyn DatabaseError>>().map(|answer| &**answer as _))
+    })
+}
+
 /// In a handler, a row that is not there and a value that is of another type are about this message. In consign's own
 /// statements they are about the schema.
 fn driver_error(error: &sqlx::Error, judge: impl Fn(&sqlx::Error) -> StoreError) -> StoreError {

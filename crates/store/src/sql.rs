@@ -76,6 +76,8 @@ files! {
     MARKER_PAGE = "marker_page";
     MARKER_PURGE = "marker_purge";
     PURGE_LIMIT = "purge_limit";
+    CUTOFF_RECORD = "cutoff_record";
+    CUTOFF_SELECT = "cutoff_select";
     PROGRESS_SELECT = "progress_select";
     PROGRESS_INSERT = "progress_insert";
     PROGRESS_UPDATE = "progress_update";

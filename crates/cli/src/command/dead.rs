@@ -106,7 +106,7 @@ struct Choice {
     /// Not faster than this, such as 50/s or 300/m.
     #[arg(long, value_name = "N/s", value_parser = parse_rate)]
     rate: Option<Rate>,
-    /// Requeue what is older than replay_horizon_days, too: consumers whose markers are gone apply it a second time.
+    /// Requeue what is older than replay_horizon_days or than a purge of markers, too: consumers whose markers are gone apply it a second time.
     #[arg(long)]
     force: bool,
     #[command(flatten)]

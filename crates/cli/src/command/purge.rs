@@ -31,7 +31,8 @@ const DAY: u64 = 86_400;
                   so that none holds its locks for longer than some 50 ms; an age below replay_horizon_days is refused with \
                   exit code 2. A marker is what keeps a late \
                   copy of its event from being applied again, so an age below the config's horizon (publishing, consuming \
-                  and replay) is refused with exit code 2. Ctrl-C stops between two batches.")]
+                  and replay) is refused with exit code 2. After a purge of markers, a message whose event is older than \
+                  the purge's cut-off is not applied: it waits in `consign dead list`. Ctrl-C stops between two batches.")]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct Arguments {
     #[command(flatten)]

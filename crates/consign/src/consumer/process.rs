@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::consumer::{News, Surroundings};
-use consign_core::inbox::Processed;
+use consign_core::inbox::{ProcessError, Processed};
 use consign_core::ports::ParkReason;
 use consign_core::time::{Draw, Monotonic};
 use consign_failpoint as failpoint;
 use tokio::sync::watch;
 
 use super::parked::Wake;
-use super::{Observation, Observe};
+use super::{Observation, Observe, Progress};
 use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 use crate::shutdown::Shutdown;
@@ -20,6 +20,7 @@ use crate::shutdown::Shutdown;
 pub(super) struct Process {
     pub consumer: String,
     pub observer: Arc<dyn Observe>,
+    pub progress: Progress,
     pub clock: ProcessClock,
     /// Asks once the source has stopped: what is handed back before may come again at once, or lose its place.
     pub shutdown: Shutdown,
@@ -32,6 +33,24 @@ pub(super) struct Process {
 }
 
 impl Process {
+    /// Notes failures for the readiness check. A wait for an earlier version of the aggregate is no failure.
+    fn note_failure(&self, news: &News<'_>) {
+        match *news {
+            News::Refused { error: ProcessError::Gap { .. }, .. }
+            | News::Processed { .. }
+            | News::Acknowledged { .. }
+            | News::Parking { .. }
+            | News::Pausing { .. }
+            | News::GoingOn { .. }
+            | News::NotParked { .. }
+            | News::Dead { .. } => {}
+            News::Refused { error, .. } | News::InHand { error, .. } => {
+                self.progress.failed(&error.to_string());
+            }
+            News::Unread { reason, .. } | News::NotDead { why: reason, .. } => self.progress.failed(reason),
+        }
+    }
+
     /// Whether that is news.
     fn set_resting(&self, resting: bool) -> bool {
         self.resting.send_if_modified(|known| std::mem::replace(known, resting) != resting)
@@ -88,6 +107,11 @@ impl Surroundings for Process {
     }
 
     fn tell(&self, news: &News<'_>) {
+        self.tell_about(None, news);
+    }
+
+    fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
+        self.note_failure(news);
         let consumer = self.consumer.as_str();
         match *news {
             News::Processed { operation, processed, message } => {
@@ -146,9 +170,10 @@ impl Surroundings for Process {
                 if attempt.is_power_of_two() {
                     tracing::warn!(
                         consumer,
+                        message_id,
                         attempt,
                         reason,
-                        "delivery cannot be read, it waits until another one is applied"
+                        "delivery cannot be read; it is parked, and becomes a dead letter once another message is applied"
                     );
                 }
             }
@@ -172,7 +197,7 @@ impl Surroundings for Process {
                 tracing::warn!(consumer, key = operation.key, %error, "not parked");
             }
             News::Dead { key, reason } => {
-                tracing::error!(consumer, key, reason, "delivery put aside as dead");
+                tracing::error!(consumer, key, message_id, reason, "delivery put aside as dead");
             }
             News::NotDead { key, why } => {
                 tracing::error!(

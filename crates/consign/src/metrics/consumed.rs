@@ -1,16 +1,16 @@
 //! What consumers do, counted.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use consign_core::delivery::Message;
 use consign_core::inbox::Processed;
-use consign_core::value::Timestamp;
+use consign_core::inbox::cutoff::event_time;
 
 use super::catalog::{DELIVERIES, DELIVERY_DELAY, UNIT_DURATION};
 use super::spans::{BEGUN, Span, Spans, Step, TraceContext};
 use super::{Counter, Histogram, Registry};
-use crate::consumer::{ConsumerTotals, Observation, Observe};
+use crate::consumer::{ConsumerTotals, Observation, Observe, Progress};
 
 const RESULTS: [&str; 7] = ["applied", "duplicate", "conflict", "stale", "parked", "returned", "dead"];
 
@@ -21,6 +21,7 @@ pub struct MeasuredConsumer {
     duration: Arc<Histogram>,
     delay: Arc<Histogram>,
     spans: Spans,
+    progress: OnceLock<Progress>,
 }
 
 impl MeasuredConsumer {
@@ -32,7 +33,13 @@ impl MeasuredConsumer {
             duration: registry.histogram(UNIT_DURATION, &[own]),
             delay: registry.histogram(DELIVERY_DELAY, &[own]),
             spans: registry.spans.clone(),
+            progress: OnceLock::new(),
         }
+    }
+
+    /// Why the consumer makes no progress although messages wait ([`Progress::stall`]).
+    pub fn stall(&self) -> Option<String> {
+        self.progress.get()?.stall()
     }
 }
 
@@ -61,6 +68,10 @@ impl Observe for MeasuredConsumer {
         }
     }
 
+    fn started(&self, progress: Progress) {
+        let _ = self.progress.set(progress);
+    }
+
     fn finished(&self, totals: &ConsumerTotals, took: Duration) {
         let ConsumerTotals { applied, duplicates, conflicts, stale, parked, retried, dead, .. } = *totals;
         let totals = [applied, duplicates, conflicts, stale, parked, retried, dead];
@@ -75,9 +86,6 @@ impl Observe for MeasuredConsumer {
 /// so that this machine's clock is as good as any.
 #[expect(clippy::disallowed_methods, reason = "people look at it, and nothing is decided by it")]
 fn age(message: &Message) -> Option<Duration> {
-    // The attribute `time` of CloudEvents, as AMQP and RocketMQ spell it.
-    let names = ["cloudEvents:time", "CE_time"];
-    let (_, time) = message.headers.iter().find(|(name, _)| names.contains(&name.as_str()))?;
-    let inserted = UNIX_EPOCH + Timestamp::parse(time).ok()?.since_unix_epoch()?;
+    let inserted = UNIX_EPOCH + event_time(message)?;
     Some(SystemTime::now().duration_since(inserted).unwrap_or_default())
 }

@@ -16,7 +16,7 @@ use consign_core::route::{DestinationName, Route};
 use crate::world::{PATIENCE, Paid, World, paid, within};
 
 mod rabbit;
-mod shop;
+pub mod shop;
 
 use rabbit::Rabbit;
 use shop::{AWARDS, DEAD, PARKED, Shop};

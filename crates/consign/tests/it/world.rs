@@ -54,7 +54,7 @@ pub type Consumer = HandledConsumer<sqlite::Transaction, Paid>;
 pub struct World {
     folder: tempfile::TempDir,
     queue: Queue,
-    eye: SqlitePool,
+    pub eye: SqlitePool,
     published: std::sync::atomic::AtomicU64,
 }
 

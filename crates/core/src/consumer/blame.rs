@@ -5,6 +5,9 @@
 //! Each event type is judged apart, since a handler or a sender may fail at one of them only. And each process judges by what
 //! it has seen itself: one of a release that can do nothing convicts nobody whom others can apply, and one that has just
 //! started convicts nobody at all.
+//!
+//! An error that looks like an outage needs stronger evidence ([`Blame::outage_is_disproved`]): a delivery that was applied at
+//! about the same time may have been the last one before a real outage.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -56,6 +59,11 @@ pub(super) struct Blame {
     types: HashMap<String, Record>,
     /// How many were applied when a delivery was refused first.
     refused: HashMap<u64, u64>,
+    /// Refused deliveries whose error looks like an outage, each with the number of its first such failure; 0 once a delivery
+    /// later in its batch was applied.
+    outages: HashMap<u64, u64>,
+    /// How many such first failures there were.
+    outages_seen: u64,
     emptied_at: Monotonic,
     /// Since when the consumer has not paused, as far as this process knows.
     steady_since: Monotonic,
@@ -68,11 +76,24 @@ pub(super) struct Blame {
 struct Record {
     /// How many of any type were applied when one of this type was applied last; none of this type at 0.
     applied: u64,
+    /// A delivery of this type was applied after the failures in [`Blame::outages`] up to this number.
+    applied_after_outage: u64,
     /// Some delivery came to something.
     works: bool,
     /// Refused since then, each with nothing that speaks against it alone.
     in_a_row: HashSet<u64>,
     pause: Option<Pause>,
+}
+
+/// One try of a batch, whose results are judged in the order in which they came about.
+#[derive(Debug)]
+pub(super) struct Round {
+    /// How many deliveries were applied when it began.
+    pub(super) applied: u64,
+    /// [`Blame::outages_seen`] when it began.
+    outages_seen: u64,
+    /// Its deliveries so far whose error looks like an outage, with their event types.
+    outages: Vec<(String, u64)>,
 }
 
 #[derive(Debug)]
@@ -120,8 +141,47 @@ pub(super) fn type_of(message: &Message) -> &str {
 
 impl Blame {
     pub(super) fn new(now: Monotonic) -> Self {
-        let (types, refused) = (HashMap::new(), HashMap::new());
-        Self { applied: 0, types, refused, emptied_at: now, steady_since: now, held: false }
+        Self {
+            applied: 0,
+            types: HashMap::new(),
+            refused: HashMap::new(),
+            outages: HashMap::new(),
+            outages_seen: 0,
+            emptied_at: now,
+            steady_since: now,
+            held: false,
+        }
+    }
+
+    /// Begins a try of a batch.
+    pub(super) const fn round(&self) -> Round {
+        Round { applied: self.applied, outages_seen: self.outages_seen, outages: Vec::new() }
+    }
+
+    /// Records that a refusal looks like an outage. True when the database applied another delivery of the same type after the
+    /// first such failure of this one.
+    pub(super) fn outage_is_disproved(&mut self, suspect: Suspect<'_>, round: &mut Round) -> bool {
+        if !self.refused.contains_key(&suspect.name) {
+            return false;
+        }
+        round.outages.push((suspect.event_type.to_owned(), suspect.name));
+        let first = *self.outages.entry(suspect.name).or_insert_with(|| {
+            self.outages_seen += 1;
+            self.outages_seen
+        });
+        first <= self.record(suspect.event_type).applied_after_outage
+    }
+
+    /// Records that a delivery was applied: after the failures from before its round, and after those in front of it.
+    pub(super) fn applied_in(&mut self, round: &mut Round, event_type: &str) {
+        if self.outages.is_empty() {
+            return;
+        }
+        let record = self.record(event_type);
+        record.applied_after_outage = record.applied_after_outage.max(round.outages_seen);
+        for (_, name) in round.outages.extract_if(.., |(failed, _)| failed == event_type) {
+            self.outages.entry(name).and_modify(|first| *first = 0);
+        }
     }
 
     /// How many deliveries were applied, for [`Blame::refused`].
@@ -178,6 +238,7 @@ impl Blame {
     fn remember(&mut self, name: u64, first: u64, now: Monotonic) {
         if self.refused.len() >= REMEMBERED_MAX && now.since(self.emptied_at) >= MEMORY {
             self.refused.clear();
+            self.outages.clear();
             self.emptied_at = now;
         }
         if self.refused.len() < REMEMBERED_MAX {
@@ -203,6 +264,9 @@ impl Blame {
         now: Monotonic,
     ) -> Option<Pausing> {
         let was_refused = self.refused.remove(&suspect.name).is_some();
+        if was_refused {
+            self.outages.remove(&suspect.name);
+        }
         let applied = self.applied + u64::from(processed == Processed::Applied);
         self.applied = applied;
         let record = self.record(suspect.event_type);
@@ -216,6 +280,7 @@ impl Blame {
         if processed == Processed::Applied && was_refused {
             // What they shared is mended: the refusals until now speak against nobody.
             self.refused.clear();
+            self.outages.clear();
         }
         let Pause { since, reason, .. } = pause;
         Some(Pausing { event_type: suspect.event_type.to_owned(), reason, since })
@@ -224,6 +289,7 @@ impl Blame {
     /// A delivery was given up.
     pub(super) fn forget(&mut self, name: u64) {
         self.refused.remove(&name);
+        self.outages.remove(&name);
         for record in self.types.values_mut() {
             record.in_a_row.remove(&name);
         }

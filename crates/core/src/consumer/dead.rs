@@ -71,7 +71,8 @@ where
         }
         self.blame().hold();
         let attempt = failed.message.delivery_count;
-        self.tell(&News::Unread { reason: &reason, attempt });
+        self.surroundings
+            .tell_about(failed.message.id.as_deref(), &News::Unread { reason: &reason, attempt });
         if failed.stays_with_broker() {
             self.hand_back(failed, HELD_FOR, report).await;
             return None;
@@ -108,6 +109,7 @@ where
             return self.record(failed, key, report).await;
         };
         let publish = self.dead_letter(&failed.message, &reason, route.clone());
+        let id = failed.message.id.clone();
         let outcome = destination.publish(Lane::Window, publish).await;
         let settled = match &outcome {
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
@@ -126,21 +128,24 @@ where
                 return Err(failed);
             }
         };
-        self.buried(suspect, key, &reason, settled.is_ok(), report);
+        self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
+        self.buried(suspect, key, settled.is_ok(), report);
         Ok(())
     }
 
     /// Records a dead delivery in the consumer's own database.
-    async fn record<R: Receipt>(
+    pub(super) async fn record<R: Receipt>(
         &self,
         failed: Failed<R>,
         key: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
         let (reason, suspect) = (failed.error.to_string(), Suspect::new(&failed.message, key).name);
+        let id = failed.message.id.clone();
         match failed.record_dead(self.inbox.store(), &self.name, key).await {
             Ok(settled) => {
-                self.buried(suspect, key, &reason, settled.is_ok(), report);
+                self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
+                self.buried(suspect, key, settled.is_ok(), report);
                 Ok(())
             }
             Err((failed, error)) => {
@@ -150,8 +155,7 @@ where
         }
     }
 
-    fn buried(&self, suspect: u64, key: Option<&str>, reason: &str, settled: bool, report: &mut Report) {
-        self.tell(&News::Dead { key, reason });
+    fn buried(&self, suspect: u64, key: Option<&str>, settled: bool, report: &mut Report) {
         self.blame().forget(suspect);
         if let Some(key) = key {
             self.attempts().forget(key);

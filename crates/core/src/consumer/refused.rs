@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::blame::{Admission, Fault, Pausing, Suspect, type_of};
+use super::blame::{Admission, Fault, Pausing, Round, Suspect, type_of};
 use super::worker::{Report, Worker};
 use super::{AnyReceipt, News, Surroundings};
 use crate::delivery::{Message, Receipt};
 use crate::filter::RepeatFilter;
 use crate::guard::Step;
-use crate::inbox::{Committed, Failed, ProcessError, Unit};
+use crate::inbox::{Cause, Committed, Failed, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkDelivery, ParkReason, Parking, StoreError};
 use crate::safeguard::{Safeguard, stands};
@@ -67,10 +67,13 @@ where
     }
 
     /// A delivery came to something: what waited for that is tried again.
-    pub(super) fn concluded<R>(&self, committed: &Committed<R>, key: &str) {
+    pub(super) fn concluded<R>(&self, committed: &Committed<R>, key: &str, round: &mut Round) {
         let (now, processed) = (self.surroundings.now(), committed.processed);
         let (ended, releases) = {
             let mut blame = self.blame();
+            if processed == Processed::Applied {
+                blame.applied_in(round, type_of(&committed.message));
+            }
             let ended = blame.concluded(Suspect::new(&committed.message, Some(key)), processed, now);
             (ended, blame.releases(processed))
         };
@@ -82,19 +85,22 @@ where
         }
     }
 
-    /// A delivery that was refused, or came before its turn. Gives it back when it has to stay in hand. `begun` others had
-    /// been applied when this try began.
+    /// A delivery that was refused, or came before its turn. Gives it back when the worker has to keep it.
     pub(super) async fn failed<R: Receipt>(
         &self,
         failed: Failed<R>,
         operation: &Operation,
         overdue: bool,
-        begun: u64,
+        round: &mut Round,
         report: &mut Report,
     ) -> Option<Failed<R>> {
         report.course.refused += 1;
         self.tell(&News::Refused { operation, error: &failed.error, message: &failed.message });
-        let failed = self.counted(failed, Some(&operation.key));
+        let mut failed = self.counted(failed, Some(&operation.key));
+        if failed.cause == Cause::BeforeCutoff {
+            // Always in the table, whatever the consumer's dead-letter destination: only there can an operator release it.
+            return self.record(failed, Some(&operation.key), report).await.err();
+        }
         let (attempt, now) = (failed.message.delivery_count, self.surroundings.now());
         if matches!(failed.error, ProcessError::Gap { .. }) {
             let left = self.blame().step_may_come_for(self.settings.gap_wait, now);
@@ -103,12 +109,10 @@ where
             }
             return self.wait(failed, operation, self.for_step(attempt), report).await;
         }
-        let reason = failed.error.to_string();
-        let suspect = Suspect::new(&failed.message, Some(&operation.key));
-        let fault = self.blame().refused(suspect, begun, &reason, now);
+        let fault = self.fault(&mut failed, &operation.key, round);
         let last = attempt >= self.settings.attempts_max && stands(Safeguard::LastAttempt);
-        // A schema that does not fit speaks against no delivery: it waits for a migration, or for another release. That wait
-        // does not grow, since this process may well be the one that takes it again.
+        // An error of the store counts no attempt: the delivery waits for the database, a migration or another release. That
+        // wait does not grow, since this process may well be the one that takes it again.
         let refused = matches!(failed.error, ProcessError::Handler(_));
         let attempts = attempt - u32::from(!refused);
         let held = Wait { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_hand: !refused };
@@ -127,6 +131,30 @@ where
             Fault::Common => Wait { attempts: attempt - 1, in_hand: true, ..held },
         };
         self.wait(failed, operation, wait, report).await
+    }
+
+    /// Decides whose fault a refusal is. An error of the store becomes a refusal once the delivery is proved to cause it.
+    fn fault<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Fault {
+        let (suspect, now) = (Suspect::new(&failed.message, Some(key)), self.surroundings.now());
+        let mut blame = self.blame();
+        let fault = blame.refused(suspect, round.applied, &failed.error.to_string(), now);
+        let (
+            Cause::Statement,
+            ProcessError::Store(
+                StoreError::Unavailable(text) | StoreError::Contended(text) | StoreError::Schema(text),
+            ),
+        ) = (failed.cause, &failed.error)
+        else {
+            return fault;
+        };
+        let disproved = blame.outage_is_disproved(suspect, round);
+        if fault == Fault::Own && disproved || !stands(Safeguard::OutageNeedsLaterSuccess) {
+            failed.error = ProcessError::Handler(format!(
+                "the database rejects this message and accepts others: {text}"
+            ));
+            return Fault::Own;
+        }
+        if fault == Fault::Own { Fault::Unknown } else { fault }
     }
 
     /// Puts a delivery aside, or lets it wait for another try when that is not possible now.

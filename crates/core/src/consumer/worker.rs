@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::attempts::Attempts;
-use super::blame::{Blame, Pausing};
+use super::blame::{Blame, Pausing, Round};
 use super::refused::Wait;
 #[cfg(feature = "mutants")]
 use super::wrong;
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::delivery::{Delivery, Receipt};
 use crate::filter::{Hint, RepeatFilter};
-use crate::inbox::{Committed, Concluded, Failed, Handler, Inbox, ProcessError, Processed, Unit};
+use crate::inbox::{Cause, Committed, Concluded, Failed, Handler, Inbox, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, StoreError};
 use crate::safeguard::{Safeguard, stands};
@@ -23,6 +23,10 @@ use crate::time::Monotonic;
 /// After so many tries in a row, deliveries in hand are parked if the store takes them. That is a few minutes, up to a
 /// quarter of an hour: RabbitMQ closes a channel on which nothing was acknowledged for half an hour.
 pub(super) const HELD_TRIES: u32 = 12;
+
+/// Deliveries that have failed for this long are parked after one more try if the store answers, so that `status` shows them
+/// with their error within a minute.
+const STUCK_AFTER: Duration = Duration::from_secs(20);
 
 /// Everything the batches of one consumer share.
 #[derive(Debug)]
@@ -103,7 +107,7 @@ where
     ) {
         let Batch { units, mut look_first, overdue, .. } = batch;
         let mut units = self.admitted(units, report).await;
-        let mut tries = 0;
+        let (mut tries, mut began, mut stuck) = (0, None, false);
         #[cfg(feature = "mutants")]
         if !stands(Safeguard::CommitBeforeAck) {
             wrong::acknowledge_early(&mut units).await;
@@ -112,15 +116,18 @@ where
             // Left to their next lease: under the one that is over, nothing that is done here could be settled, and
             // deliveries that wait longer than their leases would be processed for ever.
             let now = self.surroundings.now();
+            let stuck_at = began.get_or_insert(now).plus(STUCK_AFTER);
             units.retain(|unit| !unit.delivery.receipt.lapsed(now));
             let mut in_hand = Vec::new();
-            let begun = self.blame().applied();
+            let mut round = self.blame().round();
             for Concluded { result, operation, handler } in self.run(units, look_first).await {
                 let kept = match result {
-                    Ok(committed) => self.committed(committed, &operation, report).await,
+                    Ok(committed) => self.committed(committed, &operation, &mut round, report).await,
                     Err(failed) => match &failed.error {
-                        ProcessError::Store(StoreError::Schema(_)) => {
-                            self.failed(failed, &operation, overdue, begun, report).await
+                        ProcessError::Store(error)
+                            if matches!(error, StoreError::Schema(_)) || failed.cause == Cause::Statement =>
+                        {
+                            self.failed(failed, &operation, overdue, &mut round, report).await
                         }
                         ProcessError::Store(_) | ProcessError::CommitUnknown(_) => Some(failed),
                         #[cfg(feature = "mutants")]
@@ -131,25 +138,33 @@ where
                             None
                         }
                         ProcessError::Handler(_) | ProcessError::Gap { .. } => {
-                            self.failed(failed, &operation, overdue, begun, report).await
+                            self.failed(failed, &operation, overdue, &mut round, report).await
                         }
                     },
                 };
                 in_hand.extend(kept.map(|failed| (failed, operation, handler)));
             }
             tries += 1;
-            if tries >= HELD_TRIES {
-                in_hand = self.set_down(in_hand, report).await;
+            if tries >= HELD_TRIES || stuck {
+                in_hand = self.set_down(in_hand, tries, report).await;
             }
             let Some((failed, operation, _)) = in_hand.first() else { return };
             // The store is away or contended: the deliveries stay in hand, so that the broker counts nothing.
             self.tell(&News::InHand { operation, error: &failed.error, rows: in_hand.len(), tries });
-            if !self.surroundings.pause(self.pause(tries)).await {
+            let probe = (!failed.stays_with_broker()).then(|| operation.clone());
+            let left = stuck_at.since(self.surroundings.now());
+            let pause = if left.is_zero() { self.pause(tries) } else { self.pause(tries).min(left) };
+            if !self.surroundings.pause(pause).await {
                 for (failed, ..) in in_hand {
                     self.hand_back(failed, Duration::ZERO, report).await;
                 }
                 return;
             }
+            // Asked before the try: deliveries that only waited for the end of an outage are applied by it, in their order.
+            stuck = match probe.filter(|_| self.surroundings.now() >= stuck_at) {
+                Some(operation) => self.inbox.store().marker(&operation).await.is_ok(),
+                None => false,
+            };
             let again = |(failed, operation, handler): Held<AnyReceipt<R, S>, H>| Unit {
                 delivery: failed.again(),
                 operation,
@@ -166,6 +181,7 @@ where
     async fn set_down<R: Receipt, H>(
         &self,
         in_hand: Vec<Held<R, H>>,
+        tries: u32,
         report: &mut Report,
     ) -> Vec<Held<R, H>> {
         let mut kept = Vec::new();
@@ -184,10 +200,14 @@ where
                 continue;
             }
             let key = operation.key.as_str();
-            let (attempts, delay) = (self.refusals(&failed, Some(key)), self.pause(HELD_TRIES));
+            // A delivery that only shared a batch with the stuck one comes back soon; one that is stuck again waits longest.
+            let parked_before = failed.refusals().is_some();
+            let delay = self.pause(if parked_before { HELD_TRIES } else { tries });
+            let attempts = self.refusals(&failed, Some(key));
             let wait = Wait { reason: ParkReason::Retry, attempts, delay, in_hand: true };
             let back = match self.park(failed, Some(&operation), wait, report).await {
                 Ok(()) => continue,
+                Err((failed, StoreError::Data(_) | StoreError::Schema(_))) if tries < HELD_TRIES => failed,
                 // Neither applied in all this time, nor small enough to wait.
                 Err((failed, StoreError::Data(_))) => {
                     match self.bury(self.counted(failed, Some(key)), Some(key), report).await {
@@ -252,11 +272,12 @@ where
         &self,
         committed: Committed<R>,
         operation: &Operation,
+        round: &mut Round,
         report: &mut Report,
     ) -> Option<Failed<R>> {
         let (key, processed) = (&operation.key, committed.processed);
         self.attempts().forget(key);
-        self.concluded(&committed, key);
+        self.concluded(&committed, key, round);
         self.tell(&News::Processed { operation, processed, message: &committed.message });
         match processed {
             Processed::Applied => report.totals.applied += 1,

@@ -13,14 +13,14 @@
 use std::collections::{HashMap, VecDeque};
 
 use crate::inbox::unit::{self, Halt, blame};
-use crate::inbox::{Handler, ProcessError, Processed, Work};
+use crate::inbox::{Failure, Handler, ProcessError, Processed, Work};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::{Safeguard, stands};
 
 /// How often a unit of work that lost a lock race is run again before its deliveries are handed back.
 const CONTENDED_TRIES: u32 = 5;
 
-type Outcome = Result<Processed, ProcessError>;
+type Outcome = Result<Processed, Failure>;
 
 /// Operations with distinct keys, by their places in the whole list.
 struct Group {
@@ -132,7 +132,7 @@ where
                 // Nothing is wrong with the message: it waits until the config knows the version.
                 Err(unknown) => Err(ProcessError::Store(StoreError::Schema(unknown.to_string()))),
             };
-            self.results[index] = Some(result);
+            self.results[index] = Some(result.map_err(Failure::from));
         }
         group.members = rest;
         Ok(())
@@ -182,13 +182,13 @@ where
 
     fn fail(&mut self, members: &[usize], error: &ProcessError) {
         for &index in members {
-            self.results[index] = Some(Err(error.clone()));
+            self.results[index] = Some(Err(error.clone().into()));
         }
     }
 
     fn fail_the_rest(&mut self, error: &ProcessError) {
         for result in &mut self.results {
-            result.get_or_insert_with(|| Err(error.clone()));
+            result.get_or_insert_with(|| Err(error.clone().into()));
         }
     }
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::guard::{Progress, Verdict};
-use crate::inbox::{EachFailed, Handler, HandlerError, ProcessError, Processed, Work};
+use crate::inbox::{
+    Cause, EachFailed, Failure, Handler, HandlerError, ProcessError, Processed, Work, cutoff,
+};
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
 use crate::safeguard::{Safeguard, stands};
 
@@ -13,7 +15,7 @@ pub(super) enum Halt {
     /// Some key is taken.
     Taken,
     /// This operation alone is not applied; what it came to holds only when the unit was this operation's own.
-    At(usize, Result<Processed, ProcessError>),
+    At(usize, Result<Processed, Failure>),
     /// One of the operations is at fault, and nobody knows which.
     Somewhere,
     /// It concerns the store, not an operation.
@@ -63,15 +65,39 @@ async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
     work: &[Work<'_, H>],
 ) -> Result<(), Halt> {
     let advances = judge(tx, work).await?;
+    check_cutoff(tx, work).await?;
     if let Err(EachFailed { at, error }) = H::apply_each(tx, work).await {
         let error = match error {
             HandlerError::Refused(reason) => ProcessError::Handler(reason),
             HandlerError::Store(error) => blame(error),
             HandlerError::Met(met) => blame(tx.meaning(met.error())),
         };
+        if matches!(
+            error,
+            ProcessError::Store(
+                StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::Schema(_)
+            )
+        ) && stands(Safeguard::StatementErrorIsIsolated)
+            && tx.only_statement_failed().await
+        {
+            return Err(isolated(work.len(), at, Failure { error, cause: Cause::Statement }));
+        }
         return Err(located(work.len(), at, error));
     }
     save(tx, work, &advances).await
+}
+
+/// Halts at the first operation whose marker may have been purged. The markers must be inserted already: a purge could
+/// otherwise delete one between this check and the insert.
+async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
+    let dated = work.iter().find(|work| cutoff::event_time(work.message).is_some());
+    let Some(dated) = dated.filter(|_| stands(Safeguard::PurgeCutoff)) else { return Ok(()) };
+    let found = tx.purge_cutoff(&dated.operation.consumer).await;
+    let found = found.map_err(|error| Halt::Whole(ProcessError::Store(error)))?;
+    let old = found.and_then(|time| work.iter().position(|work| cutoff::precedes(work.message, time)));
+    let Some(at) = old else { return Ok(()) };
+    let error = ProcessError::Handler(cutoff::REASON.into());
+    Err(Halt::At(at, Err(Failure { error, cause: Cause::BeforeCutoff })))
 }
 
 /// Takes the keys in their order as bytes, the same in every process: two of them cannot wait for each other.
@@ -119,7 +145,7 @@ async fn judge<'a, Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'a, H>]) -
                 from.map_or_else(|| "nothing".to_owned(), |from| format!("{from:?}"))
             ))),
         };
-        return Err(Halt::At(at, result));
+        return Err(Halt::At(at, result.map_err(Failure::from)));
     }
     Ok(advances)
 }
@@ -155,10 +181,14 @@ pub(super) fn located(operations: usize, at: Option<usize>, error: ProcessError)
         }
         ProcessError::Store(_) | ProcessError::CommitUnknown(_) => true,
     };
+    if concerns_all { Halt::Whole(error) } else { isolated(operations, at, error.into()) }
+}
+
+/// A failure of one operation, whose place may be unknown.
+fn isolated(operations: usize, at: Option<usize>, failure: Failure) -> Halt {
     match at {
-        _ if concerns_all => Halt::Whole(error),
-        Some(at) => Halt::At(at, Err(error)),
-        None if operations == 1 => Halt::At(0, Err(error)),
+        Some(at) => Halt::At(at, Err(failure)),
+        None if operations == 1 => Halt::At(0, Err(failure)),
         None => Halt::Somewhere,
     }
 }

@@ -2,6 +2,8 @@
 
 mod batch;
 mod blame;
+mod cutoff;
+mod database_errors;
 mod losses;
 pub mod memory;
 mod parked;

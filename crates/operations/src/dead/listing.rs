@@ -72,6 +72,12 @@ impl Filters {
         Self { older_than: Some(self.older_than.map_or(age, |own| own.max(age))), ..self.clone() }
     }
 
+    /// The same, narrowed to letters with this reason; `None` when the filter by reason excludes them.
+    pub(super) fn with_reason(&self, reason: &str) -> Option<Self> {
+        let passes = self.reason.as_ref().is_none_or(|own| reason.contains(own));
+        passes.then(|| Self { reason: Some(reason.to_owned()), ..self.clone() })
+    }
+
     /// Filters that nothing can pass.
     pub fn mistake(&self) -> Option<String> {
         match (&self.destination, &self.consumer, self.side) {

@@ -2,9 +2,10 @@
 
 use consign_core::delivery::Message;
 use consign_core::guard::{Guard, Verdict};
-use consign_core::inbox::{ProcessError, Processed};
+use consign_core::inbox::{ProcessError, Processed, cutoff};
 use consign_core::operation::Operation;
 use consign_core::ports::{Advance, StoreError};
+use futures_util::FutureExt;
 
 use crate::database::Backend;
 use crate::diagnostic::another_key;
@@ -30,6 +31,9 @@ impl Inbox<crate::mysql::Database> {
     /// [`Processed::Conflict`] is recorded in the same transaction. A savepoint keeps the transaction usable when the
     /// key is taken, or when a guard says no. Any isolation level will do. `applied_at` is in the time zone of the
     /// caller's session.
+    ///
+    /// A message from before the [cut-off](cutoff) of a marker purge is refused with [`cutoff::REASON`] until it is
+    /// [released](cutoff::release).
     ///
     /// # Errors
     /// [`ProcessError::Gap`], [`ProcessError::Handler`]: this operation cannot be applied now, or ever; the transaction
@@ -59,6 +63,9 @@ impl Inbox<crate::sqlite::Database> {
     /// key is taken, or when a guard says no. Begin it by [`Database::begin`](crate::sqlite::Database::begin) or with
     /// `BEGIN IMMEDIATE`: a deferred one may find the file locked at its first write.
     ///
+    /// A message from before the [cut-off](cutoff) of a marker purge is refused with [`cutoff::REASON`] until it is
+    /// [released](cutoff::release).
+    ///
     /// # Errors
     /// [`ProcessError::Gap`], [`ProcessError::Handler`]: this operation cannot be applied now, or ever; the transaction
     /// is as it was before. [`ProcessError::Store`]: roll it back and receive the message again. Dropping the future
@@ -86,7 +93,10 @@ impl<D: Backend> Inbox<D> {
     ) -> Result<Processed, ProcessError> {
         let prepared = self.prepared().await.map_err(ProcessError::Store)?;
         begin(session).await.map_err(|error| self.blame(error))?;
-        let applied = insert(session, &prepared, operation).await;
+        let applied = match insert(session, &prepared, operation).await {
+            Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
+            other => other,
+        };
         if let Ok(Processed::Applied) = applied {
             session.run(KEEP).await.map_err(|error| self.blame(error))?;
             return Ok(Processed::Applied);
@@ -109,6 +119,25 @@ impl<D: Backend> Inbox<D> {
                 Err(error)
             }
         }
+    }
+
+    /// Refuses a message whose marker may have been purged. The cut-off is read outside the caller's transaction, whose
+    /// snapshot may be older than the purge.
+    async fn check_cutoff(&self, consumer: &str, message: &Message) -> Result<Processed, Refusal> {
+        if cutoff::event_time(message).is_none() {
+            return Ok(Processed::Applied);
+        }
+        let found = if let Some(reading) = self.shared.cutoffs.trusted(consumer) {
+            reading.cutoff
+        } else {
+            let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
+            let found = self.store().read(move |session| cutoffs.read(session, consumer).boxed()).await;
+            found.map_err(|error| Refusal::Process(ProcessError::Store(error)))?
+        };
+        if found.is_some_and(|time| cutoff::precedes(message, time)) {
+            return Err(Refusal::Process(ProcessError::Handler(cutoff::REASON.into())));
+        }
+        Ok(Processed::Applied)
     }
 
     /// A unique key refused the marker: the same operation has taken its key, or another one.

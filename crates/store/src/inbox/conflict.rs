@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use crate::audit;
 use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
-use crate::inbox::{Inbox, parking};
+use crate::inbox::{Inbox, cutoff, parking};
 use crate::introspection::TableShape;
 use crate::mapping::MarkerMapping;
 use crate::record::draft::{AuditDraft, ParkedDraft};
@@ -65,10 +65,11 @@ impl<D: Backend> Inbox<D> {
         let (audit, mapping) = (audit.clone(), self.mapping().clone());
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(conflict) = find(session, id, true).await? else { return Ok(false) };
+                let Some(mut conflict) = find(session, id, true).await? else { return Ok(false) };
                 if conflict.resolved_at.is_some() {
                     return Ok(false);
                 }
+                cutoff::add_release(session, &conflict.consumer, &mut conflict.headers).await?;
                 let parked = ParkedDraft::reprocessed(&conflict)?;
                 delete_marker(session, &mapping, &conflict).await?;
                 parking::insert(session, &parked).await?;

@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use crate::audit;
 use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
-use crate::inbox::{Inbox, parking};
+use crate::inbox::{Inbox, cutoff, parking};
 use crate::record::draft::{AuditDraft, ParkedDraft};
 use crate::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLOAD_BYTES};
 use crate::session::{Bind, Row, Session, query};
@@ -36,7 +36,8 @@ impl<D: Backend> Inbox<D> {
         reading.await
     }
 
-    /// Parks a dead delivery for its consumer, due now and with all its attempts. `false` when there is no such
+    /// Parks a dead delivery for its consumer, due now and with all its attempts. The consumer applies it even if
+    /// its event is older than the cut-off of a marker purge. `false` when there is no such
     /// delivery, or somebody dealt with it before.
     ///
     /// # Errors
@@ -46,10 +47,11 @@ impl<D: Backend> Inbox<D> {
         let audit = audit.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(dead) = find(session, id, true).await? else { return Ok(false) };
+                let Some(mut dead) = find(session, id, true).await? else { return Ok(false) };
                 if dead.resolved_at.is_some() {
                     return Ok(false);
                 }
+                cutoff::add_release(session, &dead.consumer, &mut dead.headers).await?;
                 parking::insert(session, &ParkedDraft::requeued(&dead)?).await?;
                 resolve(session, &dead, "requeued", &audit, "dead_delivery_requeue").await
             }

@@ -1,5 +1,6 @@
 //! Purging markers beyond their retention, page by page in the order of their key.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use futures_util::FutureExt;
 use crate::database::{Backend, Purpose};
 use crate::demand::Typing;
 use crate::dialect::Dialect;
-use crate::inbox::Inbox;
+use crate::inbox::{Inbox, cutoff};
 use crate::introspection::look;
 use crate::introspection::{ColumnKind, TableShape};
 use crate::mapping::MarkerMapping;
@@ -54,7 +55,9 @@ impl<D: Backend> Inbox<D> {
     /// Deletes the markers that were applied longer ago than the retention. Each page is read without locks, and its old
     /// markers are deleted in one short transaction. A marker without a date is kept.
     ///
-    /// A repeat that comes after its marker is gone is applied again: the retention must exceed every retry and replay.
+    /// The purge first records its [cut-off](consign_core::inbox::cutoff) for each consumer whose markers it deletes. A duplicate
+    /// of an older event then waits for an operator. A duplicate without an event time is applied again, so the retention
+    /// must exceed every retry and replay.
     ///
     /// # Errors
     /// [`StoreError::Schema`]: the table has no `applied_at`, or one that is no date. Otherwise the server cannot be
@@ -72,9 +75,10 @@ impl<D: Backend> Inbox<D> {
         purge: &PurgeMarkers,
         mut observe: impl FnMut(&PurgeReport) -> ControlFlow<()> + Send,
     ) -> Result<PurgeReport, StoreError> {
-        let (texts, applied_before) = self.dated(purge).await?;
+        let (texts, applied_before, cutoff_micros) = self.dated(purge).await?;
         let page = purge.page.clamp(1, PAGE_MAX);
         let mut report = PurgeReport::default();
+        let mut announced = BTreeSet::new();
         let mut after: Option<Key> = None;
         loop {
             let room = purge.limit.map_or(u64::MAX, |limit| limit.saturating_sub(report.purged));
@@ -84,6 +88,11 @@ impl<D: Backend> Inbox<D> {
             let read = self.page(&texts, applied_before.clone(), after.take(), page, room).await?;
             report.examined += read.examined;
             report.undated += read.undated;
+            let consumers = read.old.iter().map(|(consumer, _)| consumer.clone());
+            let consumers: Vec<_> = consumers.filter(|consumer| announced.insert(consumer.clone())).collect();
+            if !consumers.is_empty() {
+                cutoff::announce(self.store(), consumers, cutoff_micros).await?;
+            }
             if !read.old.is_empty() {
                 let purged = self.purge(&texts, applied_before.clone(), read.old).await?;
                 report.purged += purged;
@@ -105,7 +114,7 @@ impl<D: Backend> Inbox<D> {
     /// # Errors
     /// As [`Inbox::purge_markers`].
     pub async fn plan_purge(&self, purge: &PurgeMarkers) -> Result<PurgePlan, StoreError> {
-        let (texts, applied_before) = self.dated(purge).await?;
+        let (texts, applied_before, _) = self.dated(purge).await?;
         let page = purge.page.clamp(1, PAGE_MAX);
         let mut plan = PurgePlan::default();
         let mut after: Option<Key> = None;
@@ -124,7 +133,8 @@ impl<D: Backend> Inbox<D> {
     }
 
     /// The statements for the table, and the date before which markers are old, once for a whole walk, so that it ends.
-    async fn dated(&self, purge: &PurgeMarkers) -> Result<(Texts, String), StoreError> {
+    /// The date comes as text and in microseconds since the Unix epoch.
+    async fn dated(&self, purge: &PurgeMarkers) -> Result<(Texts, String, i64), StoreError> {
         let mapping = self.mapping().clone();
         let retention = micros(purge.retention);
         let reading = self.store().read(move |session| {
@@ -132,7 +142,8 @@ impl<D: Backend> Inbox<D> {
                 let shape = dated(session, &mapping).await?;
                 let row =
                     query(&session.own(PURGE_LIMIT)).bind(Bind::Before(retention)).fetch_one(session).await?;
-                Ok((Texts::new(session.dialect(), &mapping, &shape), row.get::<String>(0)?))
+                let cutoff_micros = row.get::<Option<i64>>(1)?.unwrap_or_default();
+                Ok((Texts::new(session.dialect(), &mapping, &shape), row.get::<String>(0)?, cutoff_micros))
             }
             .boxed()
         });

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::declared::Statement;
@@ -51,6 +52,8 @@ pub(crate) struct Open {
     failed: Option<StoreError>,
     /// A savepoint stands that is gone when somebody else ends the transaction.
     watched: bool,
+    /// The database answered a statement with an error that is no lock wait.
+    rejected: AtomicBool,
     prepared: Arc<Prepared>,
     /// To look at the table afresh after it did not fit.
     shared: Arc<Shared>,
@@ -96,7 +99,14 @@ impl<D: Backend> Transaction<D> {
     pub(super) async fn begin(prepared: Arc<Prepared>, shared: Arc<Shared>) -> Result<Self, StoreError> {
         let beginning = shared.database.clone().begin();
         let (live, watched) = shielded(beginning).await.unwrap_or_else(|| Err(ended()))?;
-        let open = Open { live: Some(live), failed: None, watched, prepared, shared };
+        let open = Open {
+            live: Some(live),
+            failed: None,
+            watched,
+            rejected: AtomicBool::new(false),
+            prepared,
+            shared,
+        };
         Ok(Self { open, backend: PhantomData })
     }
 }
@@ -169,6 +179,9 @@ impl Open {
 
     /// What an error means; only a refused value leaves the transaction usable.
     pub(crate) fn judge(&mut self, error: &UnitError) -> StoreError {
+        if let UnitError::Sql(error) = error {
+            self.note_rejection(error);
+        }
         let error = self.database().judge(error);
         let _ = self.shared.prepared.noting::<()>(Err(error.clone()));
         if !matches!(error, StoreError::Data(_)) {
@@ -178,7 +191,32 @@ impl Open {
         error
     }
 
-    /// The same of a handler's statement, which may have ended the transaction by failing: what came next would commit by
+    fn note_rejection(&self, error: &(dyn Error + 'static)) {
+        let rejected = met::answer(error).is_some_and(|answer| !failure::is_lock_wait(answer));
+        self.rejected.fetch_or(rejected, Ordering::Relaxed);
+    }
+
+    async fn only_statement_failed(&mut self) -> bool {
+        if !self.rejected.load(Ordering::Relaxed) {
+            return false;
+        }
+        // A failed transaction takes no statement but this check.
+        let failed = self.failed.take();
+        let open = self.check_open().await.is_ok();
+        self.failed = failed;
+        open
+    }
+
+    async fn purge_cutoff(&mut self, consumer: &str) -> Result<Option<Duration>, StoreError> {
+        if let Some(reading) = self.shared.cutoffs.trusted(consumer) {
+            return Ok(reading.cutoff);
+        }
+        let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
+        let step = self.step(move |session| cutoffs.read(session, consumer).boxed());
+        step.await.map_err(|error| self.judge(&error))
+    }
+
+    /// As [`Open::judge`] for a handler's statement, which may have ended the transaction by failing: what came next would commit by
     /// itself.
     pub(crate) async fn judge_statement(&mut self, error: &UnitError) -> StoreError {
         let error = self.judge(error);
@@ -352,7 +390,16 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
     }
 
     fn meaning(&self, error: &(dyn Error + 'static)) -> StoreError {
+        self.open.note_rejection(error);
         met::meaning(error, |error| self.open.database().judge_sql(error))
+    }
+
+    async fn only_statement_failed(&mut self) -> bool {
+        self.open.only_statement_failed().await
+    }
+
+    async fn purge_cutoff(&mut self, consumer: &str) -> Result<Option<Duration>, StoreError> {
+        self.open.purge_cutoff(consumer).await
     }
 
     async fn commit(self) -> Result<(), CommitError> {

@@ -6,6 +6,7 @@ mod applying;
 mod bookmark;
 mod connection;
 mod each;
+mod errors;
 mod exclusive;
 pub mod files;
 mod findings;

@@ -2,6 +2,7 @@
 //! database passes it.
 
 mod conflicts;
+mod cutoff;
 mod dead;
 pub mod parked;
 pub mod purge;

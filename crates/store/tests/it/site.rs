@@ -79,10 +79,19 @@ impl Held {
 
     /// Applies an operation, as a consumer with a loop of its own does.
     pub async fn apply(&mut self, site: &Site, operation: &Operation) -> Result<Processed, ProcessError> {
-        let message = Message::default();
+        self.apply_message(site, operation, &Message::default()).await
+    }
+
+    /// The same for this message.
+    pub async fn apply_message(
+        &mut self,
+        site: &Site,
+        operation: &Operation,
+        message: &Message,
+    ) -> Result<Processed, ProcessError> {
         match (self, site) {
-            (Self::Server(held), Site::Server(bench)) => bench.inbox().apply(held, operation, &message).await,
-            (Self::File(held), Site::File(file)) => file.inbox().await.apply(held, operation, &message).await,
+            (Self::Server(held), Site::Server(bench)) => bench.inbox().apply(held, operation, message).await,
+            (Self::File(held), Site::File(file)) => file.inbox().await.apply(held, operation, message).await,
             (Self::Server(_), Site::File(_)) | (Self::File(_), Site::Server(_)) => panic!("another database"),
         }
     }

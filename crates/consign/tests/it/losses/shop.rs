@@ -152,7 +152,7 @@ impl Shop {
             })
     }
 
-    fn inbox(&self) -> Inbox<MySqlInbox> {
+    pub fn inbox(&self) -> Inbox<MySqlInbox> {
         Inbox::new(MySqlInbox::new(self.database(), mapping()))
     }
 

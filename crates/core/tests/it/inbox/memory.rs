@@ -95,6 +95,9 @@ struct State {
     faults: VecDeque<Fault>,
     marked: Vec<String>,
     refused: Option<(String, StoreError)>,
+    cutoff: Option<Duration>,
+    /// A handler's error leaves its transaction open.
+    answers: bool,
 }
 
 /// The store; clones share everything.
@@ -146,6 +149,20 @@ impl Memory {
         let memory = Self::default();
         memory.state().refused = Some((key.into(), error));
         memory
+    }
+
+    /// A store in which a handler's error fails only its statement.
+    pub fn answering() -> Self {
+        let memory = Self::default();
+        memory.state().answers = true;
+        memory
+    }
+
+    /// Deletes every marker, and records the cut-off.
+    pub fn purge(&self, cutoff: Duration) {
+        let mut state = self.state();
+        state.markers.clear();
+        state.cutoff = Some(cutoff);
     }
 
     pub fn dead(&self) -> Vec<String> {
@@ -262,6 +279,15 @@ impl InboxTransaction for Open {
         self.memory.step(Step::Apply)?;
         self.effects.push(sql.into());
         Ok(1)
+    }
+
+    async fn only_statement_failed(&mut self) -> bool {
+        self.memory.state().answers
+    }
+
+    async fn purge_cutoff(&mut self, _: &str) -> Result<Option<Duration>, StoreError> {
+        assert!(!self.markers.is_empty(), "the cut-off is read after the markers are inserted");
+        Ok(self.memory.state().cutoff)
     }
 
     async fn commit(mut self) -> Result<(), CommitError> {

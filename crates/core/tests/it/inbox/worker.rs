@@ -46,6 +46,7 @@ pub struct Process {
     log: Arc<Mutex<Vec<String>>>,
     pauses: Arc<Mutex<Vec<Duration>>>,
     pub pauses_max: usize,
+    pub pauses_take_time: bool,
     fraction: f64,
     /// How much time has passed.
     pub passed: Arc<Mutex<Duration>>,
@@ -61,6 +62,7 @@ impl Surroundings for Process {
     async fn pause(&self, span: Duration) -> bool {
         let mut pauses = self.pauses.lock().unwrap();
         pauses.push(span);
+        *self.passed.lock().unwrap() += if self.pauses_take_time { span } else { Duration::ZERO };
         pauses.len() <= self.pauses_max
     }
 
@@ -159,6 +161,7 @@ impl Consumer {
             log: Arc::default(),
             pauses: Arc::default(),
             pauses_max: usize::MAX,
+            pauses_take_time: false,
             fraction: 1.0,
             passed: Arc::default(),
         };

@@ -161,6 +161,8 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("marker_delete", (Index("PRIMARY"), 0)),
         ("marker_page", (Index("PRIMARY"), 2)),
         ("purge_limit", (Any, 1)),
+        ("cutoff_record", (Any, 2)),
+        ("cutoff_select", (Index("PRIMARY"), 0)),
         ("packet_limit", (Any, 0)),
         ("marker_purge", (Index("PRIMARY"), 0)),
         ("doubt_depart", (Any, 0)),

@@ -1,0 +1,140 @@
+//! Whether a consumer makes progress, for readiness checks.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// A consumer is stalled when its deliveries have failed for this long and none was completed in between.
+const FAILING_FOR: Duration = Duration::from_secs(20);
+/// A consumer is also stalled when it has worked for this long without completing a delivery.
+const BUSY_FOR: Duration = Duration::from_secs(40);
+/// A waiting delivery is retried at least once a minute. When nothing fails for longer, another process has completed it.
+const FORGET_AFTER: Duration = Duration::from_secs(70);
+/// Longer errors are cut.
+const ERROR_BYTES_MAX: usize = 300;
+
+/// A handle on the progress of one running consumer. Clones share the state.
+#[derive(Clone, Debug, Default)]
+pub struct Progress(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// Since when batches have been running without a break, and without completing a delivery.
+    busy_since: Option<Instant>,
+    /// The failures since a delivery was last completed.
+    failing: Option<Failing>,
+}
+
+#[derive(Debug)]
+struct Failing {
+    first: Instant,
+    last: Instant,
+    error: String,
+}
+
+impl Progress {
+    /// Why the consumer makes no progress although messages wait; `None` while it makes progress or has nothing to do.
+    pub fn stall(&self) -> Option<String> {
+        let state = self.state();
+        let busy = state.busy_since.map(|since| since.elapsed()).filter(|busy| *busy >= BUSY_FOR);
+        let failing = state.failing.as_ref().filter(|failing| {
+            busy.is_some()
+                || failing.last - failing.first >= FAILING_FOR && failing.last.elapsed() < FORGET_AFTER
+        });
+        let (span, reason) = match failing {
+            Some(Failing { first, error, .. }) => {
+                (first.elapsed().max(busy.unwrap_or_default()), error.as_str())
+            }
+            None => (busy?, "a handler, the database or the broker does not return"),
+        };
+        Some(format!("no progress for {} s while messages wait: {reason}", span.as_secs()))
+    }
+
+    /// A batch begins.
+    pub(super) fn began(&self) {
+        self.state().busy_since.get_or_insert_with(Instant::now);
+    }
+
+    /// A batch has ended. It `completed` a delivery or not, and other batches are still `running` or not.
+    pub(super) fn ended(&self, completed: bool, running: bool) {
+        let mut state = self.state();
+        if completed {
+            state.failing = None;
+        }
+        if completed || state.failing.is_none() || !running {
+            state.busy_since = running.then(Instant::now);
+        }
+    }
+
+    /// A delivery failed and waits for another try.
+    pub(super) fn failed(&self, error: &str) {
+        let (mut state, last) = (self.state(), Instant::now());
+        // An outage keeps a batch running, and its tries may be minutes apart.
+        let busy = state.busy_since.is_some_and(|since| since.elapsed() >= BUSY_FOR);
+        let earlier = state.failing.take().filter(|failing| busy || last - failing.last < FORGET_AFTER);
+        let error = error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace(char::is_control, " ");
+        state.failing = Some(Failing { first: earlier.map_or(last, |failing| failing.first), last, error });
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    /// A batch in which a delivery fails and is parked.
+    fn fail(progress: &Progress) {
+        progress.began();
+        progress.failed("no such\ntable");
+        progress.ended(false, false);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_consumer_that_keeps_failing_is_stalled_until_it_completes_a_delivery() {
+        let progress = Progress::default();
+        fail(&progress);
+        advance(FAILING_FOR).await;
+        assert_eq!(progress.stall(), None, "another process may have applied the delivery");
+
+        fail(&progress);
+        assert_eq!(progress.stall().unwrap(), "no progress for 20 s while messages wait: no such table");
+
+        progress.ended(true, false);
+        assert_eq!(progress.stall(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stall_ends_when_no_failing_delivery_comes_back() {
+        let progress = Progress::default();
+        fail(&progress);
+        advance(FAILING_FOR).await;
+        fail(&progress);
+
+        advance(FORGET_AFTER).await;
+        assert_eq!(progress.stall(), None);
+        fail(&progress);
+        assert_eq!(progress.stall(), None, "a new failure starts anew");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_batch_that_never_ends_stalls_a_consumer_unless_others_complete() {
+        let progress = Progress::default();
+        advance(BUSY_FOR).await;
+        progress.began();
+        assert_eq!(progress.stall(), None, "idle time does not count");
+
+        advance(BUSY_FOR).await;
+        assert!(progress.stall().unwrap().contains("does not return"));
+        progress.failed("the store is unavailable");
+        assert!(progress.stall().unwrap().ends_with("40 s while messages wait: the store is unavailable"));
+
+        progress.ended(true, true);
+        assert_eq!(progress.stall(), None);
+    }
+}

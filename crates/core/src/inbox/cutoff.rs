@@ -1,0 +1,83 @@
+//! The cut-off of a marker purge. For an event that is older than the cut-off, a missing marker no longer proves that the
+//! event is new, so an operator decides whether it is applied.
+
+use std::time::Duration;
+
+use crate::delivery::Message;
+use crate::value::Timestamp;
+
+/// Why a delivery from before the cut-off is not applied. Commands recognize such dead deliveries by this text.
+pub const REASON: &str = "the event is older than the cut-off of a marker purge, so it may have been applied before: \
+     run `consign dead discard` if it was, or `consign dead requeue --force` to apply it";
+
+/// When an operator released the message, in microseconds since the Unix epoch.
+const RELEASED: &str = "consign-released-micros";
+
+/// True when the message may be a duplicate whose marker was purged. `cutoff` is the time since the Unix epoch.
+///
+/// A message without a time never is. A released message counts as new from its release on.
+pub fn precedes(message: &Message, cutoff: Duration) -> bool {
+    let released = || {
+        let (_, micros) = message.headers.iter().find(|(name, _)| name == RELEASED)?;
+        micros.parse().ok().map(Duration::from_micros)
+    };
+    event_time(message).is_some_and(|time| time < cutoff) && released().is_none_or(|time| time < cutoff)
+}
+
+/// Notes in the message that an operator decided at `now`, since the Unix epoch, to apply it. The note is a header because
+/// headers stay with the message through later retries.
+pub fn release(message: &mut Message, now: Duration) {
+    message.headers.retain(|(name, _)| name != RELEASED);
+    message.headers.push((RELEASED.into(), now.as_micros().to_string()));
+}
+
+/// When the event was created, since the Unix epoch, by its CloudEvents attribute `time`. The epoch itself and earlier times
+/// are what producers write for "not set".
+pub fn event_time(message: &Message) -> Option<Duration> {
+    // As the bindings for AMQP (in two ways), RocketMQ and Kafka, and HTTP spell the attribute.
+    const NAMES: [&str; 4] = ["cloudEvents:time", "cloudEvents_time", "ce_time", "ce-time"];
+    let is_time = |name: &str| NAMES.iter().any(|known| name.eq_ignore_ascii_case(known));
+    let (_, time) = message.headers.iter().find(|(name, _)| is_time(name))?;
+    Timestamp::parse(time).ok()?.since_unix_epoch().filter(|time| !time.is_zero())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// 2026-01-01T00:00:00Z.
+    const CUTOFF: Duration = Duration::from_hours(490_896);
+
+    fn with(name: &str, time: &str) -> Message {
+        Message { headers: vec![(name.into(), time.into())], ..Message::default() }
+    }
+
+    #[test]
+    fn only_a_message_with_a_valid_time_before_the_cutoff_precedes_it() {
+        for (name, time, expected) in [
+            ("cloudEvents:time", "2025-12-31T23:59:59.999999Z", true),
+            ("cloudEvents:time", "2026-01-01T00:00:00Z", false),
+            ("cloudEvents_time", "2026-01-01T07:59:59+08:00", true),
+            ("CE_time", "2025-01-01T00:00:00Z", true),
+            ("ce_time", "2025-12-31T23:00:00-01:00", false),
+            ("ce-time", "2025-01-01T00:00:00Z", true),
+            ("time", "2025-01-01T00:00:00Z", false),
+            ("ce_time", "yesterday", false),
+            ("ce_time", "0001-01-01T00:00:00Z", false),
+            ("ce_time", "1970-01-01T00:00:00Z", false),
+        ] {
+            assert_eq!(precedes(&with(name, time), CUTOFF), expected, "{name}: {time}");
+        }
+    }
+
+    #[test]
+    fn a_release_lasts_until_a_later_purge_passes_it() {
+        let mut message = with("ce_time", "2025-01-01T00:00:00Z");
+        let later = CUTOFF + Duration::from_micros(1);
+
+        release(&mut message, CUTOFF);
+        assert_eq!((precedes(&message, CUTOFF), precedes(&message, later)), (false, true));
+        release(&mut message, later);
+        assert!(!precedes(&message, later));
+    }
+}

@@ -1,0 +1,115 @@
+//! The cut-off of marker purges, for each consumer.
+//!
+//! A consumer does not read the cut-off for every batch: it trusts a reading for [`TRUSTED_FOR`]. A purge commits the cut-off and
+//! then waits longer than that before it deletes a marker. So when an INSERT finds a purged marker missing, every reading that is
+//! still trusted afterwards began after the cut-off was committed.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_core::delivery::Message;
+use consign_core::event::Headers;
+use consign_core::inbox::cutoff::{event_time, precedes, release};
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::database::{Database, Purpose};
+use crate::session::{Session, query};
+use crate::settling::count;
+use crate::sql::{CUTOFF_RECORD, CUTOFF_SELECT, TRANSACTION_NOW};
+use crate::unit::UnitError;
+
+/// How long a consumer uses a reading. Purges of released versions wait for this value, so it must never grow.
+const TRUSTED_FOR: Duration = Duration::from_millis(250);
+/// How long a purge waits; the margin is for clocks that run at different rates.
+const PURGE_WAITS: Duration = Duration::from_millis(300);
+
+/// The latest reading of each consumer's cut-off. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Cutoffs(Arc<Mutex<HashMap<String, Reading>>>);
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reading {
+    began: Instant,
+    pub(super) cutoff: Option<Duration>,
+}
+
+impl Cutoffs {
+    /// The latest reading, while it is trusted.
+    pub(super) fn trusted(&self, consumer: &str) -> Option<Reading> {
+        let readings = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        readings.get(consumer).copied().filter(|reading| reading.began.elapsed() < TRUSTED_FOR)
+    }
+
+    /// Reads the cut-off and keeps the reading. The session must not read from an older snapshot.
+    pub(super) async fn read(
+        self,
+        session: &mut Session<'_>,
+        consumer: String,
+    ) -> Result<Option<Duration>, UnitError> {
+        let began = Instant::now();
+        let cutoff = select(session, &consumer).await?;
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(consumer, Reading { began, cutoff });
+        Ok(cutoff)
+    }
+}
+
+/// A database without the table has no cut-off. Consumers without guards run without the table.
+async fn select(session: &mut Session<'_>, consumer: &str) -> Result<Option<Duration>, UnitError> {
+    let row = query(&session.own(CUTOFF_SELECT)).bind(consumer).fetch_optional(session).await;
+    match row.map_err(UnitError::from) {
+        Ok(None) => Ok(None),
+        Ok(Some(row)) => Ok(row.get::<Option<i64>>(0)?.map(|micros| Duration::from_micros(count(micros)))),
+        Err(error) if matches!(error.meaning(), StoreError::Schema(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Records the cut-off of these consumers, and returns when their markers may be deleted.
+pub(super) async fn announce(
+    database: &Database,
+    consumers: Vec<String>,
+    cutoff_micros: i64,
+) -> Result<(), StoreError> {
+    let unit = database.transact(Purpose::General, move |session| {
+        async move {
+            for consumer in consumers {
+                query(&session.own(CUTOFF_RECORD))
+                    .bind(consumer)
+                    .bind(cutoff_micros)
+                    .execute(session)
+                    .await?;
+            }
+            Ok(())
+        }
+        .boxed()
+    });
+    match unit.await {
+        Ok(()) => tokio::time::sleep(PURGE_WAITS).await,
+        Err(StoreError::Schema(reason)) => tracing::warn!(
+            reason,
+            "cannot record the purge's cut-off in consign_progress, so consumers will apply old events again: run `consign \
+             migrate`, or grant SELECT, INSERT and UPDATE on that table"
+        ),
+        Err(error) => return Err(error),
+    }
+    Ok(())
+}
+
+/// Adds a release to the headers of a message that an operator sends back to its consumer, if the cut-off would stop it.
+pub(super) async fn add_release(
+    session: &mut Session<'_>,
+    consumer: &str,
+    headers: &mut Headers,
+) -> Result<(), UnitError> {
+    let mut message = Message { headers: headers.clone(), ..Message::default() };
+    if event_time(&message).is_some()
+        && select(session, consumer).await?.is_some_and(|cutoff| precedes(&message, cutoff))
+    {
+        let now = query(&session.own(TRANSACTION_NOW)).fetch_one(session).await?.get(0)?;
+        release(&mut message, Duration::from_micros(count(now)));
+        *headers = message.headers;
+    }
+    Ok(())
+}
