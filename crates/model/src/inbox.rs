@@ -21,11 +21,13 @@
 //! | `Acknowledge`, `AckAfterCommit` | `Committed::ack`: only core makes an `AckPermit`, after a commit |
 //! | `LoseChannel`, `ReceiptOfItsChannel` | the receipt owns its channel's incarnation: `ReceiptLost` on any other |
 //! | `Crash`, `CrashInCommit` | the process dies; an open transaction is rolled back, one in COMMIT is or is not |
+//! | `RecordCutoff`, `Purge`, `CutoffBeforeDelete` | `cutoff::announce`, then `marker_purge.sql`; every event is older than the cut-off |
+//! | `HoldOld`, `CutoffAfterMarker` | `check_cutoff` in `unit.rs`, after the marker is inserted: rolled back, and recorded as dead |
 //! | `Copy` | the relay publishes again; a new event id around the same operation is the same here |
 //!
 //! What is left out: consumers of other names (their markers have other keys, they share nothing); batches (each delivery
-//! comes to what it would have come to alone, which property tests of the engine check); guards, parked deliveries, and
-//! the purge of markers.
+//! comes to what it would have come to alone, which property tests of the engine check); guards and parked deliveries;
+//! whose fault a refusal is.
 
 mod state;
 mod step;
@@ -64,10 +66,14 @@ pub enum Guard {
     FilterIsAHint,
     /// A receipt acknowledges on its own channel only.
     ReceiptOfItsChannel,
+    /// A purge records its cut-off before it deletes a marker.
+    CutoffBeforeDelete,
+    /// The cut-off is read after the marker is inserted.
+    CutoffAfterMarker,
 }
 
 impl Guard {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::MarkerInTransaction,
         Self::ChangeInTransaction,
         Self::UniqueKey,
@@ -80,6 +86,8 @@ impl Guard {
         Self::UnansweredCommitIsNotAcked,
         Self::FilterIsAHint,
         Self::ReceiptOfItsChannel,
+        Self::CutoffBeforeDelete,
+        Self::CutoffAfterMarker,
     ];
 }
 
@@ -120,6 +128,7 @@ impl Model for Inbox {
             queue,
             workers: [Worker::default(); 2],
             keys: [Key::default(); 2],
+            cutoff: false,
             left: self.bounds.faults,
             broken: None,
         }]
@@ -153,6 +162,14 @@ impl Model for Inbox {
             ),
         ];
         properties.extend(situations());
+        if self.bounds.faults.purges > 0 {
+            properties.push(Property::sometimes(
+                "a duplicate finds its marker purged",
+                |_, state: &State| {
+                    state.workers.iter().any(|worker| worker.has_mark() && state.keys[worker.key].purged)
+                },
+            ));
+        }
         properties
     }
 }

@@ -31,7 +31,7 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     };
     if extent == Extent::Test {
         add(lease_steps("lease-steps", LEASE_TEST));
-        add(inbox(1, INBOX_TEST));
+        add(inbox("inbox", 1, INBOX_TEST));
         for (id, on_dead) in [("chain-block", OnDead::Block), ("chain-skip", OnDead::Skip)] {
             let bounds = chain_bounds(on_dead, false, CHAIN_SLOW);
             add(chain(id, chain::Bounds { events: 2, ..bounds }));
@@ -42,7 +42,8 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     add(lease_steps("lease-steps", LEASE_ONE));
     add(lease_steps("lease-hands", LEASE_HANDS));
     add(lease_steps("lease-pair", if full { LEASE_PAIR_FULL } else { LEASE_PAIR }));
-    add(inbox(2, if full { INBOX_FULL } else { INBOX }));
+    add(inbox("inbox", 2, if full { INBOX_FULL } else { INBOX }));
+    add(inbox("inbox-purge", 1, INBOX_PURGE));
     let chain_faults = if full { CHAIN_FULL } else { CHAIN };
     let unshared_faults = if full { CHAIN } else { CHAIN_UNSHARED };
     add(chain("chain-block", chain_bounds(OnDead::Block, true, chain_faults)));
@@ -69,7 +70,7 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
         add(mutant("lease", format!("{guard:?}"), &Lease { bounds, removed: Some(guard) }));
     }
     for guard in inbox::Guard::ALL {
-        let bounds = inbox::Bounds { keys: 1, faults: INBOX, symmetry: false };
+        let bounds = inbox::Bounds { keys: 1, faults: INBOX_PURGE, symmetry: false };
         add(mutant("inbox", format!("{guard:?}"), &Inbox { bounds, removed: Some(guard) }));
     }
     for guard in chain::Guard::ALL {
@@ -159,15 +160,18 @@ fn lease_json(bounds: &lease::Bounds) -> serde_json::Value {
     })
 }
 
-const INBOX: inbox::Faults = inbox::Faults { crashes: 2, unanswered: 1, copies: 1, channels: 1, refusals: 1 };
+const INBOX: inbox::Faults =
+    inbox::Faults { crashes: 2, unanswered: 1, copies: 1, channels: 1, refusals: 1, purges: 0 };
+
+const INBOX_PURGE: inbox::Faults = inbox::Faults { purges: 1, ..INBOX };
 
 const INBOX_TEST: inbox::Faults =
-    inbox::Faults { crashes: 1, unanswered: 1, copies: 1, channels: 0, refusals: 1 };
+    inbox::Faults { crashes: 1, unanswered: 1, copies: 1, channels: 0, refusals: 1, purges: 1 };
 
 const INBOX_FULL: inbox::Faults =
-    inbox::Faults { crashes: 2, unanswered: 2, copies: 1, channels: 1, refusals: 1 };
+    inbox::Faults { crashes: 2, unanswered: 2, copies: 1, channels: 1, refusals: 1, purges: 0 };
 
-fn inbox(keys: usize, faults: inbox::Faults) -> ModelReport {
+fn inbox(id: &'static str, keys: usize, faults: inbox::Faults) -> ModelReport {
     // Two keys can be exchanged when both are in use.
     let bounds = inbox::Bounds { keys, faults, symmetry: keys == 2 };
     let told = json!({
@@ -179,8 +183,9 @@ fn inbox(keys: usize, faults: inbox::Faults) -> ModelReport {
         "further_copies": faults.copies,
         "lost_channels": faults.channels,
         "refusals": faults.refusals,
+        "purges": faults.purges,
     });
-    let report = every_state("inbox", told, &Inbox { bounds, removed: None });
+    let report = every_state(id, told, &Inbox { bounds, removed: None });
     with_trace(report, &Inbox { bounds: inbox::Bounds { symmetry: false, ..bounds }, removed: None })
 }
 

@@ -44,5 +44,6 @@ store_guards! {
     ProgressLock "progress-lock" "The progress of an aggregate is locked when it is read.",
     UnparkLease "unpark-lease" "A parked delivery is removed only under its own lease.",
     StepWaitsHere "step-waits-here" "A step is not overdue while one before it waits for its next try.",
+    PurgeRecordsCutoff "purge-records-cutoff" "A purge records its cut-off before it deletes a marker.",
     ParkEndsLease "park-ends-lease" "Parking a delivery again ends the lease on it.",
 }

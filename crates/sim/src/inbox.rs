@@ -4,6 +4,7 @@
 //! - [`options`]: what a seed decides. [`facts`]: what messages say, and the consumer that reads them.
 //! - [`deliveries`]: the queue and the dead letters. [`store`], [`transaction`], [`tables`], [`locks`]: the database.
 //! - [`around`]: what a process gives its worker. [`shared`]: the schedule.
+//! - [`purge`]: purges of markers. [`rejections`]: statements that fail like an outage.
 //! - [`check`]: invariants. [`situations`]: what is worth meeting.
 
 mod around;
@@ -15,6 +16,8 @@ mod feed;
 pub mod locks;
 pub mod options;
 mod process;
+pub mod purge;
+pub mod rejections;
 pub mod shared;
 pub mod situations;
 pub mod store;

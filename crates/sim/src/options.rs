@@ -92,6 +92,9 @@ faults! {
     GoneDestinations "gone-destinations" "One of two destinations never comes back, while the other one works.",
     RefusedStatuses "refused-statuses" "The store refuses to mark some events SENT or DEAD, until somebody mends the table.",
     BrokenHandlers "broken-handlers" "What every handler needs is missing for a while, such as a column: all deliveries are refused alike.",
+    MisleadingErrors "misleading-errors" "The statement of some messages always fails with the code of an outage, a schema error or a deadlock.",
+    FullTables "full-tables" "Every handler's statement fails for a while with the code of an outage, and the connection works.",
+    MarkerPurges "marker-purges" "An operator purges markers, and old events arrive again.",
     OldRelays "old-relays" "Beside owners run relays of a release that knows no lease on an outbox.",
     EarlySweeps "early-sweeps" "In ordered mode the database's clock jumps by a lease right before a sweep, which takes rows from living relays.",
 }
@@ -108,6 +111,7 @@ impl Faults {
         const OF_ENDINGS: u64 = 0x656e_6469_6e67;
         const OF_TABLES: u64 = 0x7461_626c_6573;
         const OF_HANDLERS: u64 = 0x6861_6e64_6c65;
+        const OF_ERRORS: u64 = 0x6572_726f_7273;
         const OF_RELEASES: u64 = 0x7265_6c65_6173;
         const OF_SWEEPS: u64 = 0x7377_6565_7073;
         if draw.chance(3) {
@@ -121,6 +125,10 @@ impl Faults {
         faults.0[Fault::GoneDestinations as usize] = Seeded::new(seed ^ OF_ENDINGS).chance(30);
         faults.0[Fault::RefusedStatuses as usize] = Seeded::new(seed ^ OF_TABLES).chance(5);
         faults.0[Fault::BrokenHandlers as usize] = Seeded::new(seed ^ OF_HANDLERS).chance(15);
+        let mut apart = Seeded::new(seed ^ OF_ERRORS);
+        for fault in [Fault::MisleadingErrors, Fault::FullTables, Fault::MarkerPurges] {
+            faults.0[fault as usize] = apart.chance(12);
+        }
         faults.0[Fault::OldRelays as usize] = Seeded::new(seed ^ OF_RELEASES).chance(10);
         faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
         faults

@@ -52,6 +52,8 @@ pub struct Worker {
     pub content: usize,
     /// The channel it came on is still there.
     pub connected: bool,
+    /// Its transaction has read the cut-off of a purge.
+    pub saw_cutoff: bool,
 }
 
 impl Worker {
@@ -71,6 +73,8 @@ impl Worker {
 pub struct Key {
     /// The content of its marker.
     pub marker: Option<usize>,
+    /// Its marker was purged.
+    pub purged: bool,
     /// Effects by content.
     pub effects: [u8; 2],
     /// Conflicts recorded, by content.
@@ -82,12 +86,13 @@ pub struct Key {
 impl Key {
     /// Whether marker and effects agree.
     pub fn is_whole(&self) -> bool {
-        (0..2).all(|content| (self.marker == Some(content)) == (self.effects[content] > 0))
+        self.purged || (0..2).all(|content| (self.marker == Some(content)) == (self.effects[content] > 0))
     }
 
     /// Whether what became of a content is committed.
     pub fn decided(&self, content: usize) -> bool {
-        self.marker == Some(content) || self.dead[content] || self.marker.is_some() && self.conflicts[content]
+        let applied = self.marker == Some(content) || self.purged && self.effects[content] > 0;
+        applied || self.dead[content] || (self.marker.is_some() || self.purged) && self.conflicts[content]
     }
 }
 
@@ -104,6 +109,8 @@ pub struct Faults {
     pub channels: u8,
     /// The handler refuses.
     pub refusals: u8,
+    /// A marker is purged.
+    pub purges: u8,
 }
 
 /// A property that a step broke.
@@ -123,6 +130,8 @@ pub struct State {
     pub workers: [Worker; 2],
     /// The database.
     pub keys: [Key; 2],
+    /// A purge has recorded its cut-off.
+    pub cutoff: bool,
     /// Faults still to come.
     pub left: Faults,
     /// What the last step broke.

@@ -20,6 +20,8 @@ pub enum Action {
     Change { process: usize },
     /// The handler refuses.
     Refuse { process: usize },
+    /// The event is older than the cut-off: the transaction is rolled back.
+    HoldOld { process: usize },
     /// The transaction is rolled back for the database's sake.
     RollBack { process: usize },
     /// It sends COMMIT.
@@ -48,6 +50,10 @@ pub enum Action {
     CrashInCommit { process: usize },
     /// The relay publishes once more.
     Copy { key: usize, content: usize },
+    /// A purge records its cut-off.
+    RecordCutoff,
+    /// A purge deletes a marker.
+    Purge { key: usize },
 }
 
 impl Inbox {
@@ -55,7 +61,15 @@ impl Inbox {
         if state.broken.is_some() {
             return;
         }
+        let purges = state.left.purges > 0;
+        if purges && !state.cutoff {
+            actions.push(Action::RecordCutoff);
+        }
         for key in 0..self.bounds.keys {
+            let announced = state.cutoff || self.lacks(Guard::CutoffBeforeDelete);
+            if purges && announced && state.keys[key].marker.is_some() {
+                actions.push(Action::Purge { key });
+            }
             for content in 0..2 {
                 if state.left.copies > 0 {
                     actions.push(Action::Copy { key, content });
@@ -105,6 +119,7 @@ impl Inbox {
                     actions.push(Action::Mark { process });
                 }
             }
+            Phase::Marked if worker.saw_cutoff => actions.push(Action::HoldOld { process }),
             Phase::Marked => {
                 actions.push(Action::Change { process });
                 if state.left.refusals > 0 {
@@ -151,7 +166,9 @@ impl Inbox {
         match action {
             Action::Take { process, key, content } => {
                 next.queue[key][content] -= 1;
-                next.workers[process] = Worker { phase: Phase::Got, key, content, connected: true };
+                let saw_cutoff = next.cutoff && self.lacks(Guard::CutoffAfterMarker);
+                next.workers[process] =
+                    Worker { phase: Phase::Got, key, content, connected: true, saw_cutoff };
             }
             Action::Look { process } => self.look(&mut next, process, Phase::Begun),
             Action::Believe { process } => {
@@ -168,6 +185,12 @@ impl Inbox {
             Action::Refuse { process } => {
                 next.left.refusals -= 1;
                 next.workers[process].phase = Phase::Refused;
+            }
+            Action::HoldOld { process } => next.workers[process].phase = Phase::Refused,
+            Action::RecordCutoff => next.cutoff = true,
+            Action::Purge { key } => {
+                next.left.purges -= 1;
+                (next.keys[key].marker, next.keys[key].purged) = (None, true);
             }
             Action::RollBack { process } => next.workers[process].phase = Phase::Got,
             Action::SendCommit { process } => next.workers[process].phase = Phase::Committing,
@@ -230,6 +253,7 @@ impl Inbox {
             return;
         }
         worker.phase = Phase::Marked;
+        worker.saw_cutoff |= next.cutoff && !self.lacks(Guard::CutoffAfterMarker);
         if self.lacks(Guard::MarkerInTransaction) {
             key.marker = Some(worker.content);
         }

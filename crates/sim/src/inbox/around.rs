@@ -189,8 +189,9 @@ impl RepeatFilter for SimFilter {
         let mut state = self.shared.state();
         for operation in operations {
             let key = place(&operation.consumer, &operation.key);
-            if !state.tables.markers.contains_key(&key) {
-                let fact = state.fact_of_operation(operation);
+            let fact = state.fact_of_operation(operation);
+            let purged = fact.is_some_and(|fact| state.purges.purged.contains(&state.facts[fact].order));
+            if !state.tables.markers.contains_key(&key) && !purged {
                 state.book.violate("I23", fact, "the filter was told of what is not committed".into());
             }
             state.filter.insert(key, operation.comparison.text());

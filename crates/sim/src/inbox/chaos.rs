@@ -37,6 +37,8 @@ impl Consumers {
             state.broken_until = state.book.now.plus(span);
             state.broken_how = state.draw.below(3);
         }
+        state.fill_table();
+        state.purge_markers();
         match kind {
             0 | 1 if alive && state.strikes(Fault::ConsumerCrashes, 100) => {
                 drop(state);
@@ -104,6 +106,7 @@ impl Consumers {
         let mut state = self.shared.state();
         state.faults = Faults::NONE;
         (state.read_only_until, state.broken_until) = (Monotonic::default(), Monotonic::default());
+        state.rejections.full_until = Monotonic::default();
         let now = state.book.now;
         for process in &mut state.processes {
             process.stalled_until = process.stalled_until.min(now);

@@ -19,6 +19,8 @@ impl State {
             for entry in &open.entries {
                 let last = self.streams.entry(entry.stream).or_default();
                 *last = entry.version.max(*last);
+                self.purges.applied_at.insert(entry.order, self.book.now);
+                self.book.met.meet_if(self.rejections.first.contains_key(&entry.order), Met::OutageOutlasted);
             }
             self.note("commits", None, number as u64);
         }
@@ -49,6 +51,7 @@ impl State {
                 "order {} has an effect without its marker",
                 entry.order
             );
+            self.check_not_purged(entry.order);
             let before = self.tables.entries.get(&entry.order).map_or(0, Vec::len);
             require!(self.book, "I17", None, before == 0, "order {} has a second effect", entry.order);
         }
@@ -134,7 +137,13 @@ impl State {
     /// True when something newer was applied, and the guard skips what is older.
     fn stale(&self, fact: &Fact) -> bool {
         let last = self.streams.get(&fact.stream).copied().unwrap_or(0);
-        self.rule == Rule::ApplyIfNewer && last >= fact.version
+        let skips = match self.rule {
+            Rule::Unguarded => false,
+            Rule::ApplyIfNewer => true,
+            // Every earlier version has a marker, which decides first, unless it was purged.
+            Rule::Sequential => self.purges.purged.contains(&fact.order),
+        };
+        skips && last >= fact.version
     }
 
     /// I10: only what was refused, or waited too long, is put aside.
@@ -153,8 +162,14 @@ impl State {
         // What is parked changes while the process still has the delivery in its hands.
         let overdue = self.overdue.contains(&(self.running_process(), number));
         let early = self.early.contains(&number) && overdue;
-        let other = fact.undecodable || self.conflicting(fact) || early;
-        let guilty = (refused && spent && others) || other;
+        let old = self.purges.precedes(fact.order);
+        let other = fact.undecodable || self.conflicting(fact) || early || old;
+        let rejected = self.rejections.first.contains_key(&fact.order);
+        let guilty = ((refused || rejected) && spent && others) || other;
+        self.book.met.meet_if(self.purges.purged.contains(&fact.order), Met::PurgedDuplicateHeld);
+        if !refused && !other {
+            self.check_outage_is_disproved(number);
+        }
         require!(self.book, "I10", Some(number), guilty, "put aside for no reason: {:?}", self.facts[number]);
     }
 
@@ -215,12 +230,13 @@ impl State {
         }
         for (order, entries) in &self.tables.entries {
             let marker = place(CONSUMER, &format!("order:{order}:paid"));
-            if entries.len() != 1 || !self.tables.markers.contains_key(&marker) {
+            let marked = self.tables.markers.contains_key(&marker) || self.purges.purged.contains(order);
+            if entries.len() != 1 || !marked {
                 let what = format!("order {order} has {} effects", entries.len());
                 self.book.violate("I17", None, what);
             }
         }
-        if self.tables.entries.len() != self.tables.markers.len() {
+        if self.tables.entries.len() != self.tables.markers.len() + self.purges.purged.len() {
             self.book.violate("I16", None, "there are other markers than effects".into());
         }
     }

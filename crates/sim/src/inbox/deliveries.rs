@@ -160,6 +160,7 @@ pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimRece
     carried.deliveries += 1;
     state.book.met.meet_if(before > 0 && copy < latest, Met::ReorderedOnRedelivery);
     let mut message = state.facts[fact].message(fact);
+    state.date(fact, &mut message);
     message.redelivered = before > 0;
     if state.deliveries.counts {
         message.delivery_count = before + 1;

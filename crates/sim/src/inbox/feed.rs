@@ -24,6 +24,7 @@ impl Consumers {
     /// Lets everything be sent, and the processes start.
     pub(super) fn feed(&mut self) {
         let mut state = self.shared.state();
+        state.purges.dated = state.faults.may(Fault::MarkerPurges);
         for user in 1..=self.options.users {
             if state.faults.may(Fault::LateAccounts) && state.strikes(Fault::LateAccounts, 50) {
                 let delay = state.span(LATEST_MILLIS);
@@ -96,6 +97,9 @@ fn make_odd(state: &mut State, mut fact: Fact) -> Fact {
             1 => fact.amount = AMOUNT_MAX + 1,
             _ => fact.user = NOBODY,
         }
+    }
+    if state.strikes(Fault::MisleadingErrors, 25) {
+        state.rejections.poisoned.insert(fact.order);
     }
     fact
 }

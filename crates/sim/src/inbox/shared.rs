@@ -18,6 +18,8 @@ use crate::trace::Actor;
 
 use super::deliveries::Deliveries;
 use super::facts::{Fact, Rule};
+use super::purge::Purges;
+use super::rejections::Rejections;
 use super::tables::{Broken, Tables};
 
 /// Something that is to happen.
@@ -142,6 +144,8 @@ pub struct State {
     pub broken_until: Monotonic,
     /// What the database says then.
     pub broken_how: u64,
+    pub rejections: Rejections,
+    pub purges: Purges,
     /// The last version applied to each stream.
     pub streams: BTreeMap<i64, i64>,
     /// What the filter of repeats remembers: contents by key.
@@ -190,6 +194,8 @@ impl State {
             first_had: BTreeMap::new(),
             broken_until: start,
             broken_how: 0,
+            rejections: Rejections::default(),
+            purges: Purges::default(),
             streams: BTreeMap::new(),
             filter: BTreeMap::new(),
             applied_by: Vec::new(),

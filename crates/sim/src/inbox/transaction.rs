@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use consign_core::declared::Statement;
 use consign_core::guard::Progress;
@@ -30,6 +31,8 @@ pub struct SimTransaction {
     shared: Shared,
     number: usize,
     ended: bool,
+    /// The database rejected a statement, and nothing else.
+    rejected: bool,
 }
 
 /// What became of a COMMIT, and what its client hears.
@@ -57,7 +60,7 @@ impl SimTransaction {
             state.serials.resize(number + 1, 0);
         }
         drop(state);
-        Self { shared: shared.clone(), number, ended: false }
+        Self { shared: shared.clone(), number, ended: false, rejected: false }
     }
 
     /// A statement reaches the server, or something goes wrong with it.
@@ -178,19 +181,20 @@ impl SimTransaction {
         }
         let [order, user, amount, stream, version] = numbers;
         let mut state = self.shared.state();
+        if let Some(error) = state.rejection(order) {
+            self.rejected = true;
+            return Err(error);
+        }
         if state.book.now < state.broken_until {
             state.refused_orders.push(order);
-            let missing = || "unknown column amount".to_owned();
-            return match state.broken_how {
-                0 => Err(StoreError::Schema(missing())),
-                1 => Err(StoreError::Data(missing())),
-                _ => Ok(0),
-            };
+            let missing = StoreError::Data("unknown column amount".into());
+            return if state.broken_how == 1 { Err(missing) } else { Ok(0) };
         }
         if amount > AMOUNT_MAX {
             state.refused_orders.push(order);
             return Err(StoreError::Data(format!("amount of order {order} is out of range")));
         }
+        state.rejections.accepted_at = state.book.now;
         let entry = Entry { order, user, amount, stream, version };
         state.tables.transaction(self.number).entries.push(entry);
         Ok(1)
@@ -388,6 +392,15 @@ impl InboxTransaction for SimTransaction {
         } else {
             Err(unknown_statement(sql))
         }
+    }
+
+    async fn only_statement_failed(&mut self) -> bool {
+        self.rejected && self.statement(false).await.is_ok()
+    }
+
+    async fn purge_cutoff(&mut self, _: &str) -> Result<Option<Duration>, StoreError> {
+        self.statement(false).await?;
+        Ok(self.shared.state().purges.cutoff())
     }
 
     async fn commit(mut self) -> Result<(), CommitError> {
