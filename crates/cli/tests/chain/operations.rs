@@ -7,6 +7,7 @@ mod dead;
 mod effects;
 mod neighbours;
 mod purge;
+mod readiness;
 mod reconcile;
 mod replay;
 pub mod site;

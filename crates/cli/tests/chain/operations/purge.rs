@@ -13,6 +13,7 @@ use crate::post::{must, run};
 
 on_both! {
     markers_are_purged_beyond_the_horizon_and_refused_within_it
+    restored_events_from_before_a_purge_wait_for_an_operator
     what_to_purge_and_how_old_must_be_said
     an_interrupted_purge_stops_between_two_batches_and_says_how_far_it_came
     old_sent_rows_are_counted_first_and_purged_then
@@ -81,6 +82,33 @@ async fn markers_are_purged_beyond_the_horizon_and_refused_within_it(site: Site)
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 2).await;
     drain(everything).await;
     assert_eq!(site.points(7).await, 100);
+}
+
+async fn restored_events_from_before_a_purge_wait_for_an_operator(site: Site) {
+    const POINTS: &str = "SELECT points FROM points_account WHERE user_id = 7";
+    site.history(20).await;
+    let everything = site.start();
+    site.pay("before", 101, 7, 1).await;
+    site.until(POINTS, 201).await;
+    assert_eq!(site.json(&["purge", "--markers", "--older-than", "40d", "--yes"])["purged"], 20);
+
+    site.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id LIKE 'e-%'").await;
+    site.pay("after", 102, 7, 1).await;
+
+    site.until("SELECT COUNT(*) FROM consign_dead_delivery", 20).await;
+    site.until(POINTS, 202).await;
+    assert_eq!(site.json(&["status"])["inbox"]["dead_deliveries"], 20);
+    let one = format!("delivery:{}", site.number("SELECT MIN(id) FROM consign_dead_delivery").await);
+    for choice in [&[one.as_str()][..], &["--all", "--yes"], &["--reason", "marker purge"]] {
+        let refused = site.call(&[&["dead", "requeue"], choice].concat());
+        assert!(refused.code == 2 && refused.stderr.contains("--force"), "{choice:?}: {}", refused.stderr);
+    }
+    must(&["dead", "requeue", &one, "--force"], &site.config);
+    site.until(POINTS, 212).await;
+    must(&["dead", "discard", "--reason", "marker purge"], &site.config);
+    drain(everything).await;
+    assert_eq!(site.number("SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL").await, 0);
+    assert_eq!(site.points(7).await, 212);
 }
 
 async fn what_to_purge_and_how_old_must_be_said(site: Site) {
