@@ -41,6 +41,8 @@
 //! application has it as its source: after a deadlock, a lock that was waited for in vain or a lost connection the delivery
 //! stays in hand and is tried again, and no attempt counts. Anything else refuses the delivery, and so do a row that is not
 //! there and a value that the database does not take. Turning an error into text for [`HandlerError::Refused`] hides which it was.
+//! Any other error that the database answers with, even one with the code of an outage, counts against the message once other
+//! messages of its type are applied afterwards.
 //!
 //! **More than a function.** [`Keyed::handle`] takes a closure that captures things, gets the whole message, and answers with a
 //! boxed future. There the transaction is consign's: [`inner`](consign_store::Transaction::inner) gives what is inside, and

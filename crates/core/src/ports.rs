@@ -29,7 +29,8 @@ pub enum StoreError {
     /// A table, column or privilege is missing or has the wrong type, or a setting of the server does not let consign write.
     #[error("the database is not set up for consign: {0}")]
     Schema(String),
-    /// A value was refused: too long for its column, out of range, not valid JSON.
+    /// A value was refused: too long for its column, out of range, not valid JSON. So is any other error that the database
+    /// sent and that is not known to concern the server, the schema or a lock.
     #[error("the store refused a value: {0}")]
     Data(String),
     /// A statement changed another number of rows than it must; the transaction was rolled back.

@@ -52,9 +52,12 @@ impl Health {
         };
     }
 
-    /// Makes the process unready while this consumer makes no progress although messages wait.
-    pub fn watch(&self, part: String, consumer: Arc<MeasuredConsumer>) {
-        lock(&self.consumers).insert(part, consumer);
+    /// Makes the process unready while this consumer makes no progress although messages wait. Returns the observer, for the
+    /// consumer's runtime.
+    pub fn watch(&self, consumer: &str, observer: MeasuredConsumer) -> Arc<MeasuredConsumer> {
+        let observer = Arc::new(observer);
+        lock(&self.consumers).insert(format!("consumer {consumer}"), Arc::clone(&observer));
+        observer
     }
 
     /// Whether the process has begun its work.

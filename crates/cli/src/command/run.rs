@@ -223,14 +223,12 @@ async fn serve(
         let sources = queues::open(config, broker, inbox.store(), clock, &shutdown, &mut sharing).await?;
         for (consumer, source) in sources {
             let name = consumer.consumer.name().to_owned();
-            let observer = Arc::new(MeasuredConsumer::new(&dashboard.registry, &name));
-            dashboard.health.watch(format!("consumer {name}"), Arc::clone(&observer));
             let runtime = ConsumerRuntime {
                 inbox: Arc::clone(&inbox),
                 consumer: Arc::new(consumer.interpreter()),
                 dead_letters: Arc::new(dead_letters(consumer, broker.destinations())?),
                 filter: Arc::clone(&filter),
-                observer,
+                observer: dashboard.health.watch(&name, MeasuredConsumer::new(&dashboard.registry, &name)),
                 settings: settings(config, consumer),
                 clock,
             };

@@ -37,8 +37,7 @@ impl<D: Backend> Inbox<D> {
     }
 
     /// Parks a dead delivery for its consumer, due now and with all its attempts. The consumer applies it even if
-    /// its event is older than the cut-off of a marker purge. `false` when there is no such
-    /// delivery, or somebody dealt with it before.
+    /// its event is older than the cut-off of a marker purge. `false` when there is no such delivery, or it was resolved before.
     ///
     /// # Errors
     /// [`StoreError::Data`]: the record holds a part of the message only. Otherwise the server cannot be reached, or

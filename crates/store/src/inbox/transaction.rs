@@ -52,7 +52,7 @@ pub(crate) struct Open {
     failed: Option<StoreError>,
     /// A savepoint stands that is gone when somebody else ends the transaction.
     watched: bool,
-    /// The database answered a statement with an error that is no lock wait.
+    /// The database has answered a statement with an error, and the last such error is no lock wait.
     rejected: AtomicBool,
     prepared: Arc<Prepared>,
     /// To look at the table afresh after it did not fit.
@@ -192,8 +192,9 @@ impl Open {
     }
 
     fn note_rejection(&self, error: &(dyn Error + 'static)) {
-        let rejected = met::answer(error).is_some_and(|answer| !failure::is_lock_wait(answer));
-        self.rejected.fetch_or(rejected, Ordering::Relaxed);
+        if let Some(answer) = met::answer(error) {
+            self.rejected.store(!failure::is_lock_wait(answer), Ordering::Relaxed);
+        }
     }
 
     async fn only_statement_failed(&mut self) -> bool {
