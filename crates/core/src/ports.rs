@@ -29,7 +29,8 @@ pub enum StoreError {
     /// A table, column or privilege is missing or has the wrong type, or a setting of the server does not let consign write.
     #[error("the database is not set up for consign: {0}")]
     Schema(String),
-    /// A value was refused: too long for its column, out of range, not valid JSON.
+    /// A value was refused: too long for its column, out of range, not valid JSON. So is any other error that the database
+    /// sent and that is not known to concern the server, the schema or a lock.
     #[error("the store refused a value: {0}")]
     Data(String),
     /// A statement changed another number of rows than it must; the transaction was rolled back.
@@ -243,6 +244,23 @@ pub trait InboxTransaction: Send + Sized {
     /// such a one among its sources, is [`StoreError::Data`]: it speaks against the message.
     fn meaning(&self, error: &(dyn Error + 'static)) -> StoreError {
         StoreError::Data(error.to_string())
+    }
+
+    /// Called after a handler failed with an error other than [`StoreError::Data`]. True when the database rejected the
+    /// handler's statement and nothing else: it answered, the error is no lock wait, and the transaction is still open. The
+    /// message may then be the cause, whatever the error's code says. The caller rolls back afterwards.
+    fn only_statement_failed(&mut self) -> impl Future<Output = bool> + Send {
+        async { false }
+    }
+
+    /// The time since the Unix epoch before which markers of this consumer may have been purged; `None` when none were. Called
+    /// after the markers were inserted, it covers every purge that had deleted one of them.
+    fn purge_cutoff(
+        &mut self,
+        consumer: &str,
+    ) -> impl Future<Output = Result<Option<Duration>, StoreError>> + Send {
+        let _ = consumer;
+        async { Ok(None) }
     }
 
     /// Commits.

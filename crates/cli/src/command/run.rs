@@ -229,7 +229,7 @@ async fn serve(
                 consumer: Arc::new(consumer.interpreter()),
                 dead_letters: Arc::new(dead_letters(consumer, broker.destinations())?),
                 filter: Arc::clone(&filter),
-                observer: Arc::new(MeasuredConsumer::new(&dashboard.registry, &name)),
+                observer: dashboard.health.watch(&name, MeasuredConsumer::new(&dashboard.registry, &name)),
                 settings: settings(config, consumer),
                 clock,
             };
