@@ -9,6 +9,8 @@ use std::time::Duration;
 use consign_core::declared::nearest_name;
 use consign_core::finding::Finding;
 
+use consign_store::mapping::Identifier;
+
 use super::exposed;
 use super::problem::{Place, Problem};
 use super::secret::Secret;
@@ -190,16 +192,17 @@ impl<'a> Checker<'a> {
 
     /// A table or column name, safe to put into SQL.
     pub fn identifier(&mut self, key: &str, name: &str, kind: Named) {
-        let parts: Vec<&str> = name.split('.').collect();
-        let dots = match kind {
-            Named::Table => 1,
-            Named::Column => 0,
+        let parsed = match kind {
+            Named::Table => Identifier::table(name),
+            Named::Column => Identifier::column(name),
         };
-        if parts.len() <= dots + 1 && parts.iter().all(|part| is_identifier(part)) {
+        if parsed.is_ok() {
             return;
         }
         let dot = match kind {
-            Named::Table => ", with at most one dot between schema and table",
+            Named::Table => {
+                ", with at most one dot between schema and table; put a name with a dot or a hyphen of its own in backticks"
+            }
             Named::Column => "",
         };
         self.refuse(
@@ -324,12 +327,4 @@ pub enum Named {
     /// A table, which may stand behind its schema and a dot.
     Table,
     Column,
-}
-
-fn is_identifier(part: &str) -> bool {
-    let mut characters = part.chars();
-    characters.next().is_some_and(|first| first.is_ascii_alphabetic() || first == '_')
-        && characters
-            .all(|character| character.is_ascii_alphanumeric() || character == '_' || character == '$')
-        && part.len() <= 64
 }

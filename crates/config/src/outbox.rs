@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_store::ids::{IdSettings, UuidBytes};
-use consign_store::mapping::{InvalidStatuses, Statuses};
+use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
 
 use super::checker::{Checker, Named};
@@ -89,7 +89,10 @@ pub fn outboxes(
         checker.name(&format!("{key}.name"), &outbox.name, 64);
         checker.identifier(&format!("{key}.table"), &outbox.table, Named::Table);
         columns(checker, &key, &outbox.columns, &OUTBOX_COLUMNS);
-        let same = |other: &OutboxConfig| other.table == outbox.table && other.database == outbox.database;
+        let same = |other: &OutboxConfig| {
+            Identifier::table(&other.table) == Identifier::table(&outbox.table)
+                && other.database == outbox.database
+        };
         if outboxes[..index].iter().any(same) {
             let table = &outbox.table;
             checker.refuse(

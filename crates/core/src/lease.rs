@@ -84,7 +84,14 @@ impl ClaimRequest {
 
     /// The claim on `event`, whose row now counts `attempt` attempts and was created `age` ago.
     pub fn claim(&self, event: Event, attempt: u32, age: Duration) -> Claim {
-        Claim { event: Arc::new(event), attempt, age, suspect: false, lease: self.lease() }
+        Claim {
+            event: Arc::new(event),
+            attempt,
+            age,
+            delay: Duration::ZERO,
+            suspect: false,
+            lease: self.lease(),
+        }
     }
 
     /// A row that was claimed but cannot become an event: it is settled DEAD with the reason.
@@ -138,7 +145,10 @@ impl ClaimRequest {
 pub struct Claim {
     pub(crate) event: Arc<Event>,
     pub(crate) attempt: u32,
+    /// The time since the event first became due.
     pub(crate) age: Duration,
+    /// The time before that, since its creation.
+    delay: Duration,
     pub(crate) suspect: bool,
     pub(crate) lease: Lease,
 }
@@ -148,6 +158,14 @@ impl Claim {
     /// so that a row which kills relays takes only itself to DEAD.
     pub fn suspected(mut self) -> Self {
         self.suspect = true;
+        self
+    }
+
+    /// Records that the producer scheduled the event for `delay` after its creation. The retry policy does not count that time.
+    pub fn delayed(mut self, delay: Duration) -> Self {
+        let age = self.age();
+        self.delay = delay.min(age);
+        self.age = age.saturating_sub(delay);
         self
     }
 
@@ -193,6 +211,11 @@ impl Claim {
 
     /// How old the row was at its claim, by the database's clock.
     pub const fn age(&self) -> Duration {
+        self.age.saturating_add(self.delay)
+    }
+
+    /// How long ago the event first became due: the age that the retry policy counts.
+    pub const fn since_due(&self) -> Duration {
         self.age
     }
 }

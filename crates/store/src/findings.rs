@@ -14,15 +14,22 @@ use crate::mapping::{
 #[cfg(feature = "mysql")]
 use crate::mysql;
 use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT, PENDING_INDEX};
-use crate::session::Session;
+use crate::session::{Query, Row, Session};
 #[cfg(feature = "sqlite")]
 use crate::sqlite;
 use crate::trouble;
 use crate::unit::UnitError;
 
+pub(crate) mod changing;
+mod headers;
 pub(crate) mod ids;
+pub(crate) mod names;
+mod repeated;
 pub(crate) mod untaken;
 pub(crate) mod words;
+
+/// The warnings that a relay logs at its start: the table's definition breaks something that relays assume.
+pub(crate) const ASSUMPTIONS: [&str; 2] = ["outbox-key", "outbox-column-changes"];
 
 const MIGRATE: &str = "run `consign migrate`";
 /// For a column of a type that the application needs.
@@ -56,9 +63,11 @@ async fn outbox_findings(
     mapping: &OutboxMapping,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
+    let dotted = names::dotted(session, table).await?;
     let Some(shape) = look::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
-        let text = "there is no such table";
-        return Ok(vec![Finding::error("outbox-table-missing", table.as_str(), text, MIGRATE)]);
+        let missing =
+            || Finding::error("outbox-table-missing", table.as_str(), "there is no such table", MIGRATE);
+        return Ok(vec![dotted.unwrap_or_else(missing)]);
     };
     let is_view = look::is_view(session, table).await?;
     let lacking = shape.missing(&OUTBOX_REQUIRED);
@@ -70,7 +79,7 @@ async fn outbox_findings(
             remedy(&lacking, is_view),
         )]);
     }
-    let mut findings = Vec::new();
+    let mut findings = Vec::from_iter(dotted);
     findings.extend(match ids::read(session.dialect(), mapping, &shape) {
         Ok((_, finding)) => finding,
         Err(finding) => Some(finding),
@@ -88,8 +97,10 @@ async fn outbox_findings(
         ));
     }
     // A view has the indexes of the table behind it: the plan of the claim tells whether they serve.
+    let index = index_on(session, mapping, &PENDING_INDEX).await?;
     if !is_view {
-        findings.push(match index_on(session, mapping, &PENDING_INDEX).await? {
+        findings.extend(repeated::key(session, mapping, &shape).await?);
+        findings.push(match index {
             Some(_) => Finding::fine("outbox-index", table.as_str(), "the index of pending rows is there"),
             None => Finding::error(
                 "outbox-index",
@@ -99,10 +110,14 @@ async fn outbox_findings(
             ),
         });
     }
+    findings.extend(changing::columns(session, mapping, &shape).await?);
+    findings.extend(headers::unreadable(session, mapping, &shape).await?);
     findings.extend(trouble::findings(session, mapping, &shape).await?);
     findings.extend(match session {
         #[cfg(feature = "mysql")]
-        Session::MySql(connection) => mysql::findings::outbox(connection, mapping, &shape).await?,
+        Session::MySql(connection) => {
+            mysql::findings::outbox(connection, mapping, &shape, index.is_some()).await?
+        }
         #[cfg(feature = "sqlite")]
         Session::Sqlite(connection) => sqlite::findings::outbox(connection, mapping, &shape).await?,
     });
@@ -136,6 +151,14 @@ async fn rows(
     Ok(untaken.into_iter().map(|rows| rows.finding).collect())
 }
 
+/// The rows of a statement that samples the outbox; none when the server gives up on it, which `outbox-rows` reports.
+async fn sampled(session: &mut Session<'_>, select: Query) -> Result<Vec<Row>, UnitError> {
+    match select.fetch_all(session).await.map_err(UnitError::from) {
+        Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(Vec::new()),
+        rows => rows,
+    }
+}
+
 /// What to do about columns that every outbox has. No migration can invent the application's own content.
 pub(crate) fn remedy(lacking: &[&str], is_view: bool) -> String {
     let content: Vec<&str> =
@@ -151,7 +174,7 @@ async fn inbox_findings(
     mapping: &MarkerMapping,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
-    let mut findings = Vec::new();
+    let mut findings = Vec::from_iter(names::dotted(session, table).await?);
     if let Some(shape) = look::shape(session, MarkerMapping::TABLE, mapping.names()).await? {
         let optional = shape.missing(&MARKER_OPTIONAL);
         if !optional.is_empty() {

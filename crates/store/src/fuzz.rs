@@ -17,18 +17,16 @@ fn sql_identifiers() {
             assert!(column.is_err(), "{text:?} is no table, so no column either");
             return;
         };
-        assert_eq!(column.is_ok(), name.schema().is_none());
+        assert!(column.is_err() || name.schema().is_none());
         for quote in ['`', '"'] {
             let quoted = name.quoted(quote);
-            let mut parts = quoted.split('.');
-            let mut next = || parts.next().and_then(|part| part.strip_prefix(quote)?.strip_suffix(quote));
-            if let Some(schema) = name.schema() {
-                assert_eq!(next(), Some(schema));
-            }
-            assert_eq!(next(), Some(name.local()));
-            assert_eq!(next(), None);
-            let inside = [name.schema().unwrap_or_default(), name.local()].concat();
-            assert!(!inside.contains([quote, '\\', '.', '\0', '\n']), "{quoted:?} ends early");
+            let wanted = match name.schema() {
+                Some(schema) => vec!["", schema, ".", name.local(), ""],
+                None => vec!["", name.local(), ""],
+            };
+            assert_eq!(quoted.split(quote).collect::<Vec<_>>(), wanted, "{quoted:?} ends early");
+            assert!(!quoted.contains(['\\', '\0', '\n']), "{quoted:?}");
+            assert_eq!(Identifier::table(&quoted).as_ref(), Ok(&name));
         }
     });
 }

@@ -3,13 +3,27 @@
 use consign_core::event::Headers;
 use consign_core::json::Json;
 
+/// What producers write for "no headers" besides JSON: an empty text, PHP's `serialize` of an empty array and of null, and
+/// Python's `str(None)`. Also an empty map that was encoded twice, when it stands in a JSON string.
+const EMPTY: [&str; 7] = ["", "a:0:{}", "N;", "None", "null", "[]", "{}"];
+
+fn is_empty(text: &[u8]) -> bool {
+    EMPTY.iter().any(|empty| text.trim_ascii().eq_ignore_ascii_case(empty.as_bytes()))
+}
+
 /// Reads headers. Scalars become their text, nested values their canonical JSON, null is left out.
 ///
 /// # Errors
-/// The text is not a JSON object; says why.
+/// The text is neither a JSON object nor a usual spelling of an empty one; says why.
 pub fn read(text: &[u8]) -> Result<Headers, String> {
+    if is_empty(text) {
+        return Ok(Headers::new());
+    }
     match Json::parse(text).map_err(|error| error.to_string())? {
         Json::Null => Ok(Headers::new()),
+        // PHP encodes an empty map as an array.
+        Json::Array(items) if items.is_empty() => Ok(Headers::new()),
+        Json::Text(inner) if is_empty(inner.as_bytes()) => Ok(Headers::new()),
         Json::Object(entries) => Ok(entries
             .into_iter()
             .filter_map(|(name, value)| match value {
@@ -65,6 +79,17 @@ mod tests {
         let twice = vec![("a".to_owned(), "1".to_owned()), ("a".to_owned(), "2".to_owned())];
 
         assert_eq!(write(&twice), Err("a".to_owned()));
+    }
+
+    #[test]
+    fn usual_spellings_of_no_headers_are_accepted() {
+        for text in ["", " \n", "[]", "[ ]", "{}", "NULL", "\"\"", "\"[]\"", "\"{}\"", "a:0:{}", "N;", "None"]
+        {
+            assert_eq!(read(text.as_bytes()), Ok(Headers::new()), "{text:?}");
+        }
+        for text in ["[[]]", "\"a\"", "0", "a:1:{s:1:\"a\";i:1;}", r#""{\"a\":1}""#] {
+            assert!(read(text.as_bytes()).is_err(), "{text:?} may hold headers, which must not be dropped");
+        }
     }
 
     #[test]

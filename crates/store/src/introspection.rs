@@ -7,6 +7,9 @@ use crate::ids::{IdKind, UuidBytes};
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub(crate) mod look;
 
+/// consign's own column that saves a producer's delay: `settle_retry.sql`.
+pub(crate) const DELAY_COLUMN: &str = "consign_delay";
+
 /// The kind of a column, as far as it matters here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColumnKind {
@@ -93,11 +96,24 @@ impl TableShape {
         self.columns.get(column)
     }
 
-    /// The contract's columns that exist, and the word for ids that are no text, for rendering.
+    /// The contract's columns that exist, and the words for ids that are not text and for saved delays, for rendering.
     pub fn present(&self) -> BTreeSet<String> {
         let kind = self.column("event_id").and_then(|id| IdKind::of(id, UuidBytes::default()));
         let word = kind.and_then(IdKind::word).map(str::to_owned);
-        self.columns.keys().cloned().chain(word).collect()
+        let delay = self.saves_delays().then(|| "delay".to_owned());
+        self.columns.keys().cloned().chain(word).chain(delay).collect()
+    }
+
+    /// Whether an event's age can exclude the delay that its producer asked for. Only `last_outcome` shows whether
+    /// `available_at` is still the producer's value.
+    pub(crate) fn saves_delays(&self) -> bool {
+        let is_date = |name| {
+            self.column(name).is_some_and(|date| matches!(date.kind, ColumnKind::DateTime | ColumnKind::Text))
+        };
+        self.others.contains_key(DELAY_COLUMN)
+            && self.has("last_outcome")
+            && is_date("created_at")
+            && is_date("available_at")
     }
 
     /// Those of `wanted` that do not exist.
@@ -113,6 +129,7 @@ pub(crate) struct Index {
     pub(crate) unique: bool,
     /// Whether it covers only some rows.
     pub(crate) partial: bool,
+    pub(crate) fulltext: bool,
     /// Its columns in order.
     pub(crate) parts: Vec<IndexPart>,
 }

@@ -91,6 +91,6 @@ pub use crate::{
     inbox::{Inbox, Transaction},
     ordered::OrderedOutbox,
     outbox::{Outbox, exclusive::ExclusiveOutbox},
-    schema::{PayloadColumn, Schema},
+    schema::{Migration, PayloadColumn, Rebuilds, Schema, Step},
     transaction::markers::TransactionMarkers,
 };

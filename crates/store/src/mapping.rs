@@ -18,7 +18,8 @@ pub use statuses::{InvalidStatus, InvalidStatuses, STATUSES, Statuses};
 const PART_MAX: usize = 64;
 
 /// A table or column name from a config, safe to put into SQL: letters, digits, `_` and `$`, not starting with a
-/// digit, at most 64 characters, and for tables optionally `schema.table`.
+/// digit, at most 64 characters, and for tables optionally `schema.table`. A part of a table's name that stands in backticks
+/// or double quotes may also contain `.` and `-`, and start with a digit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Identifier(String);
 
@@ -51,11 +52,19 @@ impl Identifier {
     /// # Errors
     /// The text is not an identifier, or two of them around one dot.
     pub fn table(text: &str) -> Result<Self, InvalidName> {
-        let parts = text.split('.').collect::<Vec<_>>();
-        if parts.len() > 2 || !parts.iter().all(|part| is_name(part)) {
-            return Err(InvalidName::Malformed { name: text.into() });
-        }
-        Ok(Self(text.into()))
+        let (schema, local) = parts(text).ok_or_else(|| InvalidName::Malformed { name: text.into() })?;
+        Ok(Self::joined(schema, local))
+    }
+
+    /// Quotes only the parts that need it, so that equal names are equal texts.
+    pub(crate) fn joined(schema: Option<&str>, local: &str) -> Self {
+        let spelled = |part: &str| if is_name(part) { part.to_owned() } else { format!("`{part}`") };
+        Self(schema.into_iter().chain([local]).map(spelled).collect::<Vec<_>>().join("."))
+    }
+
+    /// For `schema.table`, the table in the current database whose own name contains that dot.
+    pub(crate) fn literal(&self) -> Option<Self> {
+        self.schema().and_then(|_| Self::table(&format!("`{self}`")).ok())
     }
 
     /// Validates a column's name.
@@ -67,27 +76,31 @@ impl Identifier {
         if name.0.contains('.') {
             return Err(InvalidName::DottedColumn { name: name.0 });
         }
+        if !is_name(text) {
+            return Err(InvalidName::Malformed { name: text.into() });
+        }
         Ok(name)
     }
 
-    /// The name as configured, unquoted.
+    /// The name as a config spells it: in backticks only where a part needs them.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// The schema in front of the dot, if there is one.
     pub fn schema(&self) -> Option<&str> {
-        self.0.split_once('.').map(|(schema, _)| schema)
+        parts(&self.0).and_then(|(schema, _)| schema)
     }
 
     /// The name without its schema.
     pub fn local(&self) -> &str {
-        self.0.split_once('.').map_or(self.0.as_str(), |(_, name)| name)
+        parts(&self.0).map_or(self.0.as_str(), |(_, local)| local)
     }
 
     /// The name in `quote` characters, each part on its own. A validated name holds no quote character.
     pub fn quoted(&self, quote: char) -> String {
-        self.0.split('.').map(|part| format!("{quote}{part}{quote}")).collect::<Vec<_>>().join(".")
+        let parts = self.schema().into_iter().chain([self.local()]);
+        parts.map(|part| format!("{quote}{part}{quote}")).collect::<Vec<_>>().join(".")
     }
 }
 
@@ -95,6 +108,27 @@ impl fmt::Display for Identifier {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.0)
     }
+}
+
+/// The schema and the table, without their quotes; `None` for a text that is not a table's name.
+fn parts(text: &str) -> Option<(Option<&str>, &str)> {
+    let (first, rest) = first_part(text)?;
+    if rest.is_empty() {
+        return Some((None, first));
+    }
+    let (second, rest) = first_part(rest.strip_prefix('.')?)?;
+    rest.is_empty().then_some((Some(first), second))
+}
+
+/// The first part of a name, and the text that follows it.
+fn first_part(text: &str) -> Option<(&str, &str)> {
+    let Some(quote) = text.chars().next().filter(|first| matches!(first, '`' | '"')) else {
+        let (part, rest) = text.split_at(text.find('.').unwrap_or(text.len()));
+        return is_name(part).then_some((part, rest));
+    };
+    let (part, rest) = text[1..].split_once(quote)?;
+    let allowed = |next: char| next.is_ascii_alphanumeric() || "_$.-".contains(next);
+    ((1..=PART_MAX).contains(&part.len()) && part.chars().all(allowed)).then_some((part, rest))
 }
 
 fn is_name(part: &str) -> bool {
@@ -346,6 +380,9 @@ fn rename(
     if actual.0.contains('.') {
         return Err(InvalidName::DottedColumn { name: actual.0 });
     }
+    if !is_name(&actual.0) {
+        return Err(InvalidName::Malformed { name: actual.0 });
+    }
     match names.identifiers.get_mut(column) {
         Some(name) if column != table => {
             *name = actual;
@@ -373,6 +410,23 @@ mod tests {
         }
         for text in ["outbox", "Outbox", "consign_outbox_body", "shop.outbox", "_a$1", &long[..64]] {
             assert_eq!(Identifier::table(text).unwrap().as_str(), text);
+        }
+    }
+
+    #[test]
+    fn a_quoted_part_may_contain_dots_and_hyphens() {
+        for (text, spelled, sql) in [
+            ("`cap.published`", "`cap.published`", "`cap.published`"),
+            ("shop.\"cap.published\"", "shop.`cap.published`", "`shop`.`cap.published`"),
+            ("`my-shop`.`outbox`", "`my-shop`.outbox", "`my-shop`.`outbox`"),
+            ("`outbox`", "outbox", "`outbox`"),
+        ] {
+            let name = Identifier::table(text).unwrap();
+            assert_eq!((name.as_str(), name.quoted('`').as_str()), (spelled, sql));
+            assert!(Identifier::column(text).is_err(), "{text}");
+        }
+        for text in ["``", "`a", "`a`b", "`a``b`", "`a\"b`", "`a b`", "`a`.`b`.`c`", "`a`.", "\"a`"] {
+            assert!(Identifier::table(text).is_err(), "{text:?} was accepted");
         }
     }
 

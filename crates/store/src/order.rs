@@ -154,6 +154,15 @@ pub(crate) fn index_word(shape: &TableShape) -> Option<&'static str> {
     (other || text && short).then_some(word)
 }
 
+/// Whether that index has room for `aggregate_type`. A key of `InnoDB` has at most 3,072 bytes, and 4 for each character.
+pub(crate) fn index_holds_type(shape: &TableShape) -> bool {
+    const CHARACTERS_MAX: u64 = 3072 / 4;
+    // No number or date is longer, and neither is a text column that the migration adds.
+    const OTHER: u64 = 64;
+    let length = |name: &&str| shape.column(name).and_then(|column| column.length).unwrap_or(OTHER);
+    index_columns(shape).iter().chain(&["aggregate_type"]).map(length).sum::<u64>() <= CHARACTERS_MAX
+}
+
 /// Blocked aggregates told at most.
 pub const BLOCKED_MAX: u32 = 100;
 

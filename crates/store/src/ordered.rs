@@ -17,6 +17,7 @@ use crate::kept::Kept;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::order::{OrderSettings, index_columns};
 use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
 use crate::session::Session;
 use crate::sql::{
     ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE,
@@ -111,10 +112,10 @@ impl<D: Backend> OrderedOutbox<D> {
     }
 
     async fn texts(&self) -> Result<Arc<Texts>, StoreError> {
-        let shape = self.outbox.shape().await?;
+        let prepared = self.outbox.prepared().await?;
         let (mapping, settings) = (self.outbox.mapping().clone(), self.shared.settings);
         let reading = self.outbox.store().read(move |session| {
-            async move { Texts::read(session, &mapping, &shape, settings).await }.boxed()
+            async move { Texts::read(session, &mapping, &prepared, settings).await }.boxed()
         });
         self.shared.texts.get(reading).await
     }
@@ -155,10 +156,11 @@ impl Texts {
     async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
-        shape: &TableShape,
+        prepared: &Prepared,
         settings: OrderSettings,
     ) -> Result<Self, UnitError> {
-        let dialect = session.dialect();
+        let (dialect, shape) = (session.dialect(), &prepared.shape);
+        let repeats = prepared.repeated_ids.is_some();
         let mut names = mapping.names().clone();
         let index = aggregate_index(session, mapping, shape).await?;
         let page = if index.is_some() { ORDERED_PAGE } else { ORDERED_SCAN };
@@ -168,16 +170,17 @@ impl Texts {
         }
         let text = |shared| Text::with_words(dialect, page, &names, shape, settings.words(shape, shared));
         let mut present = shape.present();
-        let words = settings.words(shape, false).into_iter().chain([("chain", true)]);
+        let words = settings.words(shape, false).into_iter().chain([("chain", true), ("repeats", repeats)]);
         present.extend(taken(words));
         let rendering = dialect.rendering().names(&names).present(&present);
-        let list = |file| ListText::new(dialect, file, &names, shape);
+        let list = |file| ListText::with_words(dialect, file, &names, shape, prepared.update_words());
         Ok(Self {
             page: text(false),
             page_shared: text(true),
             chains: if !indexed {
                 ChainTexts::Scanned(ListText::rendered(dialect, &rendering, ORDERED_SCAN))
-            } else if has_lateral(session).await? {
+            } else if !repeats && has_lateral(session).await? {
+                // This statement finds the rows of a chain by their ids, which must be unique.
                 ChainTexts::Together(ListText::rendered(dialect, &rendering, ORDERED_CHAINS))
             } else {
                 ChainTexts::Each(RowsText::rendered(dialect, &rendering, ORDERED_CHAIN))

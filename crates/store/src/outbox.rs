@@ -33,6 +33,7 @@ pub(crate) mod exclusive;
 mod list;
 mod ownership;
 pub(crate) mod prepared;
+pub(crate) mod repeated;
 mod replay;
 mod retention;
 mod settle;
@@ -123,8 +124,8 @@ impl<D: Backend> Outbox<D> {
         findings::outbox(self.store(), self.mapping()).await
     }
 
-    /// What keeps events from going out, or slows them all down: the errors among [`Outbox::findings`], and all that is said about
-    /// rows.
+    /// What keeps events from going out, or slows them all down: the errors among [`Outbox::findings`], all that is said about
+    /// rows, and the assumptions that the table's definition breaks.
     ///
     /// # Errors
     /// The database cannot be reached.
@@ -132,7 +133,10 @@ impl<D: Backend> Outbox<D> {
         let mut findings = self.findings().await?;
         findings.retain(|finding| match finding.severity {
             Severity::Error => true,
-            Severity::Warning => findings::untaken::CODES.contains(&finding.code),
+            Severity::Warning => {
+                findings::untaken::CODES.contains(&finding.code)
+                    || findings::ASSUMPTIONS.contains(&finding.code)
+            }
             Severity::Fine => false,
         });
         Ok(findings)

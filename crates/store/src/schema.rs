@@ -8,12 +8,13 @@ use futures_util::FutureExt;
 use crate::database::{Backend, Database};
 use crate::dialect::Dialect;
 use crate::findings::remedy;
+use crate::introspection::DELAY_COLUMN;
 use crate::introspection::look::{self, index_on, own_columns};
 use crate::mapping::{
     ComparisonColumn, Identifier, MARKER_OPTIONAL, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED,
     OutboxMapping,
 };
-use crate::order::index_word;
+use crate::order::{index_holds_type, index_word};
 use crate::ordered::aggregate_index;
 use crate::outbox::attempts::INLINE_COLUMNS;
 use crate::outbox::prepared::ROOM_COLUMN;
@@ -29,6 +30,12 @@ use crate::sql::{
 };
 use crate::text::taken;
 use crate::unit::{UnitError, shielded};
+
+mod notes;
+mod steps;
+
+use steps::Server;
+pub use steps::{Migration, Rebuilds, Step};
 
 /// The columns of the index that claims and sweeps read.
 pub(crate) const PENDING_INDEX: [&str; 3] = ["status", "available_at", "event_id"];
@@ -174,20 +181,36 @@ impl<D: Backend> Schema<D> {
     /// # Errors
     /// The database cannot be reached, or a table lacks a column that consign cannot add.
     pub async fn plan(&self) -> Result<Vec<String>, StoreError> {
+        Ok(self.migration().await?.steps.into_iter().map(|step| step.statement).collect())
+    }
+
+    /// The same statements, with what an operator should know before they run. Changes nothing.
+    ///
+    /// # Errors
+    /// As [`Schema::plan`].
+    pub async fn migration(&self) -> Result<Migration, StoreError> {
         let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
-        database.read(move |session| async move { tables.missing(session).await }.boxed()).await
+        database.read(move |session| async move { tables.migration(session).await }.boxed()).await
     }
 
     /// Creates and extends what is missing, one migration at a time per database; gives the statements that ran.
-    /// The tables stay usable: columns are added as nullable ones. May be repeated.
+    /// Columns are added as nullable ones, and online where the server can; a rebuild is logged before it starts. May be repeated.
     ///
     /// # Errors
     /// As [`Schema::plan`], or a statement failed: those before it stay, except in SQLite, which then changes nothing.
     pub async fn apply(&self) -> Result<Vec<String>, StoreError> {
+        self.apply_with(Rebuilds::Allowed).await
+    }
+
+    /// The same, with a decision about statements that rebuild a table or block writes to it.
+    ///
+    /// # Errors
+    /// As [`Schema::apply`], or such a statement is needed and refused.
+    pub async fn apply_with(&self, rebuilds: Rebuilds) -> Result<Vec<String>, StoreError> {
         let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
         shielded(async move {
             let mut connection = database.dedicated().await?;
-            let result = tables.migrate(&mut connection.session()).await;
+            let result = tables.migrate(&mut connection.session(), rebuilds).await;
             // Closing releases the lock as well, and rolls back what a failed migration left open.
             connection.close().await;
             result.map_err(|error| database.judge(&error))
@@ -198,15 +221,33 @@ impl<D: Backend> Schema<D> {
 }
 
 impl Tables {
-    async fn migrate(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
+    async fn migrate(&self, session: &mut Session<'_>, rebuilds: Rebuilds) -> Result<Vec<String>, UnitError> {
         session.lock_schema().await?;
-        let statements = self.missing(session).await?;
-        for statement in &statements {
-            // Rendered from this crate's files with validated names.
-            session.run(statement.as_str()).await?;
-        }
+        let steps = self.migration(session).await?.steps;
+        let statements = steps::run(session, steps, rebuilds).await?;
         session.unlock_schema().await?;
         Ok(statements)
+    }
+
+    async fn migration(&self, session: &mut Session<'_>) -> Result<Migration, UnitError> {
+        let statements = self.missing(session).await?;
+        let (mut migration, server) = (Migration::default(), Server::read(session).await?);
+        if let Some(mapping) = &self.outbox {
+            let mapped = *mapping != OutboxMapping::default();
+            migration
+                .notes
+                .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
+        }
+        if let Some(mapping) = &self.markers {
+            let mapped = *mapping != MarkerMapping::default();
+            migration
+                .notes
+                .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
+        }
+        for statement in statements {
+            migration.steps.push(steps::plan(session, server, statement).await?);
+        }
+        Ok(migration)
     }
 
     async fn missing(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
@@ -259,21 +300,22 @@ impl Tables {
         &self,
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
-    ) -> Result<Option<String>, UnitError> {
-        let dialect = session.dialect();
+    ) -> Result<Vec<String>, UnitError> {
+        let (dialect, server) = (session.dialect(), Server::read(session).await?);
         let mut names = with_index_names(dialect, mapping);
         let Some(shape) = look::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let words = [
                 ("longblob", self.payload == PayloadColumn::LongBlob),
                 ("ordered", self.ordered),
                 ("long_words", mapping.statuses().longest() > STATUS_LENGTH),
+                ("all_visible", !server.invisible_columns),
             ];
-            return Ok(Some(render(dialect, CREATE_OUTBOX_EVENT, &names, &taken(words).collect())));
+            return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &taken(words).collect())]);
         };
         let (table, lacking) = (mapping.table(), shape.missing(&OUTBOX_REQUIRED));
         let is_view = look::is_view(session, table).await?;
         if is_view && lacking.is_empty() {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         if is_view || lacking.iter().any(|column| OUTBOX_CONTENT.contains(column)) {
             let (columns, remedy) = (lacking.join(", "), remedy(&lacking, is_view));
@@ -290,17 +332,21 @@ impl Tables {
             _ => None,
         };
         present.extend(index.map(str::to_owned));
+        let visible = !server.mariadb && !shape.missing(&["available_at", "created_at"]).is_empty();
+        present.extend(taken([("untyped", !index_holds_type(&shape)), ("visible", visible)]));
         // Not added to a table with rows, see the file.
         present.insert("sequence".into());
-        // SQLite has no invisible columns, and does without consign's own.
-        let own = [&INLINE_COLUMNS[..], &[ROOM_COLUMN]].concat();
-        let is_there = |column: &&str| dialect == Dialect::Sqlite || shape.others.contains_key(*column);
-        present.extend(own.iter().copied().filter(is_there).map(str::to_owned));
-        let mut wanted = OUTBOX_OPTIONAL.iter().chain(&own).chain(&["idx_pending"]);
-        let complete =
-            index.is_none() && lacking.is_empty() && wanted.all(|&column| present.contains(column));
-        if complete {
-            return Ok(None);
+        // A visible column breaks statements without a column list. So where columns cannot be invisible, the table does without
+        // consign's own, and gets the one for delays only together with others.
+        let gains_columns =
+            !lacking.is_empty() || OUTBOX_OPTIONAL.iter().any(|&column| !present.contains(column));
+        let own = [&INLINE_COLUMNS[..], &[ROOM_COLUMN, DELAY_COLUMN]].concat();
+        let is_wanted = |column: &str| server.invisible_columns || column == DELAY_COLUMN && gains_columns;
+        let is_done = |column: &&str| !is_wanted(column) || shape.others.contains_key(*column);
+        present.extend(own.iter().copied().filter(is_done).map(str::to_owned));
+        let mut wanted = own.iter().chain(&["idx_pending"]);
+        if index.is_none() && !gains_columns && wanted.all(|&column| present.contains(column)) {
+            return Ok(Vec::new());
         }
         let indexes = look::indexes(session, table).await?;
         for name in ["idx_pending", "idx_aggregate"] {
@@ -319,17 +365,17 @@ impl Tables {
                 }
             }
         }
-        Ok(Some(render(dialect, EXTEND_OUTBOX_EVENT, &names, &present)))
+        Ok(steps::separate(dialect, render(dialect, EXTEND_OUTBOX_EVENT, &names, &present)))
     }
 }
 
 /// Names of indexes are the whole file's in SQLite: a second outbox table needs a second one.
 fn with_index_names(dialect: Dialect, mapping: &OutboxMapping) -> Names {
     let mut names = mapping.names().clone();
-    let table = mapping.table().local();
+    let table = mapping.table().local().replace(['.', '-'], "_");
     for (index, suffix) in [("idx_pending", "pending"), ("idx_aggregate", "aggregate")] {
         if dialect == Dialect::Sqlite
-            && table != OutboxMapping::TABLE
+            && mapping.table().local() != OutboxMapping::TABLE
             && let Ok(name) = Identifier::column(&format!("{table}_{suffix}"))
         {
             names.insert(index, name);

@@ -68,6 +68,9 @@ files! {
     OUTBOX_WAITING = "outbox_waiting";
     UNTAKEN_ROWS = "untaken_rows";
     UNTAKEN_WORD = "untaken_word";
+    REPEATED_IDS = "repeated_ids";
+    WAITING_HEADERS = "waiting_headers";
+    INTROSPECT_UPDATE_TRIGGERS = "introspect_update_triggers";
     MARKER_INSERT = "marker_insert";
     MARKER_SELECT = "marker_select";
     MARKER_FIND = "marker_find";
@@ -180,6 +183,10 @@ files! {
 shared_files! {
     ATTEMPT_MOVE = "attempt_move";
     ORDERED_CHAINS = "ordered_chains";
+    INTROSPECT_AUTOMATIC = "introspect_automatic";
+    INTROSPECT_SERVER = "introspect_server";
+    INTROSPECT_TABLE = "introspect_table";
+    OWNER_COPY = "owner_copy";
     OWNER_CHANGE = "owner_change";
     OWNER_RIVALS = "owner_rivals";
     OWNER_SELECT = "owner_select";

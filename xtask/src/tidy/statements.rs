@@ -7,13 +7,16 @@ use std::path::{Path, PathBuf};
 const DIALECTS: [&str; 2] = ["crates/store/src/mysql/sql", "crates/store/src/sqlite/sql"];
 
 /// What only a server needs: relays that share, packets and triggers of others, accounts and ciphers.
-const SERVER_ONLY: [&str; 21] = [
+const SERVER_ONLY: [&str; 24] = [
     "attempt_move.sql",
     "create_consign_partition.sql",
     "create_consign_relay.sql",
+    "introspect_automatic.sql",
+    "introspect_server.sql",
     "introspect_triggers.sql",
     "ordered_chains.sql",
     "owner_change.sql",
+    "owner_copy.sql",
     "owner_rivals.sql",
     "owner_select.sql",
     "packet_limit.sql",

@@ -1,14 +1,21 @@
 //! `consign migrate`: creates the tables, or adds what is missing to them.
 
+use std::io::{IsTerminal, stderr, stdin};
+
+use anyhow::{anyhow, ensure};
 use consign_config::{ConfigArguments, parts};
+use consign_core::ports::StoreError;
 use consign_output::{self as output, Exit};
+use consign_store::{Migration, Rebuilds};
 
 /// What `consign migrate` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign migrate --config consign.toml --print\n  consign migrate --config consign.toml\n\n\
                         No row is lost. Your own tables gain nullable columns and indexes; consign's own may also be widened, or \
-                        copied into a new one (SQLite). May be repeated."
+                        copied into a new one (SQLite). May be repeated.\n\n\
+                        Before a statement that rebuilds a table or blocks writes, the command asks on a terminal. Without a \
+                        terminal it prints a warning and continues, unless --online is given."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -16,28 +23,89 @@ pub struct Arguments {
     /// Print the statements and run nothing.
     #[arg(long)]
     print: bool,
+    /// Do not ask before rebuilding a table or blocking writes.
+    #[arg(long, conflicts_with = "online")]
+    yes: bool,
+    /// Fail instead of rebuilding a table or blocking writes.
+    #[arg(long)]
+    online: bool,
 }
 
 /// Prints or applies what is missing.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let store = parts::open_store(&config).await?;
+    let migrations = store.migrations(&config).await?;
     if arguments.print {
-        for (elsewhere, statements) in store.plan(&config).await? {
-            if let Some(outbox) = elsewhere
-                && !statements.is_empty()
-            {
-                output::print(format!("-- In the database of outbox {outbox}:\n"))?;
-            }
-            for statement in statements {
-                // Ended here, so that the output for a database can be given to any SQL client.
-                output::print(format!("{};\n", statement.trim_end()))?;
-            }
+        for (elsewhere, migration) in &migrations {
+            print(elsewhere.as_deref(), migration)?;
         }
         return Ok(Exit::Fine);
     }
-    report(&store.migrate(&config).await?);
+    let mut rebuilding = false;
+    for migration in migrations.values() {
+        for note in &migration.notes {
+            eprintln!("migrate: {note}");
+        }
+        for rebuild in migration.steps.iter().filter_map(|step| step.rebuild.as_ref()) {
+            eprintln!("migrate: warning: {rebuild}");
+            rebuilding = true;
+        }
+    }
+    let rebuilds = decide(&arguments, rebuilding)?;
+    report(&store.migrate_with(&config, rebuilds).await.map_err(reworded)?);
     Ok(Exit::Fine)
+}
+
+/// Prints SQL that can be given to any client. Notes and warnings are comments.
+fn print(elsewhere: Option<&str>, migration: &Migration) -> anyhow::Result<()> {
+    if let Some(outbox) = elsewhere
+        && !migration.steps.is_empty()
+    {
+        output::print(format!("-- In the database of outbox {outbox}:\n"))?;
+    }
+    for note in &migration.notes {
+        output::print(format!("-- Note: {note}\n"))?;
+    }
+    for step in &migration.steps {
+        if let Some(rebuild) = &step.rebuild {
+            output::print(format!("-- Warning: {rebuild}\n"))?;
+        }
+        output::print(format!("{};\n", step.statement.trim_end()))?;
+    }
+    Ok(())
+}
+
+/// A script cannot answer a question, so without a terminal the migration continues.
+fn decide(arguments: &Arguments, rebuilding: bool) -> anyhow::Result<Rebuilds> {
+    if arguments.online {
+        ensure!(
+            !rebuilding,
+            "the migration cannot run online, and nothing was changed: use --yes to allow the rebuild"
+        );
+        return Ok(Rebuilds::Refused);
+    }
+    if arguments.yes || !stdin().is_terminal() || !stderr().is_terminal() {
+        return Ok(Rebuilds::Allowed);
+    }
+    if !rebuilding {
+        // The server may still need a rebuild that could not be foreseen, and the operator has not agreed to one.
+        return Ok(Rebuilds::Refused);
+    }
+    eprint!("Continue? [y/N] ");
+    let mut answer = String::new();
+    stdin().read_line(&mut answer)?;
+    let agreed = ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str());
+    ensure!(agreed, "the migration was cancelled, and nothing was changed");
+    Ok(Rebuilds::Allowed)
+}
+
+/// A schema error begins with "the database is not set up for consign", which misleads in the command that sets it up.
+fn reworded(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref() {
+        Some(StoreError::Schema(text)) => anyhow!("cannot migrate {error}: {text}"),
+        _ => error,
+    }
 }
 
 fn report(statements: &[String]) {

@@ -172,7 +172,9 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
     for column in ["`user_id` BIGINT NULL", "`amount` BIGINT NULL"] {
         let spaced = output.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(
-            spaced.contains(&format!("ALTER TABLE `consumed_operation` ADD COLUMN {column}")),
+            spaced.contains(&format!(
+                "ALTER TABLE `consumed_operation` ALGORITHM = INSTANT, ADD COLUMN {column}"
+            )),
             "{column}: {}",
             output.stdout
         );
@@ -273,7 +275,7 @@ async fn status_counts_what_is_in_the_tables() {
         }
     }
     world
-        .run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 100 SECOND WHERE event_id = 'NEW-1'")
+        .run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 100 SECOND, available_at = created_at WHERE event_id = 'NEW-1'")
         .await;
     // Waiting as its producer wished, so not pending; sent long ago, so not pending either.
     world.run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 1 DAY, available_at = NOW(6) + INTERVAL 1 DAY WHERE event_id = 'NEW-2'").await;

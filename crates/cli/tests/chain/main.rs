@@ -36,6 +36,7 @@ mod languages;
 mod losses;
 mod many_relays;
 mod metrics;
+mod migrate;
 mod operations;
 mod ordered;
 mod post;

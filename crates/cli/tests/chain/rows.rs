@@ -263,7 +263,7 @@ async fn a_row_with_broken_headers_dies_with_its_reason_and_its_neighbours_are_s
     }
 
     let _relay = Child::start("relay", &config, &[]);
-    let taken = arrived(&world, 27, 3).await;
+    let taken = arrived(&world, 28, 2).await;
 
     let good = find(&taken, "e-1");
     assert_eq!(good.header("traceparent"), Some("00-ab-cd-01"));
@@ -271,7 +271,7 @@ async fn a_row_with_broken_headers_dies_with_its_reason_and_its_neighbours_are_s
     let dead = cell(&world, "SELECT GROUP_CONCAT(event_id, ' ', last_error ORDER BY event_id SEPARATOR '; ') FROM outbox_event WHERE status = 'DEAD'").await;
     assert!(dead.starts_with("e-0 headers: not valid JSON at byte"), "{dead}");
     assert!(dead.contains("e-2 headers: an array instead of an object"), "{dead}");
-    assert!(dead.contains("e-3 headers: not valid JSON"), "{dead}");
+    assert!(!dead.contains("e-3"), "an empty text means no headers: {dead}");
 }
 
 mod strangers {

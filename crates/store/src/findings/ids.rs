@@ -48,6 +48,11 @@ pub(crate) fn read(
     }
 }
 
+/// How findings read the ids of rows; `None` for a column that cannot name events.
+pub(super) fn readable(mapping: &OutboxMapping, shape: &TableShape) -> Option<Ids> {
+    IdKind::of(&shape.columns["event_id"], mapping.ids().bytes).map(|kind| Ids::new(kind, mapping.ids()))
+}
+
 /// Ids of 16 bytes that the config reads in another order than the application writes.
 pub(crate) async fn misread(
     session: &mut Session<'_>,

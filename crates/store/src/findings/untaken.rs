@@ -4,7 +4,7 @@
 use consign_core::finding::Finding;
 
 use crate::dialect::Dialect;
-use crate::findings::{subject, words};
+use crate::findings::{repeated, subject, words};
 use crate::ids::IdKind;
 use crate::introspection::TableShape;
 use crate::mapping::OutboxMapping;
@@ -45,7 +45,9 @@ pub(crate) async fn look(
     }
     looking.incomplete().await?;
     looking.late().await?;
-    Ok(looking.found)
+    let Looking { session, mut found, .. } = looking;
+    found.extend(repeated::waiting(session, mapping, shape).await?);
+    Ok(found)
 }
 
 struct Looking<'l, 's> {

@@ -90,6 +90,15 @@ fn numbers_of(declared: &str) -> RangeInclusive<i128> {
     }
 }
 
+/// The statement that declares a date column again without its ON UPDATE clause, and with microseconds.
+pub(crate) fn redeclared(table: &Identifier, column: &Column) -> String {
+    modified(
+        table,
+        column,
+        if column.declared.starts_with("timestamp") { "TIMESTAMP(6)" } else { "DATETIME(6)" },
+    )
+}
+
 /// The statement that changes a column's type and nothing else about it; dates become exact.
 pub(crate) fn modified(table: &Identifier, column: &Column, to: &str) -> String {
     let collation = column.collation.as_ref().map(|name| format!(" COLLATE {name}")).unwrap_or_default();

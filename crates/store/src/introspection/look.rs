@@ -7,7 +7,8 @@ use crate::introspection::{Index, TableShape};
 use crate::mapping::{Identifier, Names, OutboxMapping, own_names};
 #[cfg(feature = "mysql")]
 use crate::mysql;
-use crate::session::Session;
+use crate::session::{Row, Session, query};
+use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
 #[cfg(feature = "sqlite")]
 use crate::sqlite;
 use crate::unit::UnitError;
@@ -52,7 +53,8 @@ fn refuse_attached(table: &Identifier) -> Result<(), StoreError> {
     match table.schema() {
         None => Ok(()),
         Some(schema) => Err(StoreError::Schema(format!(
-            "table {table} names the attached database {schema}: write {} and give the url of its own file",
+            "table {table} names the attached database {schema}: write {} and give the url of its own file, or write \
+             table = \"`{table}`\" if the dot is part of the table's name",
             table.local()
         ))),
     }
@@ -134,6 +136,74 @@ pub(crate) async fn index_on(
         !index.partial && (columns.starts_with(&wanted) || columns == least)
     });
     Ok(fitting.next().map(|index| index.name))
+}
+
+/// Whether a key keeps two rows from having the same id. A unique key on a prefix of the id does; one with further columns
+/// does not. A view shows no keys.
+pub(crate) async fn has_unique_id(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<bool, UnitError> {
+    let id = &shape.columns["event_id"];
+    // The key by which SQLite numbers rows has no index: it is the table.
+    if session.dialect() == Dialect::Sqlite && id.numbered {
+        return Ok(true);
+    }
+    let only_id = [id.name.to_ascii_lowercase()];
+    let indexes = indexes(session, mapping.table()).await?;
+    Ok(indexes.iter().any(|index| index.unique && !index.partial && index.columns() == only_id))
+}
+
+/// The rows that an introspection statement gives about `table`.
+pub(crate) async fn about(
+    session: &mut Session<'_>,
+    file: File,
+    table: &Identifier,
+) -> Result<Vec<Row>, sqlx::Error> {
+    query(&session.own(file)).bind(table.schema()).bind(table.local()).fetch_all(session).await
+}
+
+/// A table's name as MySQL spells it, with its schema only if that is not the session's database.
+pub(crate) async fn server_name(
+    session: &mut Session<'_>,
+    table: &Identifier,
+) -> Result<Identifier, UnitError> {
+    let Some(row) = about(session, INTROSPECT_TABLE, table).await?.pop() else { return Ok(table.clone()) };
+    let schema: Option<String> = row.get("other_schema")?;
+    Ok(Identifier::joined(schema.as_deref(), &row.get::<String>("name")?))
+}
+
+/// The columns of a table whose values the server sets, by their names in lower case.
+#[derive(Debug, Default)]
+pub(crate) struct Automatic {
+    /// Dates with `ON UPDATE`.
+    pub(crate) on_update: Vec<String>,
+    /// Generated columns, with their expressions.
+    pub(crate) generated: Vec<(String, String)>,
+    /// Generated columns that are not stored.
+    pub(crate) unstored: Vec<String>,
+}
+
+/// Empty for SQLite: it has no `ON UPDATE` for columns, and its generated columns cannot be mapped.
+pub(crate) async fn automatic(session: &mut Session<'_>, table: &Identifier) -> Result<Automatic, UnitError> {
+    let mut automatic = Automatic::default();
+    if session.dialect() == Dialect::Sqlite {
+        return Ok(automatic);
+    }
+    for row in about(session, INTROSPECT_AUTOMATIC, table).await? {
+        let (name, extra, expression): (String, String, String) =
+            (row.get("name")?, row.get("extra")?, row.get("expression")?);
+        if extra.contains("virtual") {
+            automatic.unstored.push(name.clone());
+        }
+        if extra.contains("on update") {
+            automatic.on_update.push(name);
+        } else if !expression.is_empty() {
+            automatic.generated.push((name, expression));
+        }
+    }
+    Ok(automatic)
 }
 
 /// The largest packet the server takes, in bytes; `None` where there are no packets.

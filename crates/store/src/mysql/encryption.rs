@@ -76,7 +76,12 @@ pub(super) fn exposure(
 /// Says what to do when a server could not prove that it is the right one.
 pub(super) fn explained(error: StoreError) -> StoreError {
     let StoreError::Unavailable(text) = error else { return error };
-    let advice = if text.contains("invalid peer certificate") {
+    // rustls cannot parse such a certificate, so it fails even where nothing is verified (launchbadge/sqlx#3091).
+    let advice = if text.contains("UnsupportedCertVersion") {
+        ": the server's certificate (its ssl_cert file), or the client certificate if [store] names one, is an X.509 version 1 \
+         certificate, which consign cannot use even without verification. Replace it with a version 3 certificate (one with \
+         extensions, such as subjectAltName), or write tls = \"off\" in [store] to connect without encryption"
+    } else if text.contains("invalid peer certificate") {
         ": connect by a name that is in its certificate, and name the authority that signed it in tls_ca_file"
     } else if text.contains("server does not support TLS") {
         ": give it a certificate, or write tls = \"off\" in [store] if others may read along"
@@ -105,6 +110,18 @@ mod tests {
     fn severity(url: &str, accepted: bool) -> Option<Severity> {
         let options = Options::new(url).connect_options().expect("a url");
         exposure(&options, accepted, None).map(|finding| finding.severity)
+    }
+
+    #[test]
+    fn a_version_1_certificate_is_named_with_both_ways_out() {
+        let error = "invalid peer certificate: Other(OtherError(UnsupportedCertVersion))";
+
+        let text = explained(StoreError::Unavailable(error.into())).to_string();
+
+        for words in ["X.509 version 1", "ssl_cert", "version 3", "tls = \"off\""] {
+            assert!(text.contains(words), "{text}");
+        }
+        assert!(!text.contains("tls_ca_file"), "{text}");
     }
 
     #[test]

@@ -47,16 +47,17 @@ impl Database {
     }
 }
 
-/// Checks what is MySQL's own about an outbox table.
+/// Checks what is MySQL's own about an outbox table. `indexed` is true when it has the index of pending rows.
 pub(crate) async fn outbox(
     connection: &mut MySqlConnection,
     mapping: &OutboxMapping,
     shape: &TableShape,
+    indexed: bool,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
     let mut findings = engine(connection, table).await?;
     findings.extend(outbox_columns(mapping, shape));
-    findings.push(claim_plan(connection, mapping, shape).await?);
+    findings.push(claim_plan(connection, mapping, shape, indexed).await?);
     Ok(findings)
 }
 
@@ -96,7 +97,23 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
         ));
     }
     findings.extend(shape.column("payload").and_then(|column| payload(table, column)));
+    findings.extend(shape.column("payload").and_then(|column| character_set(table, column)));
     findings
+}
+
+/// Reports a payload column that cannot hold all of Unicode.
+fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
+    const COMPLETE: [&str; 6] = ["utf8mb4", "utf16", "utf16le", "utf32", "gb18030", "binary"];
+    let set = column.character_set.as_deref().filter(|set| !COMPLETE.contains(set))?;
+    let converted = Column { collation: None, default: None, ..column.clone() };
+    Some(Finding::warning(
+        "outbox-payload-charset",
+        subject(table, column),
+        format!(
+            "has the character set {set}, so the database refuses a payload with other characters, such as an emoji"
+        ),
+        words::modified(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
+    ))
 }
 
 fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
@@ -147,11 +164,7 @@ fn date(table: &Identifier, column: &Column) -> Option<Finding> {
         "outbox-date-precision",
         subject(table, column),
         format!("{} rounds or cuts to {lost}, so delays and leases are off by up to one", column.declared),
-        words::modified(
-            table,
-            column,
-            if column.declared.starts_with("timestamp") { "TIMESTAMP(6)" } else { "DATETIME(6)" },
-        ),
+        words::redeclared(table, column),
     ))
 }
 
@@ -172,13 +185,23 @@ async fn claim_plan(
     connection: &mut MySqlConnection,
     mapping: &OutboxMapping,
     shape: &TableShape,
+    indexed: bool,
 ) -> Result<Finding, UnitError> {
+    const LIMIT: u32 = 100;
     let claim = Text::new(Dialect::MySql, CLAIM_SELECT, mapping.names(), shape);
     let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.as_str()));
-    let row = query(explain).bind(100_u32).persistent(false).fetch_one(connection).await?;
+    let row = query(explain).bind(LIMIT).persistent(false).fetch_one(connection).await?;
     let cell = |name: &str| row.try_get_unchecked::<Option<String>, _>(name).map(Option::unwrap_or_default);
     let (access, key, extra) = (cell("type")?, cell("key")?, cell("Extra")?);
     let table = mapping.table().as_str();
+    // MariaDB prefers a scan when one claim would take most of the table, and uses the index once the table has grown.
+    if indexed && access == "ALL" && is_at_most(&row, "rows", LIMIT) {
+        return Ok(Finding::fine(
+            "outbox-claim-plan",
+            table,
+            "the table is too small for the claim to need its index",
+        ));
+    }
     if access == "ALL" || extra.contains("filesort") {
         return Ok(Finding::error(
             "outbox-claim-plan",
@@ -193,6 +216,12 @@ async fn claim_plan(
         ));
     }
     Ok(Finding::fine("outbox-claim-plan", table, format!("the claim reads index {key} in order")))
+}
+
+/// Compares a number of a plan, which MySQL gives as an integer and MariaDB as text.
+fn is_at_most(plan: &MySqlRow, name: &str, limit: u32) -> bool {
+    let text = || plan.try_get_unchecked::<String, _>(name).ok()?.parse().ok();
+    plan.try_get::<u64, _>(name).ok().or_else(text).is_some_and(|number| number <= limit.into())
 }
 
 fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {

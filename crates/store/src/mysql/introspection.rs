@@ -71,6 +71,7 @@ pub(crate) async fn indexes(
                 name: text(row, 0)?.unwrap_or_default(),
                 unique: text(row, 2)?.as_deref() == Some("0"),
                 partial: false,
+                fulltext: text(row, 4)?.as_deref() == Some("FULLTEXT"),
                 parts: columns
                     .split(',')
                     .zip(characters)

@@ -4,7 +4,7 @@ use consign_core::finding::Finding;
 
 use crate::introspection::{ColumnKind, TableShape};
 use crate::mapping::{Identifier, OutboxMapping};
-use crate::order::index_columns;
+use crate::order::{index_columns, index_holds_type};
 
 /// What the columns of a table promise.
 pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
@@ -47,7 +47,7 @@ pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
 /// The table has no index to find the earliest rows of an aggregate by.
 pub(crate) fn missing_index(mapping: &OutboxMapping, shape: &TableShape, quote: char) -> Finding {
     let mut names = index_columns(shape).to_vec();
-    if shape.has("aggregate_type") {
+    if shape.has("aggregate_type") && index_holds_type(shape) {
         names.push("aggregate_type");
     }
     let quoted: Vec<String> = names.iter().map(|name| mapping.names()[name].quoted(quote)).collect();

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
-use consign_core::lease::ClaimRequest;
+use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 use futures_util::FutureExt;
 
@@ -13,8 +14,9 @@ use crate::database::{Database, Purpose};
 use crate::ids::Ids;
 use crate::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
 use crate::order::{DEAD_DELAY, OrderSettings};
-use crate::outbox::claim::{SUSPECT_ATTEMPTS, mark, read};
+use crate::outbox::claim::{SUSPECT_ATTEMPTS, delay, mark, stored};
 use crate::outbox::prepared::Prepared;
+use crate::outbox::repeated::{self, POSTPONEMENT};
 use crate::refusals::Passed;
 use crate::row::StoredRow;
 use crate::session::{Bind, Row, Session, query};
@@ -65,13 +67,15 @@ impl Claiming {
         let mut page = self.page(session, partitions.as_deref(), limits.page + passed.len()).await?;
         page.retain(|row| !passed.contains(&row.head));
         page.truncate(limits.page);
-        let chains = self.chains(session, &chains_wanted(&page, limits)).await?;
+        let full = page.len() >= limits.page;
+        let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
+        let mut deferred = self.hold_back_repeated(session, &mut page, &mut chains).await?;
         let plan = plan(&page, &chains, limits);
-        let mut rows = self.lock(session, &plan.rows).await?;
+        let mut delays = HashMap::new();
+        let mut rows = self.lock(session, &plan.rows, &mut delays).await?;
         let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !passed.contains(id));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
         mark(session, &self.prepared, request, &ids, None).await?;
-        let mut deferred = 0;
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;
         }
@@ -79,7 +83,36 @@ impl Claiming {
             let row = rows.remove(&planned.id)?;
             Some((StoredRow { suspect: plan.suspect, ..row }, planned.head.clone()))
         });
-        Ok(Claimed { deferred, ..self.settings.deal(rows, request, plan.more) })
+        let mut claimed = self.settings.deal(rows, request, plan.more || full);
+        let delayed = |claim: Claim| {
+            let delay = delays.get(claim.event().id.as_str()).copied().unwrap_or_default();
+            claim.delayed(delay)
+        };
+        claimed.claims = claimed.claims.into_iter().map(delayed).collect();
+        Ok(Claimed { deferred, ..claimed })
+    }
+
+    /// A row whose id repeats is postponed, and the later rows of its aggregate wait with it. Returns how many rows left the page.
+    async fn hold_back_repeated(
+        &self,
+        session: &mut Session<'_>,
+        page: &mut Vec<Waiting>,
+        chains: &mut BTreeMap<String, Vec<Waiting>>,
+    ) -> Result<usize, UnitError> {
+        let ids = page.iter().chain(chains.values().flatten()).flat_map(|row| [&row.id, &row.head]);
+        let repeated = repeated::postpone(session, &self.prepared, ids).await?;
+        if repeated.is_empty() {
+            return Ok(0);
+        }
+        for row in chains.values_mut().flatten().filter(|row| repeated.contains(&row.id)) {
+            row.wait_micros = micros(POSTPONEMENT);
+        }
+        // The chain of a repeated head mixes several aggregates, so it cannot be planned.
+        let behind = page.extract_if(.., |row| repeated.contains(&row.head));
+        let behind: Vec<String> = behind.map(|row| row.id).collect();
+        let unique: Vec<String> = behind.iter().filter(|id| !repeated.contains(*id)).cloned().collect();
+        self.defer(session, micros(POSTPONEMENT), &unique).await?;
+        Ok(behind.len())
     }
 
     async fn page(
@@ -119,11 +152,12 @@ impl Claiming {
         Ok(chains)
     }
 
-    /// Locks the rows that nobody else has and reads them.
+    /// Locks the rows that no other relay has locked, and reads them. Adds the producers' delays to `delays`.
     async fn lock(
         &self,
         session: &mut Session<'_>,
         planned: &[Planned],
+        delays: &mut HashMap<String, Duration>,
     ) -> Result<HashMap<String, StoredRow>, UnitError> {
         let mut rows = HashMap::with_capacity(planned.len());
         let longest = self.prepared.payload_bytes_max;
@@ -140,7 +174,15 @@ impl Claiming {
         for list in lists(&short) {
             let ids = self.prepared.ids.bind_all(padded(list).map(|row| row.id.as_str()));
             let select = query(self.texts.lock.sized(list.len())).bind_all(ids);
-            read(select, session, &self.prepared, &mut rows).await?;
+            let add = &mut |row| {
+                let (delay, row) = (delay(&row, &self.prepared)?, stored(&row, &self.prepared)?);
+                if !delay.is_zero() {
+                    delays.insert(row.event_id.clone(), delay);
+                }
+                rows.insert(row.event_id.clone(), row);
+                Ok(())
+            };
+            select.each(session, add).await?;
         }
         Ok(rows)
     }

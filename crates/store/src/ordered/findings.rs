@@ -7,6 +7,7 @@ use futures_util::FutureExt;
 use super::{OrderedOutbox, aggregate_index};
 use crate::database::Backend;
 use crate::demand::Typing;
+use crate::findings::changing;
 use crate::introspection::TableShape;
 use crate::introspection::look;
 use crate::mapping::{Identifier, OutboxMapping};
@@ -42,6 +43,7 @@ async fn findings(
         return Ok(Vec::new());
     };
     let mut findings = columns(table, &shape);
+    findings.extend(changing::order(session, mapping, &shape).await?);
     #[cfg(feature = "mysql")]
     findings.extend(same_aggregates(table, &shape));
     // SQLite calls its counting key nullable, and numbers every row.

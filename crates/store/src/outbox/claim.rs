@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use consign_core::lease::ClaimRequest;
@@ -13,9 +13,10 @@ use futures_util::FutureExt;
 use crate::database::{Database, Purpose};
 use crate::outbox::bookmark::{Bookmark, Place};
 use crate::outbox::prepared::Prepared;
+use crate::outbox::repeated;
 use crate::refusals::{Change, Passed};
 use crate::row::{StoredRow, cut};
-use crate::session::{Bind, Query, Row, Session, query};
+use crate::session::{Bind, Row, Session, query};
 use crate::settling::count;
 use crate::settling::micros;
 use crate::statement::{lists, padded};
@@ -61,19 +62,21 @@ async fn claim_in(
         .collect::<Result<_, _>>()?;
     due.retain(|row| !passed.contains(&row.id));
     due.truncate(request.limit as usize);
-    let taken = fitting(&due, prepared, request);
-    let more = taken < due.len() || (taken > 0 && due.len() as u64 >= u64::from(request.limit));
-    let short = u64::from(request.limit) > due.len() as u64;
+    let (found, short) = (due.len(), u64::from(request.limit) > due.len() as u64);
+    let repeated = repeated::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
+    due.retain(|row| !repeated.contains(&row.id));
+    let (taken, deferred) = (fitting(&due, prepared, request), found - due.len());
+    let more = taken < due.len() || (found > 0 && !short);
     due.truncate(taken);
     bookmark.took(due.last().and_then(Due::place), short);
     if due.is_empty() {
-        return Ok(Claimed::default());
+        return Ok(Claimed { more, deferred, ..Claimed::default() });
     }
     failpoint::pass("claim.after_select");
     let ids = due.iter().map(|row| row.id.clone()).collect::<Vec<_>>();
     mark(session, prepared, request, &ids, None).await?;
     let claimed = give_out(session, prepared, request, due, false).await?;
-    Ok(Claimed { more, ..claimed })
+    Ok(Claimed { more, deferred, ..claimed })
 }
 
 /// How many of the due rows one request takes.
@@ -97,14 +100,14 @@ pub(super) async fn give_out(
     let unread = unread.map(|row| row.id.as_str()).collect::<Vec<_>>();
     let mut read = fetch(session, prepared, &token, &unread).await?;
     let mut claimed = Claimed::default();
-    for Due { id, stored, suspect, payload_bytes, .. } in due {
+    for Due { id, stored, suspect, payload_bytes, delay, .. } in due {
         let too_long =
             (payload_bytes > longest).then(|| StoredRow::too_long(id.clone(), payload_bytes, longest));
         let Some(row) = too_long.or(stored).or_else(|| read.remove(&id)) else {
             return Err(StoreError::Mismatch(format!("row {id:?} was claimed and could not be read")).into());
         };
         match (StoredRow { suspect, repeated: row.repeated || repeats, ..row }).claim(request) {
-            Ok(claim) => claimed.claims.push(claim),
+            Ok(claim) => claimed.claims.push(claim.delayed(delay)),
             Err(settlement) => claimed.malformed.push(settlement),
         }
     }
@@ -119,6 +122,7 @@ pub(super) struct Due {
     payload_bytes: u64,
     swept: bool,
     suspect: bool,
+    delay: Duration,
     /// `None` for a date that the database cannot write as one.
     available_at: Option<String>,
 }
@@ -141,6 +145,7 @@ impl Due {
             swept,
             // The claim's own attempt is counted already.
             suspect: attempts > SUSPECT_ATTEMPTS && swept,
+            delay: delay(row, prepared)?,
             available_at: row.get("place")?,
         }))
     }
@@ -247,28 +252,24 @@ async fn fetch(
     for list in lists(ids) {
         let select = query(prepared.claim_fetch.sized(list.len()));
         let select = select.bind_all(prepared.ids.bind_all(padded(list).copied()));
-        read(select.bind(token), session, prepared, &mut rows).await?;
+        let add = &mut |row| {
+            let row = stored(&row, prepared)?;
+            rows.insert(row.event_id.clone(), row);
+            Ok(())
+        };
+        select.bind(token).each(session, add).await?;
     }
     Ok(rows)
 }
 
-/// Adds the rows that `select` gives, by their ids.
-pub(crate) async fn read(
-    select: Query,
-    session: &mut Session<'_>,
-    prepared: &Prepared,
-    rows: &mut HashMap<String, StoredRow>,
-) -> Result<(), sqlx::Error> {
-    let add = &mut |row| {
-        let row = stored(&row, prepared)?;
-        rows.insert(row.event_id.clone(), row);
-        Ok(())
-    };
-    select.each(session, add).await
+/// The delay that the row's producer asked for; zero in a table that does not save it.
+pub(crate) fn delay(row: &Row, prepared: &Prepared) -> Result<Duration, sqlx::Error> {
+    let micros = if prepared.shape.saves_delays() { row.get("delay_micros")? } else { 0 };
+    Ok(Duration::from_micros(count(micros)))
 }
 
 /// The row as the database gave it.
-pub(super) fn stored(row: &Row, prepared: &Prepared) -> Result<StoredRow, sqlx::Error> {
+pub(crate) fn stored(row: &Row, prepared: &Prepared) -> Result<StoredRow, sqlx::Error> {
     let shape = &prepared.shape;
     let optional = |column: &'static str| {
         if shape.has(column) { row.get::<Option<Vec<u8>>>(column) } else { Ok(None) }

@@ -87,7 +87,8 @@ impl<D: Backend> Outbox<D> {
         let shape = &prepared.shape;
         let standing =
             ListText::with_words(dialect, EVENTS_STANDING, names, shape, [(decision.standing, true)]);
-        let update = ListText::with_words(dialect, decision.file, names, shape, [prepared.log.moved_word()]);
+        let words = prepared.update_words().chain([prepared.log.moved_word()]);
+        let update = ListText::with_words(dialect, decision.file, names, shape, words);
         let (audit, mut ids) = (audit.clone(), ids.to_vec());
         // Rows are changed in key order, as everywhere.
         ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));

@@ -256,8 +256,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
             )
         };
         let (dialect, names, shape) = (self.outbox.dialect(), &prepared.names, &prepared.shape);
-        let words = [("unclaimed", true), prepared.own_words[0], prepared.own_words[1]];
-        let unclaimed = |file| ListText::with_words(dialect, file, names, shape, words);
+        let words = || prepared.update_words().chain([("unclaimed", true)]);
+        let unclaimed = |file| ListText::with_words(dialect, file, names, shape, words());
         let table = Table {
             ownership: self.outbox.noting(prepared.ownership.clone().ok_or_else(lacking))?,
             ids: [false, true].map(|from| {

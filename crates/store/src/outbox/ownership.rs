@@ -1,4 +1,8 @@
 //! The lease by which one relay owns an outbox: a row of `consign_partition`.
+//!
+//! The row has the server's name of the table, so that `outbox_event` and `shop.outbox_event` share one lease. Relays of earlier
+//! releases name the row as their config spells the table. Where the two names differ, the owner keeps a copy of its lease in
+//! that row, and respects a lease that it finds there.
 
 use std::time::Duration;
 
@@ -8,13 +12,16 @@ use crate::introspection::look;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::session::{Bind, Session, query};
 use crate::settling::micros;
-use crate::sql::{OWNER_CHANGE, OWNER_SELECT, PARTITION_INSERT};
+use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_SELECT, PARTITION_INSERT};
 use crate::text::Text;
 use crate::unit::UnitError;
 
 #[derive(Clone, Debug)]
 pub(super) struct Ownership {
+    /// The server's name of the table.
     outbox: String,
+    /// The config's name of the table.
+    spelled: String,
     select: Text,
 }
 
@@ -37,16 +44,20 @@ impl Ownership {
         mapping: &OutboxMapping,
     ) -> Result<Option<Self>, UnitError> {
         let table = Identifier::table("consign_partition").expect("a constant name");
-        let exists = !session.dialect().locks_all() && look::exists(session, &table).await?;
-        Ok(exists
-            .then(|| Self { outbox: mapping.table().as_str().into(), select: session.own(OWNER_SELECT) }))
+        if session.dialect().locks_all() || !look::exists(session, &table).await? {
+            return Ok(None);
+        }
+        let outbox = look::server_name(session, mapping.table()).await?.to_string();
+        Ok(Some(Self { outbox, spelled: mapping.table().to_string(), select: session.own(OWNER_SELECT) }))
     }
 
     pub(super) async fn lease(&self, session: &mut Session<'_>) -> Result<Lease, UnitError> {
-        let Some(row) = query(&self.select).bind(&self.outbox).fetch_optional(session).await? else {
-            return Ok(Lease::default());
-        };
-        Ok(Lease { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? })
+        let (mut own, mut copy) = (Lease::default(), Lease::default());
+        for row in query(&self.select).bind(&self.outbox).bind(&self.spelled).fetch_all(session).await? {
+            let lease = if row.get::<String>("outbox")? == self.outbox { &mut own } else { &mut copy };
+            *lease = Lease { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? };
+        }
+        Ok(if copy.live && !own.live { copy } else { own })
     }
 
     /// Fails while the outbox is owned under another token.
@@ -75,17 +86,25 @@ impl Ownership {
         length: Duration,
     ) -> Result<bool, UnitError> {
         if known.token.is_none() {
-            query(&session.own(PARTITION_INSERT))
-                .bind(&self.outbox)
-                .bind_all([0_u16; 2])
-                .execute(session)
-                .await?;
+            insert(session, &self.outbox).await?;
         }
         let (relay, token) = to.unzip();
         let update = query(&session.own(OWNER_CHANGE))
             .bind(Bind::After(micros(length)))
             .bind(relay)
             .bind(token.map(hex));
-        Ok(update.bind(&self.outbox).bind(&known.token).bind(known.live).execute(session).await? == 1)
+        let changed =
+            update.bind(&self.outbox).bind(&known.token).bind(known.live).execute(session).await? == 1;
+        if changed && self.spelled != self.outbox {
+            insert(session, &self.spelled).await?;
+            query(&session.own(OWNER_COPY)).bind(&self.outbox).bind(&self.spelled).execute(session).await?;
+        }
+        Ok(changed)
     }
+}
+
+/// Creates the row of this name unless it exists.
+async fn insert(session: &mut Session<'_>, outbox: &str) -> Result<(), UnitError> {
+    query(&session.own(PARTITION_INSERT)).bind(outbox).bind_all([0_u16; 2]).execute(session).await?;
+    Ok(())
 }

@@ -4,13 +4,14 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
 use crate::dialect::Dialect;
-use crate::findings::{ids, remedy, words};
+use crate::findings::{ids, names, remedy, words};
 use crate::ids::Ids;
 use crate::introspection::look::{self, index_on};
-use crate::introspection::{ColumnKind, TableShape};
+use crate::introspection::{Column, ColumnKind, TableShape};
 use crate::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
 use crate::outbox::attempts::AttemptTexts;
 use crate::outbox::ownership::Ownership;
+use crate::outbox::repeated::RepeatedIds;
 use crate::refusals::Refusals;
 use crate::retention::{Keeping, OnSent};
 use crate::session::Session;
@@ -51,8 +52,10 @@ pub(crate) struct Prepared {
     pub(crate) sweep_dead: ListText,
     /// Whether a sent row is deleted.
     pub(crate) deletes_sent: bool,
-    /// The words for consign's own columns of the table.
-    pub(super) own_words: [(&'static str, bool); 2],
+    /// The words for consign's own columns of the table, and for dates that an UPDATE must keep.
+    pub(super) own_words: Vec<(&'static str, bool)>,
+    /// `None` where a unique key keeps ids from repeating.
+    pub(crate) repeated_ids: Option<RepeatedIds>,
     pub(crate) log: AttemptTexts,
     pub(crate) refusals: Refusals,
     /// `None` where no relay can own the table.
@@ -70,7 +73,10 @@ impl Prepared {
         let (dialect, names) = (session.dialect(), mapping.names());
         let Some(shape) = look::shape(session, OutboxMapping::TABLE, names).await? else {
             let table = mapping.table();
-            let remedy = "run `consign migrate` or name another one in the config";
+            let remedy = match names::dotted(session, table).await? {
+                Some(finding) => finding.fix,
+                None => "run `consign migrate` or name another one in the config".into(),
+            };
             return Err(StoreError::Schema(format!("there is no table {table}: {remedy}")).into());
         };
         let lacking = shape.missing(&OUTBOX_REQUIRED);
@@ -93,8 +99,9 @@ impl Prepared {
         }
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
-        let own_words = [log.word(), ("room", shape.others.contains_key(ROOM_COLUMN))];
-        let list = |file| ListText::with_words(dialect, file, names, &shape, own_words);
+        let mut own_words = vec![log.word(), ("room", shape.others.contains_key(ROOM_COLUMN))];
+        own_words.extend(kept_dates(session, mapping, &shape).await?);
+        let list = |file| ListText::with_words(dialect, file, names, &shape, own_words.iter().copied());
         let whole = !careful && comes_in_order(session, mapping, &shape).await?;
         let select = |from| {
             Text::with_words(
@@ -122,6 +129,7 @@ impl Prepared {
             sweep_return: list(sql::SWEEP_RETURN),
             sweep_dead: list(sql::SWEEP_DEAD),
             deletes_sent,
+            repeated_ids: RepeatedIds::read(session, mapping, &shape, &own_words).await?,
             own_words,
             log,
             refusals: Refusals::default(),
@@ -134,11 +142,39 @@ impl Prepared {
         })
     }
 
+    /// The words that every UPDATE of the table is rendered with.
+    pub(crate) fn update_words(&self) -> impl Iterator<Item = (&'static str, bool)> {
+        self.own_words.iter().copied()
+    }
+
     /// `text` as the column `last_error` can take it; `None` when there is nothing to tell.
     pub(crate) fn last_error(&self, text: &str) -> Option<String> {
         let column = self.shape.column("last_error")?;
         (!text.is_empty()).then(|| crate::diagnostic::fitted(text, column))
     }
+}
+
+/// The words for dates that the server would change in every UPDATE: `claim_mark.sql`.
+async fn kept_dates(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<[(&'static str, bool); 4], UnitError> {
+    let on_update = look::automatic(session, mapping.table()).await?.on_update;
+    // MariaDB shows the defaults of a view's columns, but not their ON UPDATE clauses, which usually come with this default.
+    let is_view = look::is_view(session, mapping.table()).await?;
+    let changes = |column: &Column| {
+        let is_now = |default: &String| default.starts_with("current_timestamp");
+        on_update.contains(&column.name.to_ascii_lowercase())
+            || is_view && column.default.as_ref().is_some_and(is_now)
+    };
+    let dates = [
+        ("keep_created_at", "created_at"),
+        ("keep_available_at", "available_at"),
+        ("keep_locked_until", "locked_until"),
+        ("keep_sent_at", "sent_at"),
+    ];
+    Ok(dates.map(|(word, date)| (word, shape.column(date).is_some_and(changes))))
 }
 
 /// Whether due rows come in order without a sort: by the index that claims name to the server, of columns as they should be.

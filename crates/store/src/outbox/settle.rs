@@ -194,7 +194,11 @@ async fn inspect(
                 token: row.get("lease_token")?,
                 outcome,
             };
-            locked.insert(prepared.ids.read(&row, "event_id")?, found);
+            let id = prepared.ids.read(&row, "event_id")?;
+            // Without a unique key, a finished row may have the id of the claimed one.
+            if found.token.is_some() || !locked.contains_key(&id) {
+                locked.insert(id, found);
+            }
         }
     }
     Ok(locked)

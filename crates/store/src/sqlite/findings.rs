@@ -107,10 +107,11 @@ pub(crate) async fn outbox(
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
     let mut findings = outbox_columns(mapping, shape);
-    // The key by which SQLite numbers rows has no index: it is the table.
-    if shape.column("event_id").is_none_or(|column| !column.numbered) {
-        let indexes = introspection::indexes(connection, table).await?;
-        findings.push(unique_key(&indexes, table, "outbox-key", &[mapping.names()["event_id"].as_str()]));
+    let (indexes, id) =
+        (introspection::indexes(connection, table).await?, mapping.names()["event_id"].as_str());
+    // A missing key is reported for all databases alike, in `findings/repeated.rs`.
+    if exact_key(&indexes, &[id]).is_some() {
+        findings.push(unique_key(&indexes, table, "outbox-key", &[id]));
     }
     findings.push(claim_plan(connection, mapping, shape).await?);
     Ok(findings)
@@ -201,15 +202,19 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     findings
 }
 
-/// Checks that exactly these columns are unique together, compared byte by byte.
-fn unique_key(indexes: &[Index], table: &Identifier, code: &'static str, columns: &[&str]) -> Finding {
-    let exactly = |index: &&Index| {
+/// The unique key on exactly these columns.
+fn exact_key<'i>(indexes: &'i [Index], columns: &[&str]) -> Option<&'i Index> {
+    indexes.iter().find(|index| {
         index.unique
             && !index.partial
             && index.parts.len() == columns.len()
             && columns.iter().all(|column| has(index, column))
-    };
-    let key = indexes.iter().find(exactly);
+    })
+}
+
+/// Checks that exactly these columns are unique together, compared byte by byte.
+fn unique_key(indexes: &[Index], table: &Identifier, code: &'static str, columns: &[&str]) -> Finding {
+    let key = exact_key(indexes, columns);
     let list = columns.join(" and ");
     match key {
         None => Finding::error(

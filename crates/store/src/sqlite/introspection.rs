@@ -51,7 +51,7 @@ pub(crate) async fn indexes(
         // The parts of an index come one after another.
         if indexes.last().is_none_or(|index| index.name != name) {
             let (unique, partial) = (row.try_get(1)?, row.try_get(2)?);
-            indexes.push(Index { name, unique, partial, parts: Vec::new() });
+            indexes.push(Index { name, unique, partial, fulltext: false, parts: Vec::new() });
         }
         let column = row.try_get::<Option<String>, _>(3)?.unwrap_or_default().to_ascii_lowercase();
         let part = IndexPart { column, characters: 0, collation: row.try_get(4)? };

@@ -86,6 +86,7 @@ fn for_all(place: Place) -> Vec<Case> {
             ("ALTER TABLE outbox_event DROP KEY idx_pending", "outbox-index"),
             ("ALTER TABLE outbox_event DROP KEY idx_aggregate", "outbox-order-index"),
             ("ALTER TABLE outbox_event MODIFY attempts TINYINT NOT NULL DEFAULT 0", "outbox-attempts-type"),
+            ("ALTER TABLE outbox_event MODIFY payload LONGTEXT CHARSET utf8mb3", "outbox-payload-charset"),
             ("ALTER TABLE outbox_event MODIFY payload BLOB", "outbox-payload-small"),
             ("ALTER TABLE outbox_event MODIFY payload VARCHAR(2000) DEFAULT ''", "outbox-payload-small"),
             (
@@ -112,10 +113,16 @@ fn for_all(place: Place) -> Vec<Case> {
 }
 
 fn in_words(place: Place) -> Vec<Case> {
-    let Place::Server(server) = place else { return Vec::new() };
+    let headers = (
+        "INSERT INTO outbox_event (event_id, event_type, headers) VALUES ('listed', 'T', '[1]')",
+        "outbox-headers",
+        "UPDATE outbox_event SET headers = '[]'".into(),
+    );
+    let Place::Server(server) = place else { return vec![headers] };
     let exact = server.exact_collation();
     let key = |column: &str| format!("ALTER TABLE outbox_event MODIFY {column} COLLATE {exact}");
     vec![
+        headers,
         (
             "ALTER TABLE outbox_event MODIFY event_id VARCHAR(64) COLLATE utf8mb4_general_ci NOT NULL",
             "outbox-key-collation",

@@ -34,6 +34,8 @@ macro_rules! on_both_servers {
 
 mod advice;
 mod callers;
+mod changing_columns;
+mod delays;
 mod effects;
 mod hostile;
 mod losses;
@@ -42,7 +44,9 @@ mod once;
 mod operators;
 mod ordered;
 mod oversize;
+mod repeated_ids;
 mod site;
 mod sqlite;
 mod strangers;
 mod suites;
+mod table_names;

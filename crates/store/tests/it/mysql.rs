@@ -12,6 +12,7 @@ mod findings;
 mod handlers;
 mod inbox;
 mod losses;
+mod online_migration;
 mod ordered;
 mod outbox;
 mod parking;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context;
 use consign_store::mapping::{ComparisonColumn, Identifier};
-use consign_store::{PayloadColumn, Schema};
+use consign_store::{Migration, PayloadColumn, Rebuilds, Schema};
 
 use super::{Store, marker_mapping, order_settings, outbox_mapping};
 use crate::Config;
@@ -15,28 +15,39 @@ type DatabaseName = Option<String>;
 impl Store {
     /// The statements that would create or extend the tables this config needs, for each database, that of `[store]` first.
     pub async fn plan(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Vec<String>>> {
-        let mut plans = BTreeMap::<DatabaseName, Vec<String>>::new();
-        let mut add = |database: DatabaseName, statements: Vec<String>| {
-            let plan = plans.entry(database).or_default();
-            for statement in statements {
+        let statements =
+            |migration: Migration| migration.steps.into_iter().map(|step| step.statement).collect();
+        let migrations = self.migrations(config).await?;
+        Ok(migrations.into_iter().map(|(database, migration)| (database, statements(migration))).collect())
+    }
+
+    /// The same statements, with what an operator should know before they run.
+    pub async fn migrations(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Migration>> {
+        let mut migrations = BTreeMap::<DatabaseName, Migration>::new();
+        for (database, schema) in self.schemas(config)? {
+            let planned = schema.migration().await.with_context(|| named(database.as_deref()))?;
+            let migration = migrations.entry(database).or_default();
+            migration.notes.extend(planned.notes);
+            for step in planned.steps {
                 // Several outboxes share consign's own tables: each plan names them again.
-                if !plan.contains(&statement) {
-                    plan.push(statement);
+                if !migration.steps.contains(&step) {
+                    migration.steps.push(step);
                 }
             }
-        };
-        for (database, schema) in self.schemas(config)? {
-            let planned = schema.plan().await.with_context(|| named(database.as_deref()))?;
-            add(database, planned);
         }
-        Ok(plans)
+        Ok(migrations)
     }
 
     /// Creates or extends the tables this config needs; the statements that ran.
     pub async fn migrate(&self, config: &Config) -> anyhow::Result<Vec<String>> {
+        self.migrate_with(config, Rebuilds::Allowed).await
+    }
+
+    /// The same, with a decision about statements that rebuild a table or block writes to it.
+    pub async fn migrate_with(&self, config: &Config, rebuilds: Rebuilds) -> anyhow::Result<Vec<String>> {
         let mut statements = Vec::new();
         for (database, schema) in self.schemas(config)? {
-            statements.extend(schema.apply().await.with_context(|| named(database.as_deref()))?);
+            statements.extend(schema.apply_with(rebuilds).await.with_context(|| named(database.as_deref()))?);
         }
         Ok(statements)
     }

@@ -19,7 +19,9 @@
 --   `status` = 'NEW' would let MariaDB look up all waiting rows by the status alone, from the oldest one again; it is
 --   written where the status is an ENUM, which no server reads by a range.
 --   An owner asks twice: for `ids` alone, out of the index and without locks, since the rows in its hands are still NEW; then
---   for the rows `listed`, by primary key and with a checksum of what an edit, a requeue or a settle would change.
+--   for the rows `listed`, by primary key and with a checksum of what an edit, a requeue or a settle would change. The
+--   checksum covers every column that reaches the message. Its factors reveal values that were swapped between columns, and
+--   NULL counts as 1 because the CRC32 of an empty text is 0.
 SELECT /*+ INDEX(due `idx_pending`) */ -- ? !listed
 -- ? listed: SELECT
     due.`event_id` AS event_id
@@ -29,6 +31,8 @@ SELECT /*+ INDEX(due `idx_pending`) */ -- ? !listed
     , DATE_FORMAT(due.`available_at`, '%Y-%m-%d %H:%i:%s.%f') AS place
     , (SELECT MAX(OCTET_LENGTH(measured.`payload`)) FROM `outbox_event` AS measured -- ? !whole !ids
         WHERE measured.`event_id` = due.`event_id`) AS payload_bytes -- ? !whole !ids
+-- ? delay !ids: , COALESCE(due.consign_delay, IF(due.`last_outcome` IS NULL,
+-- ? delay !ids:     GREATEST(TIMESTAMPDIFF(MICROSECOND, due.`created_at`, due.`available_at`), 0), 0), 0) AS delay_micros
 -- ? whole json: , IF(JSON_STORAGE_SIZE(due.`payload`) <= 4096, NULL, OCTET_LENGTH(due.`payload`)) AS payload_bytes
 -- ? whole json: , IF(JSON_STORAGE_SIZE(due.`payload`) <= 4096, due.`payload`, NULL) AS payload
 -- ? whole !json: , IF(OCTET_LENGTH(due.`payload`) <= 4096, NULL, OCTET_LENGTH(due.`payload`)) AS payload_bytes
@@ -44,12 +48,15 @@ SELECT /*+ INDEX(due `idx_pending`) */ -- ? !listed
 -- ? whole headers: , due.`headers` AS headers
 -- ? whole business_key: , due.`business_key` AS business_key
 -- ? whole last_outcome: , due.`last_outcome` IS NOT NULL AS repeated
--- ? listed: , CAST(CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`))
--- ? listed business_key:     + COALESCE(CRC32(`business_key`), 0)
--- ? listed destination:     + COALESCE(CRC32(`destination`), 0)
--- ? listed route_key:     + COALESCE(CRC32(`route_key`), 0)
--- ? listed headers:     + COALESCE(CRC32(`headers`), 0)
--- ? listed:     + COALESCE(CRC32(`event_type`), 0) + COALESCE(CRC32(`payload`), 0) AS SIGNED) AS checksum
+-- ? listed: , CAST(CRC32(`event_id`) + CRC32(CONCAT_WS(' ', `available_at`, `attempts`, `created_at`))
+-- ? listed business_key:     + 2 * COALESCE(CRC32(`business_key`), 1)
+-- ? listed destination:     + 3 * COALESCE(CRC32(`destination`), 1)
+-- ? listed route_key:     + 5 * COALESCE(CRC32(`route_key`), 1)
+-- ? listed headers:     + 7 * COALESCE(CRC32(`headers`), 1)
+-- ? listed aggregate_type:     + 11 * COALESCE(CRC32(`aggregate_type`), 1)
+-- ? listed aggregate_version:     + 13 * COALESCE(CRC32(`aggregate_version`), 1)
+-- ? listed:     + 17 * COALESCE(CRC32(`aggregate_id`), 1)
+-- ? listed:     + 19 * COALESCE(CRC32(`event_type`), 1) + 23 * COALESCE(CRC32(`payload`), 1) AS SIGNED) AS checksum
 FROM `outbox_event` AS due
 WHERE due.`status` = 'NEW' -- ? !from
     AND due.`available_at` <= NOW(6) -- ? !from

@@ -5,8 +5,10 @@
 --   `sequence` is the order within an aggregate; it is assigned at INSERT, not at COMMIT. `idx_aggregate` is for ordered
 --   claims alone: every change of status moves a row in it, at a place of its own, which more than doubles what a claim of any
 --   kind costs (docs/operations/scale.md). It has the type last: the servers read an index in order only when what comes before is compared by a plain equality, and the type may be NULL.
---   The three last columns are consign's own and never mapped. They are invisible, so that an INSERT without a
---   list of columns and a copy by SELECT * see the table that they were written for. Two record a success (settle_sent.sql).
+--   The four last columns are consign's own and never mapped. They are invisible, so that an INSERT without a
+--   column list and a copy by SELECT * see the table that they were written for. `consign_delay` is explained in
+--   settle_retry.sql. The other three only save work, so a server without invisible columns does not get them. Two of them
+--   record a success (settle_sent.sql).
 --   `consign_room` keeps room for what relays add to a row, and their first write empties it. InnoDB fills a page to 15/16, so
 --   short rows that grow split every page: that doubled the table, and cost a quarter of the UPDATE.
 CREATE TABLE `outbox_event` (
@@ -32,10 +34,11 @@ CREATE TABLE `outbox_event` (
     `last_error` VARCHAR(1024) NULL,
     `created_at` DATETIME(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
     `sent_at` DATETIME(6) NULL,
-    consign_sent_by VARCHAR(128) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */,
-    consign_claimed_at DATETIME(6) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */,
-    consign_room VARBINARY(48) NULL DEFAULT '................................................'
-        /*M! INVISIBLE */ /*!80023 INVISIBLE */,
+    consign_delay BIGINT NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */,
+    consign_sent_by VARCHAR(128) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */, -- ? !all_visible
+    consign_claimed_at DATETIME(6) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */, -- ? !all_visible
+    consign_room VARBINARY(48) NULL DEFAULT '................................................' -- ? !all_visible
+        /*M! INVISIBLE */ /*!80023 INVISIBLE */, -- ? !all_visible
     PRIMARY KEY (`event_id`),
     UNIQUE KEY `idx_sequence` (`sequence`),
     KEY `idx_pending` (`status`, `available_at`, `event_id`)

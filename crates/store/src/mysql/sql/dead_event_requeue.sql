@@ -9,5 +9,7 @@ SET `status` = 'NEW',
     `lease_token` = NULL,
     `locked_until` = NULL
 -- ? last_outcome: , `last_outcome` = 'requeued'
+-- ? keep_created_at: , `created_at` = `created_at`
+-- ? keep_sent_at: , `sent_at` = `sent_at`
 WHERE `event_id` IN (?)
     AND `status` = 'DEAD';

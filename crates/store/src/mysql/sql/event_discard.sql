@@ -8,5 +8,8 @@ SET `status` = 'DISCARDED',
     `lease_token` = NULL,
     `locked_until` = NULL
 -- ? last_outcome: , `last_outcome` = 'discarded'
+-- ? keep_created_at: , `created_at` = `created_at`
+-- ? keep_available_at: , `available_at` = `available_at`
+-- ? keep_sent_at: , `sent_at` = `sent_at`
 WHERE `event_id` IN (?)
     AND `status` IN ('NEW', 'DEAD');

@@ -13,5 +13,7 @@ SET `status` = 'NEW',
 -- ? last_outcome: , `last_outcome` = 'replayed'
 -- ? last_error: , `last_error` = NULL
 -- ? moved: , consign_sent_by = NULL, consign_claimed_at = NULL
+-- ? keep_created_at: , `created_at` = `created_at`
+-- ? keep_sent_at: , `sent_at` = `sent_at`
 WHERE `event_id` IN (?)
     AND `status` = 'SENT';

@@ -7,5 +7,8 @@ SET `status` = 'SENT'
 -- ? sent_at: , `sent_at` = NOW(6)
 -- ? last_outcome: , `last_outcome` = 'resolved'
 -- ? last_error: , `last_error` = NULL
+-- ? keep_created_at: , `created_at` = `created_at`
+-- ? keep_available_at: , `available_at` = `available_at`
+-- ? keep_locked_until: , `locked_until` = `locked_until`
 WHERE `event_id` IN (?)
     AND `status` = 'DEAD';

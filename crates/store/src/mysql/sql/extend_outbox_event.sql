@@ -1,34 +1,62 @@
--- Purpose: adds the columns an outbox lacks, in one step, all nullable: producers that exist keep working.
--- Locks: the table's metadata; columns are added in place where the server can.
+-- Purpose: adds the columns an outbox lacks, and then its indexes. The columns are nullable and invisible, so that existing
+--   producers keep working, even with an INSERT that has no column list.
+-- Locks: the table's metadata, briefly. `schema/steps.rs` replaces ALGORITHM = DEFAULT with the online form of each statement.
+--   Columns and indexes are separate statements, because one statement with both rebuilds the table.
 -- Why: `sequence` is not among them: rows that exist would be numbered by primary key, which is no order. Rows that exist get
 --   no status, since nothing tells whether they were published; later ones are NEW. An index of other columns gives up its
 --   name, by which claims call theirs.
+--   With `untyped`, `idx_aggregate` would be too long with its last column, which only saves reads.
+--   With `visible` the contract's columns are not hidden. In an INSERT … VALUES without a column list, MySQL (seen with 9.7) gives an
+--   invisible column NULL instead of its default CURRENT_TIMESTAMP. Such an event would never be due, so the INSERT had better fail.
 ALTER TABLE `outbox_event` ALGORITHM = DEFAULT
 -- ? !aggregate_id: , ADD COLUMN `aggregate_id` VARCHAR(128) NULL
+-- ? !aggregate_id !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !status: , ADD COLUMN `status` VARCHAR(64) NULL
+-- ? !status !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !attempts: , ADD COLUMN `attempts` INT NULL DEFAULT 0
+-- ? !attempts !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !available_at: , ADD COLUMN `available_at` DATETIME(6) NULL DEFAULT CURRENT_TIMESTAMP(6)
+-- ? !available_at !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !lease_token: , ADD COLUMN `lease_token` VARCHAR(64) NULL
+-- ? !lease_token !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !locked_until: , ADD COLUMN `locked_until` DATETIME(6) NULL
+-- ? !locked_until !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !created_at: , ADD COLUMN `created_at` DATETIME(6) NULL DEFAULT CURRENT_TIMESTAMP(6)
+-- ? !created_at !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !aggregate_type: , ADD COLUMN `aggregate_type` VARCHAR(64) NULL
+-- ? !aggregate_type !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !aggregate_version: , ADD COLUMN `aggregate_version` BIGINT NULL
+-- ? !aggregate_version !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !business_key: , ADD COLUMN `business_key` VARCHAR(128) COLLATE /*M! utf8mb4_nopad_bin */ /*!80000 utf8mb4_0900_bin */ NULL
+-- ? !business_key !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !headers: , ADD COLUMN `headers` JSON NULL
+-- ? !headers !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !destination: , ADD COLUMN `destination` VARCHAR(64) NULL
+-- ? !destination !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !route_key: , ADD COLUMN `route_key` VARCHAR(255) NULL
+-- ? !route_key !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !last_outcome: , ADD COLUMN `last_outcome` VARCHAR(16) NULL
+-- ? !last_outcome !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !last_error: , ADD COLUMN `last_error` VARCHAR(1024) CHARACTER SET utf8mb4 NULL
+-- ? !last_error !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !sent_at: , ADD COLUMN `sent_at` DATETIME(6) NULL
+-- ? !sent_at !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
+-- ? !consign_delay: , ADD COLUMN consign_delay BIGINT NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !consign_sent_by: , ADD COLUMN consign_sent_by VARCHAR(128) CHARACTER SET utf8mb4 NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !consign_claimed_at: , ADD COLUMN consign_claimed_at DATETIME(6) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !consign_room: , ADD COLUMN consign_room VARBINARY(48) NULL DEFAULT '................................................'
 -- ? !consign_room:     /*M! INVISIBLE */ /*!80023 INVISIBLE */
+;
+-- ? !status: ALTER TABLE `outbox_event` ALTER COLUMN `status` SET DEFAULT 'NEW';
+ALTER TABLE `outbox_event` ALGORITHM = DEFAULT
 -- ? idx_pending_taken !idx_pending: , RENAME INDEX `idx_pending` TO `idx_pending_before`
 -- ? idx_aggregate_taken order_by_sequence: , RENAME INDEX `idx_aggregate` TO `idx_aggregate_before`
 -- ? idx_aggregate_taken order_by_date: , RENAME INDEX `idx_aggregate` TO `idx_aggregate_before`
 -- ? !idx_pending: , ADD KEY `idx_pending` (`status`, `available_at`, `event_id`)
--- ? order_by_sequence: , ADD KEY `idx_aggregate` (`aggregate_id`, `status`, `sequence`, `aggregate_type`)
--- ? order_by_date: , ADD KEY `idx_aggregate` (`aggregate_id`, `status`, `created_at`, `event_id`, `aggregate_type`)
+-- ? order_by_sequence: , ADD KEY `idx_aggregate` (`aggregate_id`, `status`, `sequence`
+-- ? order_by_sequence !untyped:     , `aggregate_type`
+-- ? order_by_sequence: )
+-- ? order_by_date: , ADD KEY `idx_aggregate` (`aggregate_id`, `status`, `created_at`, `event_id`
+-- ? order_by_date !untyped:     , `aggregate_type`
+-- ? order_by_date: )
 ;
--- ? !status: ALTER TABLE `outbox_event` ALTER COLUMN `status` SET DEFAULT 'NEW';

@@ -29,6 +29,7 @@ JOIN `outbox_event` AS follower FORCE INDEX (`idx_aggregate`)
 -- ? aggregate_type: AND follower.`aggregate_type` <=> head.`aggregate_type`
         AND follower.`status` = 'NEW'
 WHERE head.`event_id` = ?
+-- ? repeats: AND head.`status` = 'NEW'
     AND follower.`event_id` IS NOT NULL
 ORDER BY
     follower.`created_at`, follower.`event_id` -- ? !sequence

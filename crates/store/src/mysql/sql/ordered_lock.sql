@@ -17,6 +17,8 @@ SELECT `event_id` AS event_id,
 -- ? headers: , `headers` AS headers
 -- ? business_key: , `business_key` AS business_key
 -- ? last_outcome: , `last_outcome` IS NOT NULL AS repeated
+-- ? delay: , COALESCE(consign_delay, IF(`last_outcome` IS NULL,
+-- ? delay:     GREATEST(TIMESTAMPDIFF(MICROSECOND, `created_at`, `available_at`), 0), 0), 0) AS delay_micros
 FROM `outbox_event`
 WHERE `event_id` IN (?)
     AND `status` = 'NEW'

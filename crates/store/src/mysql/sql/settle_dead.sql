@@ -8,6 +8,9 @@ SET `status` = 'DEAD',
     `locked_until` = NULL
 -- ? last_outcome: , `last_outcome` = 'dead'
 -- ? last_error: , `last_error` = COALESCE(?, `last_error`)
+-- ? keep_created_at: , `created_at` = `created_at`
+-- ? keep_available_at: , `available_at` = `available_at`
+-- ? keep_sent_at: , `sent_at` = `sent_at`
 WHERE `event_id` IN (?)
     AND `status` = 'SENDING'
     AND `lease_token` = ?;

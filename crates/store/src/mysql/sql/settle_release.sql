@@ -5,12 +5,16 @@
 --   are computed from the row, never from a number read earlier.
 UPDATE `outbox_event`
 SET `status` = 'NEW',
+-- ? delay: consign_delay = COALESCE(consign_delay, IF(`last_outcome` IS NULL,
+-- ? delay:     GREATEST(TIMESTAMPDIFF(MICROSECOND, `created_at`, `available_at`), 0), 0), 0),
     `lease_token` = NULL,
     `locked_until` = NULL,
     `attempts` = GREATEST(`attempts`, 1) - 1,
     `available_at` = NOW(6) + INTERVAL ? MICROSECOND
 -- ? last_outcome: , `last_outcome` = 'released'
 -- ? last_error: , `last_error` = COALESCE(?, `last_error`)
+-- ? keep_created_at: , `created_at` = `created_at`
+-- ? keep_sent_at: , `sent_at` = `sent_at`
 WHERE `event_id` IN (?)
     AND `status` = 'SENDING'
     AND `lease_token` = ?;

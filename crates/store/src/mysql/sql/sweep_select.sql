@@ -7,7 +7,9 @@
 --   it cannot tell, and its rows count as swept before.
 SELECT `event_id` AS event_id,
     CAST(COALESCE(`attempts`, 0) AS SIGNED) AS attempts,
-    TIMESTAMPDIFF(MICROSECOND, `created_at`, NOW(6)) AS age_micros,
+    TIMESTAMPDIFF(MICROSECOND, `created_at`, NOW(6))
+-- ? delay: - COALESCE(consign_delay, 0)
+        AS age_micros,
     1 AS swept_before -- ? !last_outcome
 -- ? last_outcome: COALESCE(`last_outcome` = 'swept', 0) AS swept_before
 FROM `outbox_event`

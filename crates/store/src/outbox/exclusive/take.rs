@@ -15,6 +15,7 @@ use crate::database::{Backend, Purpose};
 use crate::outbox::bookmark::Bookmark;
 use crate::outbox::claim::{Due, find, fitting, give_out, mark};
 use crate::outbox::ownership::hex;
+use crate::outbox::repeated;
 use crate::refusals::Passed;
 use crate::session::{Session, query};
 use crate::statement::{lists, padded};
@@ -67,6 +68,8 @@ impl Unit {
             self.look_for_rivals(session).await?;
         }
         let ids = self.free_ids(session, passed).await?;
+        // Postponed rows are no longer due, so the lock leaves them out.
+        repeated::postpone(session, prepared, ids.iter()).await?;
         let (mut due, checksums) = self.lock(session, &ids).await?;
         let (taken, short) = (fitting(&due, prepared, request), ids.len() < request.limit as usize);
         let (more, deferred) = (taken < due.len() || !short, ids.len() - due.len());

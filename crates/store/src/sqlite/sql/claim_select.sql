@@ -10,6 +10,8 @@ SELECT "event_id" AS event_id,
     NULL AS place,
     "locked_until" IS NOT NULL AS swept -- ? !last_outcome
 -- ? last_outcome: COALESCE("last_outcome" = 'swept', 0) AS swept
+-- ? delay: , COALESCE(consign_delay, IIF("last_outcome" IS NULL,
+-- ? delay:     MAX(CAST(ROUND((julianday("available_at") - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000, 0), 0), 0) AS delay_micros
 FROM "outbox_event"
 WHERE "status" = 'NEW'
     AND "available_at" <= strftime('%Y-%m-%d %H:%M:%f000', 'now')

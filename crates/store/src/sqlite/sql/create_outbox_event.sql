@@ -3,6 +3,7 @@
 --   three keys. Dates are text in UTC with microseconds, so that they sort by time. A payload is declared BLOB, which
 --   to SQLite means "as it was written": JSON text stays text, byte by byte; a JSON column would turn 1.10 into 1.1.
 --   `sequence` is the order within an aggregate; only an INTEGER PRIMARY KEY counts by itself in SQLite.
+--   `consign_delay` is consign's own and never mapped: see settle_retry.sql.
 CREATE TABLE "outbox_event" (
     "sequence" INTEGER PRIMARY KEY AUTOINCREMENT,
     "event_id" VARCHAR(64) NOT NULL,
@@ -25,6 +26,7 @@ CREATE TABLE "outbox_event" (
     "last_error" VARCHAR(1024) NULL,
     "created_at" TEXT NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f000', 'now')),
     "sent_at" TEXT NULL,
+    consign_delay BIGINT NULL,
     UNIQUE ("event_id")
 );
 CREATE INDEX "idx_pending" ON "outbox_event" ("status", "available_at", "event_id");

@@ -28,6 +28,7 @@ JOIN "outbox_event" AS follower
 -- ? aggregate_type: AND follower."aggregate_type" IS head."aggregate_type"
         AND follower."status" = 'NEW'
 WHERE head."event_id" = ?
+-- ? repeats: AND head."status" = 'NEW'
 ORDER BY
     follower."created_at", follower."event_id" -- ? !sequence
 -- ? sequence: follower."sequence"

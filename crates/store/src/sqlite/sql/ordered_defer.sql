@@ -1,8 +1,13 @@
--- Purpose: moves rows that have to wait for others of their aggregate away from the front of the index.
+-- Purpose: moves rows that have to wait for others of their aggregate away from the front of the index. With `reason` it
+--   moves rows whose id repeats, and records why.
 -- Locks: the write lock, held by the claim.
 -- Index: the unique index on event_id.
 -- Guards: `status` = 'NEW'; a row is only ever moved later.
 UPDATE "outbox_event"
-SET "available_at" = MAX("available_at", strftime('%Y-%m-%d %H:%M:%f000', 'now', ?))
+SET
+-- ? delay: consign_delay = COALESCE(consign_delay, IIF("last_outcome" IS NULL,
+-- ? delay:     MAX(CAST(ROUND((julianday("available_at") - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000, 0), 0), 0),
+    "available_at" = MAX("available_at", strftime('%Y-%m-%d %H:%M:%f000', 'now', ?))
+-- ? reason last_error: , "last_error" = ?
 WHERE "event_id" IN (?)
     AND "status" = 'NEW';

@@ -17,6 +17,8 @@ SELECT "event_id" AS event_id,
 -- ? headers: , CAST("headers" AS BLOB) AS headers
 -- ? business_key: , CAST("business_key" AS BLOB) AS business_key
 -- ? last_outcome: , "last_outcome" IS NOT NULL AS repeated
+-- ? delay: , COALESCE(consign_delay, IIF("last_outcome" IS NULL,
+-- ? delay:     MAX(CAST(ROUND((julianday("available_at") - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000, 0), 0), 0) AS delay_micros
 FROM "outbox_event"
 WHERE "event_id" IN (?)
     AND "status" = 'NEW';

@@ -5,7 +5,10 @@
 --   millions may wait when somebody asks. One statement for all statuses: two would miss a row that a relay claims between them.
 -- @row UNION ALL
 SELECT * FROM (
-SELECT CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000 AS age_micros,
+SELECT CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000
+-- ? delay: - COALESCE(consign_delay, IIF("last_outcome" IS NULL,
+-- ? delay:     MAX(CAST(ROUND((julianday("available_at") - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000, 0), 0), 0)
+        AS age_micros,
     COALESCE("available_at" <= strftime('%Y-%m-%d %H:%M:%f000', 'now') OR "attempts" > 0
 -- ? last_outcome: OR "last_outcome" IS NOT NULL
         , 0) AS pending

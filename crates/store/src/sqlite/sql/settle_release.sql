@@ -5,6 +5,8 @@
 --   are computed from the row, never from a number read earlier.
 UPDATE "outbox_event"
 SET "status" = 'NEW',
+-- ? delay: consign_delay = COALESCE(consign_delay, IIF("last_outcome" IS NULL,
+-- ? delay:     MAX(CAST(ROUND((julianday("available_at") - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000, 0), 0), 0),
     "lease_token" = NULL,
     "locked_until" = NULL,
     "attempts" = MAX("attempts", 1) - 1,

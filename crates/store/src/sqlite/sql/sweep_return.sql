@@ -5,6 +5,8 @@
 -- Why: a table without `last_outcome` keeps the end of the lease, which every settle clears: a NEW row that has one was swept.
 UPDATE "outbox_event"
 SET "status" = 'NEW',
+-- ? delay: consign_delay = COALESCE(consign_delay, IIF("last_outcome" IS NULL,
+-- ? delay:     MAX(CAST(ROUND((julianday("available_at") - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000, 0), 0), 0),
     "lease_token" = NULL,
     "available_at" = strftime('%Y-%m-%d %H:%M:%f000', 'now', ?)
 -- ? last_outcome: , "locked_until" = NULL

@@ -6,7 +6,9 @@
 --   it cannot tell, and its rows count as swept before.
 SELECT "event_id" AS event_id,
     CAST(COALESCE("attempts", 0) AS INTEGER) AS attempts,
-    CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000 AS age_micros,
+    CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000
+-- ? delay: - COALESCE(consign_delay, 0)
+        AS age_micros,
     1 AS swept_before -- ? !last_outcome
 -- ? last_outcome: COALESCE("last_outcome" = 'swept', 0) AS swept_before
 FROM "outbox_event"

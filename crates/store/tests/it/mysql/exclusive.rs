@@ -10,8 +10,9 @@ use consign_core::route::{DestinationName, Route};
 use consign_core::settle::Settled::{AlreadyApplied, Applied, Fenced};
 use consign_core::settle::{SettleBatch, Settlement};
 use consign_core::time::Monotonic;
-use consign_store::ExclusiveOutbox;
+use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
+use consign_store::{ExclusiveOutbox, Outbox};
 
 use crate::mysql::server::Server;
 use crate::site::{Place, Site};
@@ -22,6 +23,8 @@ on_both_servers!(
     a_paused_owner_settles_nothing_and_its_rows_are_claimed_as_repeats,
     a_row_that_was_changed_while_it_was_held_is_not_settled,
     an_owner_claims_beside_a_relay_that_knows_no_lease,
+    every_spelling_of_a_table_has_the_same_lease,
+    a_lease_under_the_configs_spelling_is_respected_and_kept,
 );
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -140,21 +143,28 @@ async fn a_paused_owner_settles_nothing_and_its_rows_are_claimed_as_repeats(serv
 }
 
 async fn a_row_that_was_changed_while_it_was_held_is_not_settled(server: Server) {
-    let site = site(server, "a b c d e").await;
+    let site = site(server, "a b c d e f g h i j k").await;
+    site.run("UPDATE outbox_event SET destination = 'x', route_key = 'y' WHERE event_id = 'h'").await;
     let owner = relay(&site, OnSent::Delete).await;
-    let held = all_sent(take(&owner, 9).await);
+    let held = all_sent(take(&owner, 11).await);
     for (id, change) in [
         ("a", "status = 'DISCARDED'"),
         ("b", "payload = '[2]'"),
         ("c", "available_at = NOW(6)"),
         ("d", "route_key = 'k'"),
+        ("e", "aggregate_id = '43'"),
+        ("f", "aggregate_type = 'order'"),
+        ("g", "aggregate_version = 2"),
+        ("h", "destination = 'y', route_key = 'x'"),
+        ("i", "business_key = ''"),
+        ("j", "created_at = NOW(6)"),
     ] {
         site.run(&format!("UPDATE outbox_event SET {change} WHERE event_id = '{id}'")).await;
     }
 
-    assert_eq!(owner.settle(&held).await.unwrap(), [Fenced, Fenced, Fenced, Fenced, Applied]);
+    assert_eq!(owner.settle(&held).await.unwrap(), [&[Fenced; 10][..], &[Applied]].concat());
 
-    assert_eq!(rows(&site).await, "DISCARDED0 NEW0 NEW0 NEW0");
+    assert_eq!(rows(&site).await, format!("DISCARDED0{}", " NEW0".repeat(9)));
 }
 
 async fn an_owner_claims_beside_a_relay_that_knows_no_lease(server: Server) {
@@ -166,4 +176,45 @@ async fn an_owner_claims_beside_a_relay_that_knows_no_lease(server: Server) {
 
     assert_eq!(rows(&site).await, "SENDING1 SENDING1");
     assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
+}
+
+/// A relay whose config names the table with its database, and that name.
+async fn qualified(site: &Site) -> (ExclusiveOutbox, String) {
+    let name = site.lines("SELECT CONCAT(DATABASE(), '.outbox_event')").await.remove(0);
+    let mapping = OutboxMapping::new(Identifier::table(&name).unwrap());
+    (Outbox::new(site.database().await, mapping, "bob").exclusive("bob".into(), HOUR, 2), name)
+}
+
+async fn every_spelling_of_a_table_has_the_same_lease(server: Server) {
+    let site = site(server, "a b").await;
+    let ((owner, _), next) = (qualified(&site).await, relay(&site, OnSent::Keep).await);
+    let held = all_sent(take(&owner, 1).await);
+
+    assert_eq!(names(&take(&next, 9).await), "");
+
+    assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
+    owner.release().await.unwrap();
+    assert_eq!(names(&take(&next, 9).await), "b");
+    assert_eq!(names(&take(&owner, 9).await), "");
+}
+
+/// Earlier releases know only the row that is named as their config spells the table.
+async fn a_lease_under_the_configs_spelling_is_respected_and_kept(server: Server) {
+    let site = site(server, "a").await;
+    let (owner, name) = qualified(&site).await;
+    let live =
+        format!("SELECT relay FROM consign_partition WHERE outbox = '{name}' AND lease_until > NOW(6)");
+    site.run(&format!(
+        "INSERT INTO consign_partition VALUES ('{name}', 0, 0, 'old', 't', NOW(6) + INTERVAL 1 HOUR)"
+    ))
+    .await;
+    assert_eq!(names(&take(&owner, 9).await), "");
+
+    site.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
+    let held = all_sent(take(&owner, 9).await);
+
+    assert_eq!(site.lines(&live).await, ["bob"]);
+    assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
+    owner.release().await.unwrap();
+    assert!(site.lines(&live).await.is_empty());
 }

@@ -48,6 +48,8 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         // The rows looked at come second in the plan; the tests of untaken rows count what is read.
         ("untaken_rows", (Any, 0)),
         ("untaken_word", (Index("idx_pending"), 0)),
+        ("repeated_ids", (Any, 0)),
+        ("waiting_headers", (Index("idx_pending"), 0)),
         ("marker_select", (Index("PRIMARY"), 0)),
         ("attempt_count", (Index("idx_outcome"), 0)),
         ("attempt_doubts", (Index("idx_event"), 0)),
@@ -137,6 +139,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("blocked_select", (Any, 1)),
         // Small tables that are read by their key's beginning, with values of different types.
         ("owner_change", (Any, 6)),
+        ("owner_copy", (Any, 0)),
         ("owner_rivals", (Any, 0)),
         ("owner_select", (Any, 0)),
         ("partition_held", (Any, 3)),
@@ -186,7 +189,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
 }
 
 /// The others, in an order in which they run on an empty database.
-const DEFINITIONS: [&str; 36] = [
+const DEFINITIONS: [&str; 39] = [
     "session",
     "session_unlimited",
     "session_isolation",
@@ -223,6 +226,9 @@ const DEFINITIONS: [&str; 36] = [
     "introspect_columns",
     "introspect_indexes",
     "introspect_triggers",
+    "introspect_automatic",
+    "introspect_server",
+    "introspect_update_triggers",
 ];
 
 pub fn files() -> BTreeMap<String, String> {

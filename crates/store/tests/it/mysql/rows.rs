@@ -99,9 +99,15 @@ async fn rows_due_in_the_future_wait_and_rows_without_a_due_date_stay(server: Se
 async fn unreadable_headers_end_the_row_and_spare_its_neighbours(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event ADD headers LONGBLOB").await;
-    for (id, headers) in
-        [("a", "'{'"), ("b", "'{\"x\":\"1\"}'"), ("c", "'[]'"), ("d", "NULL"), ("e", "X'ff'"), ("f", "''")]
-    {
+    for (id, headers) in [
+        ("a", "'{'"),
+        ("b", "'{\"x\":\"1\"}'"),
+        ("c", "'[1]'"),
+        ("d", "NULL"),
+        ("e", "X'ff'"),
+        ("f", "''"),
+        ("g", "'[]'"),
+    ] {
         bench.insert(id).await;
         set(&bench, id, &format!("headers = {headers}, available_at = '2026-01-01'")).await;
     }
@@ -109,9 +115,9 @@ async fn unreadable_headers_end_the_row_and_spare_its_neighbours(server: Server)
 
     let claimed = claim(&outbox, 10).await;
 
-    assert_eq!(ids(&claimed), ["b", "d"]);
-    assert_eq!(settle(&outbox, claimed.malformed).await, [Settled::Applied; 4]);
-    assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await, 4);
+    assert_eq!(ids(&claimed), ["b", "d", "f", "g"]);
+    assert_eq!(settle(&outbox, claimed.malformed).await, [Settled::Applied; 3]);
+    assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await, 3);
 }
 
 async fn ids_longer_than_a_broker_takes_end_the_row(server: Server) {

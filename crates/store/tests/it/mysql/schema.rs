@@ -71,7 +71,7 @@ async fn an_existing_table_keeps_its_rows_and_gains_nullable_columns(server: Ser
     let statements = bench.migrate(PayloadColumn::Json).await;
 
     let altered = statements.iter().filter(|statement| statement.starts_with("ALTER TABLE")).count();
-    assert_eq!(altered, 2, "one step per table: {statements:#?}");
+    assert_eq!(altered, 3, "the columns of each table, and the index apart: {statements:#?}");
     let shape = bench.outbox().shape().await.expect("a shape");
     for added in ["headers", "route_key", "last_error", "last_outcome", "sent_at", "business_key"] {
         assert!(shape.column(added).is_some_and(|column| column.nullable), "{added}");

@@ -40,7 +40,10 @@ async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(pla
 
         assert_eq!(outbox.unsent().await, Ok(UnsentRows { new: 2, sending: 1, dead: 1 }));
         let young = outbox.oldest_pending().await.unwrap().unwrap();
-        site.run(&format!("UPDATE outbox_event SET created_at = {old} WHERE event_id = 'due'")).await;
+        site.run(&format!(
+            "UPDATE outbox_event SET created_at = {old}, available_at = {old} WHERE event_id = 'due'"
+        ))
+        .await;
         let old = outbox.oldest_pending().await.unwrap().unwrap();
 
         assert!(young < HOUR && old >= HOUR, "{young:?}, {old:?}");

@@ -1,0 +1,33 @@
+//! What `consign migrate` says before it changes a table.
+
+use crate::harness::{Broker, World, url};
+use crate::post::{catch_all, run, write};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rebuild_is_announced_and_a_script_continues_unless_it_asks_for_an_online_migration() {
+    let world = World::unmigrated().await;
+    world.run("ALTER TABLE outbox_event ADD FULLTEXT (event_type)").await;
+    let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
+    let warning = "outbox_event is rebuilt because it has a FULLTEXT index";
+
+    let refused = run(&["migrate", "--online"], &config);
+    let printed = run(&["migrate", "--print"], &config);
+    let script = run(&["migrate"], &config);
+
+    assert!(refused.code == 1 && refused.stderr.contains("--yes"), "{}", refused.stderr);
+    assert!(printed.stdout.contains(&format!("-- Warning: {warning}")), "{}", printed.stdout);
+    assert!(script.code == 0 && script.stderr.contains(warning), "{}", script.stderr);
+    assert_eq!(run(&["migrate", "--print"], &config).stdout, "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_row_that_would_be_too_large_is_not_called_a_missing_setup() {
+    let world = World::unmigrated().await;
+    world.run("ALTER TABLE outbox_event MODIFY payload VARCHAR(15500) CHARSET utf8mb4").await;
+    let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
+
+    let failed = run(&["migrate"], &config);
+
+    assert!(failed.code == 1 && failed.stderr.contains("ones to TEXT"), "{}", failed.stderr);
+    assert!(!failed.stderr.contains("not set up"), "{}", failed.stderr);
+}

@@ -1,0 +1,177 @@
+//! Columns that relays trust to stay as they were written, and that the table's definition changes.
+//!
+//! Relays prevent `ON UPDATE` in their own statements (`claim_mark.sql`). They cannot prevent a trigger or a generated column.
+
+use consign_core::finding::Finding;
+
+use crate::findings::{subject, words};
+use crate::introspection::{TableShape, look};
+use crate::mapping::OutboxMapping;
+use crate::session::Session;
+use crate::sql::INTROSPECT_UPDATE_TRIGGERS;
+use crate::unit::UnitError;
+
+/// The columns that only relays write.
+const OF_RELAYS: [&str; 8] = [
+    "status",
+    "attempts",
+    "available_at",
+    "lease_token",
+    "locked_until",
+    "last_outcome",
+    "last_error",
+    "sent_at",
+];
+
+/// A column of the contract that changes when its row is updated.
+struct Changing<'s> {
+    column: &'s str,
+    /// Whether the updates of relays change it too.
+    by_relays: bool,
+    cause: String,
+    fix: String,
+}
+
+/// Warns of every such column, in any mode.
+pub(super) async fn columns(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Vec<Finding>, UnitError> {
+    let finding = |Changing { column, cause, fix, .. }| {
+        let harm = match column {
+            "created_at" => {
+                "the event's age and timestamp change, and so does its order in a table without sequence"
+            }
+            "available_at" => "delays and the backoff between attempts are lost",
+            "locked_until" | "lease_token" => "a claim may end early, so that the event is published twice",
+            "sequence" => "the event's order changes",
+            "event_id" => "relays cannot find the row again",
+            _ => "a later attempt may publish another message than the producer wrote",
+        };
+        let subject = subject(mapping.table(), &shape.columns[column]);
+        Finding::warning("outbox-column-changes", subject, format!("{cause}: {harm}"), fix)
+    };
+    Ok(changing(session, mapping, shape).await?.into_iter().map(finding).collect())
+}
+
+/// Reports the columns that the order rests on, where a relay's own update changes them.
+pub(crate) async fn order(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Vec<Finding>, UnitError> {
+    let order =
+        ["aggregate_type", "aggregate_id", if shape.has("sequence") { "sequence" } else { "created_at" }];
+    let mut changing = changing(session, mapping, shape).await?;
+    changing.retain(|found| found.by_relays && order.contains(&found.column));
+    let finding = |Changing { column, cause, fix, .. }| {
+        let text =
+            format!("{cause}: an event that is retried can be published after later events of its aggregate");
+        Finding::error("outbox-order-changes", subject(mapping.table(), &shape.columns[column]), text, fix)
+    };
+    Ok(changing.into_iter().map(finding).collect())
+}
+
+async fn changing<'s>(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &'s TableShape,
+) -> Result<Vec<Changing<'s>>, UnitError> {
+    let table = mapping.table();
+    let automatic = look::automatic(session, table).await?;
+    let mut triggers: Vec<(String, Vec<String>)> = Vec::new();
+    for row in look::about(session, INTROSPECT_UPDATE_TRIGGERS, table).await? {
+        triggers.push((row.get("name")?, assigned(&row.get::<String>("body")?, table.local())));
+    }
+    let of_relays = OF_RELAYS.iter().filter_map(|column| shape.column(column));
+    let mut moving: Vec<String> = of_relays.map(|column| column.name.to_ascii_lowercase()).collect();
+    moving.extend(automatic.on_update.iter().chain(triggers.iter().flat_map(|(_, set)| set)).cloned());
+
+    let mut found = Vec::new();
+    // Applications may keep these up themselves, and relays do not depend on them staying as they are.
+    let harmless = ["status", "attempts", "last_outcome", "last_error", "sent_at"];
+    for (contract, column) in shape.columns.iter().filter(|(name, _)| !harmless.contains(&name.as_str())) {
+        let name = column.name.to_ascii_lowercase();
+        let mut add =
+            |by_relays, cause, fix| found.push(Changing { column: contract, by_relays, cause, fix });
+        if automatic.on_update.contains(&name) {
+            let cause = "has ON UPDATE, so any UPDATE of the row other than consign's own changes it".into();
+            add(false, cause, words::redeclared(table, column));
+        }
+        let expression = automatic.generated.iter().find(|(generated, _)| *generated == name);
+        let source = |(_, sql): &(String, String)| tokens(sql).into_iter().find(|word| moving.contains(word));
+        if let Some(source) = expression.and_then(source) {
+            let fix = format!(
+                "map {contract} to a column that only the producer writes, in `columns` of this outbox"
+            );
+            add(true, format!("is generated from {source}, which changes when a relay updates the row"), fix);
+        }
+        for (trigger, _) in triggers.iter().filter(|(_, set)| set.contains(&name)) {
+            let fix = format!("remove the assignment to {} from the trigger {trigger}", column.name);
+            add(true, format!("is set by the trigger {trigger} when a relay updates the row"), fix);
+        }
+    }
+    Ok(found)
+}
+
+/// The columns that a trigger's body assigns in its own row: by `SET NEW.column =`, or by an UPDATE of `table` as in SQLite.
+fn assigned(body: &str, table: &str) -> Vec<String> {
+    let (tokens, table) = (tokens(body), tokens(table));
+    let mut columns = Vec::new();
+    for statement in tokens.split(|token| token == ";") {
+        let Some(set) = statement.iter().position(|token| token == "set") else { continue };
+        let (own_table, mut depth) = (statement[..set].ends_with(&table), 0);
+        let list = statement[set + 1..].split(|token| {
+            depth += i32::from(token == "(") - i32::from(token == ")");
+            token == "," && depth == 0
+        });
+        for assignment in list {
+            match assignment.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+                // This is how a trigger protects a column.
+                ["new", column, "=", "old", same] if column == same => {}
+                ["new", column, "=", ..] => columns.push(column.to_owned()),
+                [column, "=", ..] if own_table => columns.push(column.to_owned()),
+                _ => {}
+            }
+        }
+    }
+    columns
+}
+
+/// The words of SQL in lower case, and the punctuation that [`assigned`] needs. String literals are left out.
+fn tokens(sql: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for next in sql.split('\'').step_by(2).flat_map(|code| code.chars().chain([' '])) {
+        match next {
+            ';' | ',' | '=' | '(' | ')' => spaced.extend([' ', next, ' ']),
+            _ if next.is_alphanumeric() || next == '_' || next == '$' => {
+                spaced.push(next.to_ascii_lowercase());
+            }
+            _ => spaced.push(' '),
+        }
+    }
+    spaced.split_whitespace().map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_assignments_to_the_triggers_own_row_count() {
+        for (body, columns) in [
+            ("SET NEW.created_at = NOW(6)", "created_at"),
+            (
+                "BEGIN IF NEW.status = 'SENT' THEN SET new.`A` := IF(x, NEW.c = 1, 2), NEW.b = 1; END IF; END",
+                "a b",
+            ),
+            ("BEGIN UPDATE \"outbox\" SET created_at = 1, b = 2 WHERE id = NEW.id; END", "created_at b"),
+            ("BEGIN UPDATE audit SET created_at = NEW.created_at; END", ""),
+            ("SET NEW.created_at = OLD.created_at", ""),
+            ("INSERT INTO audit VALUES ('SET NEW.created_at = 1', NEW.created_at = 2)", ""),
+        ] {
+            assert_eq!(assigned(body, "outbox").join(" "), columns, "{body}");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Waiting rows whose headers cannot be read: a relay will make them DEAD.
+
+use consign_core::finding::Finding;
+
+use crate::findings::{ids, sampled, subject};
+use crate::headers;
+use crate::introspection::TableShape;
+use crate::mapping::OutboxMapping;
+use crate::session::{Session, query};
+use crate::sql::WAITING_HEADERS;
+use crate::status::UNTAKEN_MAX;
+use crate::text::Text;
+use crate::unit::UnitError;
+
+/// Reads the headers of the next [`UNTAKEN_MAX`] waiting rows.
+pub(super) async fn unreadable(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Option<Finding>, UnitError> {
+    let (Some(column), Some(ids)) = (shape.column("headers"), ids::readable(mapping, shape)) else {
+        return Ok(None);
+    };
+    let select = query(&Text::new(session.dialect(), WAITING_HEADERS, mapping.names(), shape));
+    let rows = sampled(session, select.bind(UNTAKEN_MAX)).await?;
+    let mut unreadable = Vec::new();
+    for row in &rows {
+        if let Some(Err(reason)) = row.get::<Option<Vec<u8>>>("headers")?.map(|text| headers::read(&text)) {
+            unreadable.push((ids.find(row, "event_id")?.unwrap_or_default(), reason));
+        }
+    }
+    Ok(unreadable.first().map(|(id, reason)| {
+        Finding::warning(
+            "outbox-headers",
+            subject(mapping.table(), column),
+            format!(
+                "cannot be read in {} of the next {} waiting rows, such as {id:?} ({reason}): a relay marks such events DEAD",
+                unreadable.len(),
+                rows.len()
+            ),
+            "correct these rows and their producer, so that headers is a JSON object or NULL",
+        )
+    }))
+}

@@ -1,0 +1,105 @@
+//! An id without a unique key, and the ids that repeat. `outbox/repeated.rs` says what relays do with their rows.
+
+use std::collections::BTreeSet;
+
+use consign_core::finding::Finding;
+
+use crate::dialect::Dialect;
+use crate::findings::{ids, sampled, subject};
+use crate::introspection::{TableShape, look};
+use crate::mapping::OutboxMapping;
+use crate::outbox::repeated::NAMED_MAX;
+use crate::session::{Session, query};
+use crate::sql::REPEATED_IDS;
+use crate::status::{UNTAKEN_MAX, UntakenRows};
+use crate::text::Text;
+use crate::unit::UnitError;
+
+/// How many rows are compared.
+const SAMPLE: u32 = 10_000;
+
+/// Reports a table that has no unique key on its id.
+pub(super) async fn key(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Option<Finding>, UnitError> {
+    if look::has_unique_id(session, mapping, shape).await? {
+        return Ok(None);
+    }
+    let repeated = repeated(session, mapping, shape, true).await?;
+    let (dialect, table) = (session.dialect(), mapping.table());
+    let (quoted, id) = (table.quoted(dialect.quote()), mapping.names()["event_id"].quoted(dialect.quote()));
+    let mut text =
+        "has no unique key of its own, so ids can repeat: relays do not publish unsent rows that share an id"
+            .to_owned();
+    if !repeated.is_empty() {
+        text = format!("{text}; these ids repeat: {}", listed(&repeated));
+    }
+    let subject = subject(table, &shape.columns["event_id"]);
+    Ok(Some(match dialect {
+        // Every unique key of a partitioned table must contain the partitioning columns.
+        Dialect::MySql => Finding::warning(
+            "outbox-key",
+            subject,
+            text,
+            format!(
+                "unless the table is partitioned by another column: ALTER TABLE {quoted} ADD UNIQUE KEY ({id})"
+            ),
+        ),
+        Dialect::Sqlite => Finding::error(
+            "outbox-key",
+            subject,
+            text,
+            format!("CREATE UNIQUE INDEX \"{}_outbox-key\" ON {quoted} ({id})", table.local()),
+        ),
+    }))
+}
+
+/// The unsent rows that share an id.
+pub(super) async fn waiting(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Option<UntakenRows>, UnitError> {
+    if look::has_unique_id(session, mapping, shape).await? {
+        return Ok(None);
+    }
+    let repeated = repeated(session, mapping, shape, false).await?;
+    let Some(example) = repeated.iter().min().cloned() else { return Ok(None) };
+    let finding = Finding::error(
+        "outbox-key-repeated",
+        subject(mapping.table(), &shape.columns["event_id"]),
+        format!(
+            "event_id has no unique key, and relays do not publish {} unsent rows whose ids repeat: {}",
+            repeated.len(),
+            listed(&repeated)
+        ),
+        "give each of these rows its own id, or map event_id to a unique column in `columns` of this outbox",
+    );
+    let rows = (repeated.len() as u64).min(UNTAKEN_MAX.into());
+    Ok(Some(UntakenRows { rows, example: Some(example), finding }))
+}
+
+/// The id of each row in the sample whose id repeats.
+async fn repeated(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+    any_status: bool,
+) -> Result<Vec<String>, UnitError> {
+    let Some(ids) = ids::readable(mapping, shape) else { return Ok(Vec::new()) };
+    let words = [("any_status", any_status)];
+    let select = query(&Text::with_words(session.dialect(), REPEATED_IDS, mapping.names(), shape, words));
+    let rows = sampled(session, select.bind(SAMPLE)).await?;
+    Ok(rows.iter().filter_map(|row| ids.find(row, "event_id").transpose()).collect::<Result<_, _>>()?)
+}
+
+fn listed(ids: &[String]) -> String {
+    let distinct: BTreeSet<&String> = ids.iter().collect();
+    let named = distinct.iter().take(NAMED_MAX).map(|id| format!("{id:?}")).collect::<Vec<_>>().join(", ");
+    match distinct.len().saturating_sub(NAMED_MAX) {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}

@@ -1,0 +1,9 @@
+-- Purpose: the columns of one table whose values the server sets: by ON UPDATE, or as generated columns.
+-- Locks: none.
+SELECT CAST(LOWER(COLUMN_NAME) AS CHAR) AS name,
+    CAST(LOWER(EXTRA) AS CHAR) AS extra,
+    CAST(COALESCE(GENERATION_EXPRESSION, '') AS CHAR) AS expression
+FROM information_schema.COLUMNS
+WHERE TABLE_SCHEMA = COALESCE(?, DATABASE())
+    AND TABLE_NAME = ?
+    AND EXTRA <> '';

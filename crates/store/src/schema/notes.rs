@@ -1,0 +1,46 @@
+//! What a migration means for the application's own statements, and signs that the config misses its table.
+
+use super::steps::Server;
+use crate::findings::names;
+use crate::introspection::look;
+use crate::mapping::Identifier;
+use crate::session::Session;
+use crate::unit::UnitError;
+
+/// The notes about one table of the application. `mapped` is true when the config describes the table in any way.
+pub(super) async fn about(
+    session: &mut Session<'_>,
+    server: Server,
+    table: &Identifier,
+    mapped: bool,
+    statements: &[String],
+) -> Result<Vec<String>, UnitError> {
+    let dotted = names::dotted(session, table).await?;
+    let mut notes = Vec::from_iter(dotted.map(|found| format!("{table} {}: {}", found.text, found.fix)));
+    if !look::exists(session, table).await? {
+        if mapped {
+            notes.push(format!(
+                "{table} does not exist and is created empty. If the config describes an existing table, correct its \
+                 `table` key or the database in the url"
+            ));
+        }
+        return Ok(notes);
+    }
+    let quote = session.dialect().quote();
+    let alter = format!("ALTER TABLE {} ", table.quoted(quote));
+    let own = statements.iter().filter(|sql| sql.contains(&alter));
+    // consign's own columns are not quoted, and are never the only visible ones.
+    let adding = || own.clone().flat_map(|sql| sql.split("ADD COLUMN ")).filter(|sql| sql.starts_with(quote));
+    if adding().any(|column| !server.invisible_columns || !column.contains("INVISIBLE")) {
+        notes.push(format!(
+            "{table} gains visible columns. These statements fail afterwards unless they list their columns: \
+             INSERT INTO {table} VALUES (...) and INSERT INTO ... SELECT * FROM {table}"
+        ));
+    } else if adding().next().is_some() {
+        notes.push(format!(
+            "{table} gains invisible columns, so statements without a column list keep working. SELECT * does not show \
+             the new columns: name them to read or copy them"
+        ));
+    }
+    Ok(notes)
+}

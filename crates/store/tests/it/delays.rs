@@ -1,0 +1,73 @@
+//! An event's age does not include the delay that its producer asked for.
+
+use std::time::Duration;
+
+use consign_conformance::store::request::{claim, settle, sweeping};
+use consign_conformance::store::settlement::retry;
+use consign_core::ports::OutboxStore;
+
+use crate::ordered::BLOCK;
+use crate::site::{Place, Site};
+
+on_every_database!(
+    the_age_starts_when_the_event_first_became_due,
+    waiting_behind_another_event_is_not_a_delay
+);
+
+const HOUR: Duration = Duration::from_hours(1);
+
+/// An event that was created a day ago, and has been due for an hour.
+async fn insert_delayed(site: &Site, id: &str) {
+    site.insert(id).await;
+    let (created, due) = (site.ago(24 * HOUR), site.ago(HOUR));
+    site.run(&format!(
+        "UPDATE outbox_event SET created_at = {created}, available_at = {due} WHERE event_id = '{id}'"
+    ))
+    .await;
+}
+
+/// To the nearest hour.
+fn hours(age: Duration) -> u64 {
+    (age + HOUR / 2).as_secs() / HOUR.as_secs()
+}
+
+/// `laravel/framework#29185`.
+async fn the_age_starts_when_the_event_first_became_due(place: Place) {
+    for first_end in ["retry", "release", "sweep"] {
+        let site = Site::migrated(place).await;
+        insert_delayed(&site, "e").await;
+        let outbox = site.outbox().await;
+        for attempt in 1..=3 {
+            let pending = outbox.oldest_pending().await.unwrap().unwrap();
+            let claimed =
+                if attempt == 2 { claim(&outbox.ordered(BLOCK), 1).await } else { claim(&outbox, 1).await };
+            let [claim] = claimed.claims.try_into().unwrap();
+
+            let ages = [pending, claim.since_due(), claim.age()].map(hours);
+
+            assert_eq!(ages, [1, 1, 24], "attempt {attempt} after a {first_end}");
+            match first_end {
+                "retry" => drop(settle(&outbox, vec![retry(claim, HOUR)]).await),
+                "release" => drop(settle(&outbox, vec![claim.release(HOUR, "later")]).await),
+                _ => {
+                    site.run("UPDATE outbox_event SET locked_until = NULL").await;
+                    outbox.sweep(sweeping(1, HOUR)).await.unwrap();
+                }
+            }
+            site.run(&format!("UPDATE outbox_event SET available_at = {}", site.at(-1000))).await;
+        }
+    }
+}
+
+async fn waiting_behind_another_event_is_not_a_delay(place: Place) {
+    let site = Site::migrated(place).await;
+    insert_delayed(&site, "head").await;
+    insert_delayed(&site, "next").await;
+    site.run("UPDATE outbox_event SET status = 'DEAD' WHERE event_id = 'head'").await;
+    let outbox = site.outbox().await;
+    assert_eq!(claim(&outbox.ordered(BLOCK), 2).await.deferred, 1);
+
+    site.run(&format!("UPDATE outbox_event SET available_at = {}", site.at(-1000))).await;
+
+    assert_eq!(outbox.oldest_pending().await.unwrap().map(hours), Some(1));
+}

@@ -1,0 +1,46 @@
+//! Tables whose names need quotes, and names that miss their tables.
+
+use consign_conformance::store::request::{claim, ids};
+use consign_store::mapping::{Identifier, OutboxMapping};
+use consign_store::{Outbox, PayloadColumn, Schema};
+
+use crate::site::{Place, Site};
+
+on_every_database!(a_name_with_a_dot_is_reported_until_it_is_quoted);
+
+/// The table `cap.published` of `dotnetcore/CAP`.
+async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
+    let site = Site::empty(place).await;
+    // As where the database is called `cap`, too.
+    let name = match &site {
+        Site::Server(bench) => format!("{}.published", bench.name),
+        Site::File(_) => "cap.published".into(),
+    };
+    site.run(&format!(
+        "CREATE TABLE `{name}` (event_id VARCHAR(64) PRIMARY KEY, event_type VARCHAR(64), payload TEXT, status VARCHAR(16));
+         INSERT INTO `{name}` VALUES ('e-1', 'T', '{{}}', 'NEW')"
+    ))
+    .await;
+    let database = site.database().await;
+    let open = |table: &str| {
+        let mapping = OutboxMapping::new(Identifier::table(table).unwrap());
+        let schema = Schema::new(database.clone()).with_outbox(mapping.clone(), PayloadColumn::Json);
+        (schema, Outbox::new(database.clone(), mapping, "relay-test"))
+    };
+    let (advice, (schema, outbox)) = (format!("table = \"`{name}`\""), open(&name));
+
+    let refusal = outbox.status().await.unwrap_err().to_string();
+
+    assert!(refusal.contains(&advice), "{refusal}");
+    if place != Place::File {
+        let [dotted, created] = &schema.migration().await.unwrap().notes[..] else { panic!("two notes") };
+        assert!(dotted.contains(&advice) && created.contains("is created empty"), "{dotted}; {created}");
+        schema.apply().await.unwrap();
+        let faults = outbox.faults().await.unwrap();
+        assert!(faults.iter().any(|fault| fault.code == "table-name-dotted" && fault.fix.contains(&advice)));
+    }
+    let (schema, outbox) = open(&format!("`{name}`"));
+    schema.apply().await.unwrap();
+    assert!(outbox.findings().await.unwrap().iter().all(|finding| finding.code != "table-name-dotted"));
+    assert_eq!(ids(&claim(&outbox, 10).await), ["e-1"]);
+}
