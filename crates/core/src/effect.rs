@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
-use crate::outcome::{Outcome, Proof};
+use crate::outcome::{Outcome, Proof, answer_reason};
 use crate::ports::StoreError;
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, stands};
@@ -159,6 +159,9 @@ pub trait Conversation: Send {
     /// Makes the request and a connection ready, and sends nothing.
     fn connect(&mut self) -> impl Future<Output = Result<(), Outcome>> + Send;
 
+    /// Called before [`Conversation::send`] when an earlier copy may have arrived. Some answers then refer to that copy.
+    fn follows_earlier_copy(&mut self) {}
+
     /// Sends one copy under this key, never two.
     fn send(&mut self, key: &str) -> impl Future<Output = Reply> + Send;
 
@@ -204,6 +207,9 @@ impl Attempt {
             }
         };
         let first = !matches!(past, Past::Doubted(_));
+        if past != Past::Clear {
+            provider.follows_earlier_copy();
+        }
         let known = match past {
             Past::Clear => None,
             Past::Done(answer, since) => (!self.terms.bears_copy(since, copy.within)).then_some(answer),
@@ -280,7 +286,7 @@ async fn land(doubts: &impl Doubts, copy: &Departure, cleared: bool) {
 }
 
 fn declined(ending: Arc<Ending>, for_good: bool, why: &str) -> Outcome {
-    let reason = format!("the provider answered {}{why}", ending.answer.status.unwrap_or_default());
+    let reason = answer_reason(ending.answer.status.unwrap_or_default(), why, &ending.answer.body);
     Outcome::Declined { reason, ending, for_good }
 }
 

@@ -115,10 +115,62 @@ impl fmt::Display for Doubt {
             Self::ConnectionLost(reason) => write!(formatter, "connection lost: {reason}"),
             Self::ChannelClosed(reason) => write!(formatter, "channel closed: {reason}"),
             Self::Inconclusive(answer) => write!(formatter, "the answer proves nothing: {answer}"),
-            Self::Answered { status, .. } => write!(formatter, "the provider answered {status}"),
+            Self::Answered { status, retry_after: None } => write!(formatter, "{ANSWERED}{status}"),
+            Self::Answered { status, retry_after: Some(_) } => {
+                write!(formatter, "{ANSWERED}{status} with Retry-After")
+            }
             Self::Abandoned => formatter.write_str("abandoned while waiting for the outcome"),
         }
     }
+}
+
+/// How the reason for a provider's answer begins, and what separates it from the body.
+const ANSWERED: &str = "the provider answered ";
+const BEFORE_BODY: &str = ", body: ";
+/// The most characters of a body in a reason, and the most bytes that are read for them.
+const BODY_CHARS_MAX: usize = 120;
+const BODY_BYTES_READ: usize = 1024;
+/// A word of at least this length is masked if it has a digit, a slash or an at sign.
+const MASKED_CHARS_MIN: usize = 8;
+
+/// The reason for a provider's answer: its status, a `remark` with its own leading punctuation, and the start of the body as
+/// one printable line.
+///
+/// Error bodies may repeat a key, a path or a value of the request, so words that look like one are masked. That also
+/// keeps request ids out, and equal failures get equal reasons.
+pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
+    // These answers are about the credentials, and often quote them.
+    let body = if matches!(status, 401 | 407) { &[] } else { body };
+    let text = String::from_utf8_lossy(&body[..body.len().min(BODY_BYTES_READ)]);
+    let in_word = |character: char| character.is_ascii_alphanumeric() || "_-+/=@.%".contains(character);
+    let mut masked = String::new();
+    for piece in text.split_inclusive(|character| !in_word(character)) {
+        let word = piece.trim_end_matches(|character| !in_word(character));
+        let telling = word.contains(|character: char| character.is_ascii_digit() || "/@".contains(character));
+        masked.push_str(if telling && word.len() >= MASKED_CHARS_MIN { "***" } else { word });
+        let printable = |character: char| character.is_ascii_graphic() || character.is_alphanumeric();
+        masked.extend(
+            piece[word.len()..].chars().map(|character| if printable(character) { character } else { ' ' }),
+        );
+    }
+    let line = masked.split_whitespace().collect::<Vec<_>>().join(" ");
+    // The attempt log finds the copies that may have arrived by this text.
+    let line = line.replace("unknown: ", "unknown ");
+    match line.char_indices().nth(BODY_CHARS_MAX) {
+        _ if line.is_empty() => format!("{ANSWERED}{status}{remark}"),
+        Some((end, _)) => format!("{ANSWERED}{status}{remark}{BEFORE_BODY}{}...", &line[..end]),
+        None => format!("{ANSWERED}{status}{remark}{BEFORE_BODY}{line}"),
+    }
+}
+
+/// A reason without the body that [`answer_reason`] put at its end. Logs show no bodies.
+pub fn without_body(reason: &str) -> &str {
+    reason.split_once(BEFORE_BODY).map_or(reason, |(before, _)| before)
+}
+
+/// Whether the reason of an outcome comes from [`answer_reason`], so that the request has reached the provider.
+pub(crate) fn is_answer(reason: &str) -> bool {
+    reason.starts_with(ANSWERED)
 }
 
 /// One incarnation of a broker channel. A reopened channel has another incarnation, so a tag of the old one

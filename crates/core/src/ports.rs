@@ -107,6 +107,11 @@ pub trait Destination: Send + Sync {
 
     /// Resolves when the destination's readiness differs from `known`.
     fn readiness_after(&self, known: &Readiness) -> impl Future<Output = Readiness> + Send;
+
+    /// Called when a relay's circuit breaker for this destination opens or closes, for metrics. Must not block.
+    fn circuit_changed(&self, open: bool) {
+        let _ = open;
+    }
 }
 
 /// Somewhere deliveries come from. One source feeds one consumer.

@@ -8,9 +8,12 @@ mod chains;
 mod circuit;
 mod claimer;
 mod drain;
+mod evidence;
 mod judge;
 mod notices;
 mod outlet;
+mod provider_judge;
+mod provider_queue;
 mod publisher;
 mod report;
 mod returns;
@@ -244,6 +247,12 @@ impl<D: Draw> Relay<D> {
         let settle = if self.settling == 0 { self.settle_due } else { None };
         let trouble = self.ways.ask_at().filter(|_| running);
         [claim.filter(|_| running), sweep, trouble, settle, drain].into_iter().flatten().min()
+    }
+
+    /// Whether a circuit breaker holds back events for the destination, because too many publishes failed in a row.
+    pub fn circuit_is_open(&self, name: &DestinationName) -> bool {
+        let open = |outlet: &Outlet| outlet.circuit.is_open() || outlet.provider.backlog_circuit.is_open();
+        self.outlets.get(name).is_some_and(open)
     }
 
     /// Totals since start.

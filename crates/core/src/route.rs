@@ -111,7 +111,8 @@ impl RouteTable {
         Self { rules, names, ..Self::default() }
     }
 
-    /// The same table with limits of a destination's own.
+    /// The same table with the limits of an HTTP provider. The relay also judges the failures of this destination by the
+    /// rules for providers (`docs/decisions/0014`).
     #[must_use]
     pub fn with_limits(mut self, destination: DestinationName, limits: Limits) -> Self {
         self.limits.insert(destination, limits);

@@ -91,6 +91,11 @@ impl Circuit {
         self.state = State::Probing;
     }
 
+    /// Makes the next pause as short as the first.
+    pub(super) fn restart_backoff(&mut self) {
+        self.openings = 0;
+    }
+
     /// A probe ended without a word about the destination: another one may go at once.
     pub(super) fn probe_withdrawn(&mut self, now: Monotonic) {
         if self.state == State::Probing {
@@ -158,6 +163,16 @@ impl Circuit {
     /// True while nothing speaks against the destination.
     pub(super) fn healthy(&self) -> bool {
         self.unavailable_since.is_none() && self.state == State::Closed
+    }
+
+    /// True from the failure that opens the breaker until the destination answers again.
+    pub(super) fn is_open(&self) -> bool {
+        self.state != State::Closed
+    }
+
+    /// True while not even a probe may be sent: the destination is unavailable or has asked for a pause.
+    pub(super) fn forbids_probes(&self, now: Monotonic) -> bool {
+        self.is_unavailable() || matches!(self.state, State::Open { until, asked: true } if now < until)
     }
 
     /// True while the adapter reports the destination as away or blocked.

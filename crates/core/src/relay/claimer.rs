@@ -44,8 +44,12 @@ impl<D: Draw> Relay<D> {
             return None;
         }
         // Rows for a destination in quarantine would only wait.
-        let open = self.outlets.values().filter(|outlet| !outlet.quarantining());
-        let mut admissions = open.map(|outlet| outlet.circuit.admission(now));
+        let open = self.outlets.iter().filter(|(_, outlet)| !outlet.quarantining());
+        // A provider's best probe may lie behind any number of failing rows, so claims go on while its circuit is open.
+        let mut admissions = open.map(|(name, outlet)| match outlet.circuit.admission(now) {
+            _ if self.is_provider(name) && !outlet.circuit.forbids_probes(now) => Admission::Full,
+            admission => admission,
+        });
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
         let shared = self.outlets.len() > 1;
         if admissions.any(|admission| admission == Admission::Full) || self.outlets.is_empty() {

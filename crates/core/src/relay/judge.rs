@@ -2,7 +2,8 @@
 //!
 //! A failure counts only when the destination was demonstrably healthy around it, or the row was alone while nothing
 //! spoke against the destination. An outage of hours therefore leaves every row deliverable. And a row is given up only
-//! when it fails again after another one succeeded on the same way (`way.rs`).
+//! when it fails again after another one succeeded on the same way (`way.rs`). Failed HTTP calls are judged in
+//! `provider_judge.rs`.
 
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use crate::time::{Draw, Monotonic};
 
 use super::circuit::granted;
 use super::outlet::Flight;
+use super::provider_judge::{Failure, is_explicit, is_final};
 use super::way::Blame;
 use super::{Phase, Relay, Report};
 
@@ -25,7 +27,7 @@ use super::{Phase, Relay, Report};
 const SECOND_LOOK: Duration = Duration::from_millis(100);
 
 /// A doubtful effect is looked at so often, unless its provider needs longer.
-const DOUBT_LOOK: Duration = Duration::from_mins(1);
+pub(super) const DOUBT_LOOK: Duration = Duration::from_mins(1);
 
 /// When an event is given up that is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,36 +44,56 @@ impl<D: Draw> Relay<D> {
             return;
         };
         self.alone_flight.take_if(|alone| *alone == id);
-        let name = flight.route.destination.clone();
+        let (name, call) = (flight.route.destination.clone(), flight.call);
+        match self.is_provider(&name).then(|| Failure::of(&outcome)).flatten() {
+            Some(failure) => self.call_failed(now, flight, failure),
+            None => self.judge(now, flight, &name, outcome),
+        }
+        // A probe that neither closed nor reopened its circuit said nothing about the provider: the next one may go.
+        if call.probe {
+            self.outlet(&name).circuit_of(call.group).probe_withdrawn(now);
+        }
+    }
+
+    fn judge(&mut self, now: Monotonic, flight: Flight, name: &DestinationName, outcome: Outcome) {
         match outcome {
             Outcome::Confirmed(proof) => {
-                self.answered(now, &name);
+                self.answered(now, name);
+                self.outlet(name).provider.evidence.succeeded(now, &flight.pending.event.id, flight.started);
                 if let Some(way) = self.ways.succeeded(now, &self.routes, &flight) {
                     self.report(Report::Resumed(way));
                 }
                 self.push_settlement(now, flight.pending.settle(Transition::Sent(proof)));
             }
-            Outcome::Unroutable { code, text } => self.unroutable(now, flight, &name, code, &text),
+            Outcome::Unroutable { code, text } => self.unroutable(now, flight, name, code, &text),
             Outcome::Rejected { reason } => {
-                self.answered(now, &name);
+                // A request for a provider is rejected before it is sent.
+                if !self.is_provider(name) {
+                    self.answered(now, name);
+                }
                 let to = self.blame(now, &flight, reason, Sentence::AtOnce);
                 self.push_settlement(now, flight.pending.settle(to));
             }
             Outcome::Declined { reason, ending, for_good } => {
-                self.answered(now, &name);
-                let to = if for_good {
+                self.answered(now, name);
+                let to = if for_good || is_final(&ending, flight.pending.attempt) {
+                    self.outlet(name).provider.evidence.forget(&flight.pending.event.id);
                     Transition::Dead { reason }
+                } else if is_explicit(&ending) {
+                    Transition::Retry { delay: self.backoff(&flight.pending, name), why: reason }
                 } else {
                     self.blame(now, &flight, reason, Sentence::AtOnce)
                 };
                 self.push_settlement(now, flight.pending.settle(to).declined(ending));
             }
             Outcome::Doubtful { reason, again } => {
-                self.outlet(&name).circuit.probe_withdrawn(now);
+                if !self.is_provider(name) {
+                    self.outlet(name).circuit.probe_withdrawn(now);
+                }
                 let to = match again {
                     Some(again) => {
                         let delay =
-                            self.refused_delay(&flight.pending, &name).min(DOUBT_LOOK).max(granted(again));
+                            self.refused_delay(&flight.pending, name).min(DOUBT_LOOK).max(granted(again));
                         Transition::Release { delay, why: reason }
                     }
                     None => Transition::Dead { reason },
@@ -80,8 +102,8 @@ impl<D: Draw> Relay<D> {
             }
             Outcome::Refused { reason, retry_after } => {
                 self.totals.refused += 1;
-                self.failed(now, &name, retry_after, &reason);
-                let delay = retry_after.map_or_else(|| self.refused_delay(&flight.pending, &name), granted);
+                self.failed(now, name, retry_after, &reason);
+                let delay = retry_after.map_or_else(|| self.refused_delay(&flight.pending, name), granted);
                 let to = if stands(Safeguard::RefusalRefunds) {
                     Transition::Release { delay, why: reason }
                 } else {
@@ -91,7 +113,7 @@ impl<D: Draw> Relay<D> {
             }
             #[cfg(feature = "mutants")]
             Outcome::Unknown(_) if !stands(Safeguard::UnknownIsNotSent) => self.take_for_sent(now, flight),
-            Outcome::Unknown(doubt) => self.unknown(now, flight, &name, &doubt),
+            Outcome::Unknown(doubt) => self.unknown(now, flight, name, &doubt),
         }
     }
 
@@ -219,16 +241,21 @@ impl<D: Draw> Relay<D> {
     }
 
     /// The policy of the event's rule, else of its destination, else the relay's.
-    fn policy(&self, event: &Event, name: &DestinationName) -> RetryPolicy {
+    pub(super) fn policy(&self, event: &Event, name: &DestinationName) -> RetryPolicy {
         *self.routes.retry(event, name).unwrap_or(&self.settings.retry)
     }
 
     fn answered(&mut self, now: Monotonic, name: &DestinationName) {
-        self.outlet(name).circuit.answered(now);
+        let outlet = self.outlet(name);
+        outlet.circuit.answered(now);
+        outlet.provider.answered(now);
     }
 
     fn failed(&mut self, now: Monotonic, name: &DestinationName, retry_after: Option<Duration>, why: &str) {
         let outlet = self.outlets.get_mut(name).expect("routes lead to configured destinations only");
+        if !outlet.circuit.is_unavailable() {
+            outlet.note_cause(why);
+        }
         if outlet.circuit.failed(now, retry_after, &mut self.draw) {
             self.report(Report::CircuitOpened(name.clone(), why.into()));
         }

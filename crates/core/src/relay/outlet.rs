@@ -6,14 +6,21 @@ use std::time::Duration;
 use crate::lease::{Claim, Pending, PublishId};
 use crate::ports::Lane;
 use crate::route::Route;
+use crate::settle::Settlement;
 use crate::time::Monotonic;
 
 use super::circuit::Circuit;
+use super::provider_queue::{Call, Group, ProviderState};
 use super::returns::Returns;
+
+const UNAVAILABLE: &str = "the destination is unavailable";
 
 #[derive(Debug)]
 pub(super) struct Outlet {
     pub(super) circuit: Circuit,
+    pub(super) provider: ProviderState,
+    /// The `last_error` of rows that are released because of the destination, with the latest cause.
+    pub(super) unavailable_reason: String,
     /// Claimed rows that wait for a place in the window.
     pub(super) waiting: VecDeque<(Claim, Route)>,
     waiting_weight: usize,
@@ -37,12 +44,15 @@ pub(super) struct Flight {
     pub(super) company: bool,
     /// The circuit was closed when it started.
     pub(super) healthy_start: bool,
+    pub(super) call: Call,
 }
 
 impl Outlet {
     pub(super) fn new(now: Monotonic) -> Self {
         Self {
             circuit: Circuit::new(now),
+            provider: ProviderState::new(now),
+            unavailable_reason: UNAVAILABLE.into(),
             waiting: VecDeque::new(),
             waiting_weight: 0,
             suspects: VecDeque::new(),
@@ -73,9 +83,34 @@ impl Outlet {
     }
 
     pub(super) fn dequeue(&mut self) -> Option<(Claim, Route)> {
-        let (claim, route) = self.waiting.pop_front()?;
+        self.dequeue_at(0)
+    }
+
+    pub(super) fn dequeue_at(&mut self, position: usize) -> Option<(Claim, Route)> {
+        let (claim, route) = self.waiting.remove(position)?;
         self.waiting_weight -= claim.weight();
         Some((claim, route))
+    }
+
+    /// The circuit breaker that admits events of this group.
+    pub(super) fn circuit_of(&mut self, group: Group) -> &mut Circuit {
+        match group {
+            Group::New => &mut self.circuit,
+            Group::Backlog | Group::Retry => &mut self.provider.backlog_circuit,
+        }
+    }
+
+    /// Remembers why the destination failed. The prefix `unknown: ` marks a row of which a copy may have arrived, so it
+    /// must not reach rows that were not sent.
+    pub(super) fn note_cause(&mut self, cause: &str) {
+        self.unavailable_reason = format!("{UNAVAILABLE}: {}", cause.replace("unknown: ", ""));
+    }
+
+    /// Releases a row unpublished because of the destination. A row that has failed at a provider keeps its own error.
+    pub(super) fn turn_away(&mut self, now: Monotonic, claim: Claim, delay: Duration) -> Settlement {
+        let has_own_error = self.provider.evidence.last_failure(&claim.event.id, claim.attempt).is_some();
+        let why = if has_own_error { String::new() } else { self.unavailable_reason.clone() };
+        claim.release(self.return_delay(now, delay), why)
     }
 
     /// How long a row waits that goes back because of its destination: at least `delay`.
@@ -100,7 +135,7 @@ impl Outlet {
         id: PublishId,
         pending: Pending,
         route: Route,
-        lane: Lane,
+        (lane, call): (Lane, Call),
         now: Monotonic,
     ) {
         let weight = pending.event.weight();
@@ -113,7 +148,7 @@ impl Outlet {
         self.flying_weight += weight;
         self.quarantined += usize::from(lane == Lane::Quarantine);
         let healthy_start = self.circuit.healthy();
-        let flight = Flight { pending, route, lane, weight, started: now, company, healthy_start };
+        let flight = Flight { pending, route, lane, weight, started: now, company, healthy_start, call };
         self.flights.insert(id, flight);
     }
 
@@ -168,7 +203,7 @@ mod tests {
         let limits = PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) };
         let (claim, route) = outlet.dequeue().unwrap();
         let (_, pending) = claim.start(NOW, limits, route.clone()).unwrap();
-        outlet.take_off(PublishId(id), pending, route, lane, NOW);
+        outlet.take_off(PublishId(id), pending, route, (lane, Call::default()), NOW);
     }
 
     #[test]

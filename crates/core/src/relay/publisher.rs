@@ -10,12 +10,11 @@ use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
 use super::circuit::Admission;
+use super::provider_queue::{Call, Group};
 use super::way::ROW_WAIT;
 use super::{Command, Relay, Report};
 
-/// Why a row goes back unpublished.
-const UNAVAILABLE: &str = "the destination is unavailable";
-/// The same while its way pauses.
+/// Why a row is released unpublished while its way pauses.
 const PAUSED: &str = "events of many aggregates fail alike on its way, which pauses";
 
 impl<D: Draw> Relay<D> {
@@ -23,7 +22,10 @@ impl<D: Draw> Relay<D> {
         let names: Vec<DestinationName> = self.outlets.keys().cloned().collect();
         for name in &names {
             self.pump_suspects(now, name);
-            self.pump_waiting(now, name);
+            match self.routes.limits(name) {
+                Some(provider) => self.pump_calls(now, name, provider.window),
+                None => self.pump_waiting(now, name),
+            }
         }
         self.pump_alone(now);
     }
@@ -39,7 +41,7 @@ impl<D: Draw> Relay<D> {
             match outlet.circuit.admission(now) {
                 Admission::Wait(delay) => {
                     let delay = outlet.return_delay(now, delay);
-                    let why = UNAVAILABLE.into();
+                    let why = outlet.unavailable_reason.clone();
                     self.push_settlement(now, pending.settle(Transition::Release { delay, why }));
                     continue;
                 }
@@ -48,7 +50,7 @@ impl<D: Draw> Relay<D> {
             }
             match pending.publish(now, self.publish_limits(name), route.clone()) {
                 Ok((publish, pending)) => {
-                    self.take_off(now, publish, pending, route, Lane::Quarantine);
+                    self.take_off(now, publish, pending, route, (Lane::Quarantine, Call::default()));
                 }
                 Err(settlement) => self.withdraw(now, name, settlement),
             }
@@ -57,7 +59,7 @@ impl<D: Draw> Relay<D> {
 
     fn pump_waiting(&mut self, now: Monotonic, name: &DestinationName) {
         loop {
-            let window = self.routes.limits(name).map_or(self.settings.window, |own| own.window);
+            let window = self.settings.window;
             let window_bytes = self.settings.window_bytes;
             let outlet = self.outlet(name);
             let Some((claim, _)) = outlet.waiting.front() else { return };
@@ -74,7 +76,7 @@ impl<D: Draw> Relay<D> {
                 return;
             }
             let Some((claim, route)) = outlet.dequeue() else { return };
-            self.start(now, claim, route, Lane::Window, admission);
+            self.start(now, claim, route, Lane::Window);
         }
     }
 
@@ -84,22 +86,25 @@ impl<D: Draw> Relay<D> {
             return;
         }
         let Some((claim, route)) = self.alone.take() else { return };
-        let admission = self.outlet(&route.destination).circuit.admission(now);
-        self.alone_flight = self.start(now, claim, route, Lane::Quarantine, admission);
+        self.alone_flight = self.start(now, claim, route, Lane::Quarantine);
     }
 
-    fn start(
+    pub(super) fn start(
         &mut self,
         now: Monotonic,
         claim: Claim,
         route: Route,
         lane: Lane,
-        admission: Admission,
     ) -> Option<PublishId> {
+        let (is_provider, outlet) = (self.is_provider(&route.destination), &self.outlets[&route.destination]);
+        let group = if is_provider { outlet.provider.group(&claim, self.settings.lease) } else { Group::New };
+        let admission = outlet.admission(now, group);
+        let tests_event = outlet.provider.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
+        let call = Call { group, probe: is_provider && admission == Admission::Probe, tests_event };
         match admission {
             Admission::Wait(delay) => {
-                let delay = self.outlet(&route.destination).return_delay(now, delay);
-                self.push_settlement(now, claim.release(delay, UNAVAILABLE));
+                let settlement = self.outlet(&route.destination).turn_away(now, claim, delay);
+                self.push_settlement(now, settlement);
                 return None;
             }
             Admission::Probe | Admission::Full if !self.is_free(now, &claim, &route.destination) => {
@@ -107,17 +112,24 @@ impl<D: Draw> Relay<D> {
                 self.push_settlement(now, claim.release(delay, PAUSED));
                 return None;
             }
-            Admission::Probe => self.outlet(&route.destination).circuit.probing(),
-            Admission::Full => {}
+            Admission::Probe | Admission::Full => {}
         }
-        if self.would_be_cut_short(now, &claim, &route.destination) {
-            self.withdraw(now, &route.destination, claim.release(Duration::ZERO, ""));
-            return None;
-        }
-        match claim.start(now, self.publish_limits(&route.destination), route.clone()) {
-            Ok((publish, pending)) => Some(self.take_off(now, publish, pending, route, lane)),
+        let started = if self.would_be_cut_short(now, &claim, &route.destination) {
+            Err(claim.release(Duration::ZERO, ""))
+        } else {
+            claim.start(now, self.publish_limits(&route.destination), route.clone())
+        };
+        match started {
+            Ok((publish, pending)) => {
+                if admission == Admission::Probe {
+                    let outlet = self.outlet(&route.destination);
+                    outlet.circuit_of(group).probing();
+                    outlet.provider.probing(now, group);
+                }
+                Some(self.take_off(now, publish, pending, route, (lane, call)))
+            }
             Err(settlement) => {
-                self.withdraw(now, &route.destination, settlement);
+                self.push_settlement(now, settlement);
                 None
             }
         }
@@ -133,7 +145,7 @@ impl<D: Draw> Relay<D> {
 
     /// A request that is cut short is a doubt for nothing. In the first fifth of its lease a row always goes, or a tight
     /// lease would let none.
-    fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
+    pub(super) fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
         let margin = self.settings.publish.margin;
         self.routes.limits(name).is_some_and(|own| {
             let needed = own.deadline.min(self.settings.lease.saturating_sub(margin) * 4 / 5);
@@ -166,11 +178,11 @@ impl<D: Draw> Relay<D> {
         publish: Publish,
         pending: Pending,
         route: Route,
-        lane: Lane,
+        (lane, call): (Lane, Call),
     ) -> PublishId {
         self.next_id += 1;
         let id = PublishId(self.next_id);
-        self.outlet(&route.destination).take_off(id, pending, route, lane, now);
+        self.outlet(&route.destination).take_off(id, pending, route, (lane, call), now);
         self.totals.published += 1;
         self.commands.push_back(Command::Publish(id, lane, publish));
         id
@@ -185,6 +197,7 @@ impl<D: Draw> Relay<D> {
             }
             Readiness::Unavailable(reason) => {
                 outlet.circuit.unavailable(now);
+                outlet.note_cause(&reason);
                 self.report(Report::Unavailable(name, reason));
             }
         }

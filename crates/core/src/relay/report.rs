@@ -13,8 +13,8 @@ pub enum Report {
     Unroutable(EventId, DestinationName, String),
     /// A row went DEAD.
     Dead(EventId, String),
-    /// A destination will not take a message. Its row waits to be judged until others have succeeded on its way, and is given
-    /// up when it fails again. Told once a minute for each destination and event type.
+    /// A destination did not accept an event, and the event may be the cause. It is retried, and becomes a dead letter if it
+    /// keeps failing while others succeed. Reported once a minute for each destination and event type.
     Accused(EventId, DestinationName, String),
     /// Events of many aggregates fail alike on the way that is named: all of them wait while one at a time tries it. Told once
     /// a minute while it lasts.

@@ -1,0 +1,131 @@
+//! Decides whether a failed HTTP call was caused by its event or by the provider (`docs/decisions/0014`).
+//!
+//! The status code does not say: a firewall answers 403 to one payload, and a revoked key gets 403 for all. So a failure
+//! is compared with what happened to other events. A *strike* is a repeated failure of an event while the provider was
+//! shown to work, and several strikes prove that the event is the cause.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::event::EventId;
+use crate::safeguard::{Safeguard, stands};
+use crate::time::Monotonic;
+
+/// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to be tried
+/// during four outages in a row, and never between them.
+const STRIKES_TO_PROVE: u32 = 3;
+/// Failed events that are remembered for one provider. Further ones get no strikes until there is room.
+const FAILED_MAX: usize = 10_000;
+/// How long a recovery is remembered, and a failed event when there is no room.
+const MEMORY: Duration = Duration::from_hours(1);
+
+/// What one relay has seen of the calls to one provider.
+#[derive(Debug, Default)]
+pub(super) struct Evidence {
+    failed: BTreeMap<EventId, Failed>,
+    /// When the latest successful call started. Its answer may arrive after an outage has begun, so the end proves less.
+    success_started: Option<Monotonic>,
+    /// When the latest failed first try of an event started.
+    first_failure_started: Option<Monotonic>,
+    /// The most strikes after which an event has succeeded lately, and when it did.
+    recovery: Option<(u32, Monotonic)>,
+    /// The provider has sent `Retry-After` for a single event while it accepted others.
+    delays_single_events: bool,
+    /// An event was sent again after a call in doubt, so such a call does not end its event at this provider.
+    repeats_after_doubt: bool,
+}
+
+/// An event whose last try failed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Failed {
+    /// When the try ended.
+    pub(super) at: Monotonic,
+    pub(super) strikes: u32,
+    in_doubt: bool,
+    attempt: u32,
+}
+
+/// One failed call.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FailedCall<'a> {
+    pub(super) event: &'a EventId,
+    pub(super) attempt: u32,
+    pub(super) started: Monotonic,
+    pub(super) strike: bool,
+    /// The call may have had its effect.
+    pub(super) in_doubt: bool,
+    /// The answer had a `Retry-After`.
+    pub(super) asks_to_wait: bool,
+}
+
+impl Evidence {
+    /// The event's last failure. Fewer attempts than at that failure mean that an operator has requeued the event.
+    pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<Failed> {
+        self.failed.get(event).copied().filter(|failed| failed.attempt <= attempt)
+    }
+
+    /// Whether a try that starts now tests the event rather than the provider: another event has succeeded since this one
+    /// failed, and no event has failed its first try since that success.
+    pub(super) fn provider_works_for_others(&self, event: &EventId, attempt: u32) -> bool {
+        self.last_failure(event, attempt).is_some_and(|failed| {
+            self.success_started >= Some(failed.at).max(self.first_failure_started)
+                || !stands(Safeguard::StrikeNeedsSuccess)
+        })
+    }
+
+    /// Records a failure. Returns true when the event is proven to be the cause.
+    pub(super) fn failed(&mut self, now: Monotonic, call: FailedCall<'_>) -> bool {
+        let before = self.last_failure(call.event, call.attempt);
+        if before.is_none() && call.attempt <= 1 {
+            self.first_failure_started = self.first_failure_started.max(Some(call.started));
+        }
+        let strikes = before.map_or(0, |failed| failed.strikes).saturating_add(call.strike.into());
+        if self.failed.remove(call.event).is_none() && self.failed.len() >= FAILED_MAX {
+            self.failed.retain(|_, failed| now.since(failed.at) < MEMORY);
+        }
+        if self.failed.len() < FAILED_MAX {
+            let failed = Failed { at: now, strikes, in_doubt: call.in_doubt, attempt: call.attempt };
+            self.failed.insert(call.event.clone(), failed);
+        }
+        self.repeats_after_doubt |= call.in_doubt && before.is_some_and(|failed| failed.in_doubt);
+        let recovered = self.recovered_after(now);
+        self.delays_single_events |= call.strike && call.asks_to_wait && recovered.is_none();
+        // A recovery shows that this provider also fails for healthy events, as under a rate limit or while it flaps. The
+        // proof must then be much longer than any run of bad luck that was seen.
+        let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
+        strikes >= needed || (strikes > 0 && !stands(Safeguard::RepeatedStrikes))
+    }
+
+    /// Records a successful call that began at `started`.
+    pub(super) fn succeeded(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {
+        self.success_started = self.success_started.max(Some(started));
+        if let Some(Failed { strikes, .. }) = self.failed.remove(event) {
+            self.delays_single_events = false;
+            if self.recovered_after(now) <= Some(strikes) {
+                self.recovery = Some((strikes, now));
+            }
+        }
+    }
+
+    /// Drops an event that became a dead letter.
+    pub(super) fn forget(&mut self, event: &EventId) {
+        self.failed.remove(event);
+    }
+
+    pub(super) fn delays_single_events(&self) -> bool {
+        self.delays_single_events
+    }
+
+    pub(super) fn repeats_after_doubt(&self) -> bool {
+        self.repeats_after_doubt
+    }
+
+    pub(super) fn has_success_since(&self, moment: Monotonic) -> bool {
+        self.success_started >= Some(moment)
+    }
+
+    /// The most strikes after which an event has succeeded lately; `None` if no failed event has.
+    pub(super) fn recovered_after(&self, now: Monotonic) -> Option<u32> {
+        self.recovery.filter(|(_, at)| now.since(*at) < MEMORY).map(|(strikes, _)| strikes)
+    }
+}
