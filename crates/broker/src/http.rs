@@ -14,7 +14,6 @@ mod signing;
 mod tests;
 mod url;
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
 
@@ -111,8 +110,6 @@ pub struct Provider {
     host: Host,
     lookup_host: Option<Host>,
     turns: Semaphore,
-    /// The last answer refused our credentials.
-    locked_out: AtomicBool,
 }
 
 impl Provider {
@@ -131,7 +128,6 @@ impl Provider {
             host: Host::new(&options.url, &options).await?,
             lookup_host,
             turns: Semaphore::new(options.limits.window),
-            locked_out: AtomicBool::new(false),
             options,
         })
     }
@@ -163,7 +159,7 @@ impl Provider {
 
     /// One attempt's talk about an event.
     pub fn talk<'p>(&'p self, event: &'p Event, deadline: Instant) -> impl Conversation + 'p {
-        Talk { provider: self, event, deadline, ready: None }
+        Talk { provider: self, event, deadline, ready: None, repeat: false }
     }
 
     fn credentials(&self) -> Arc<Credentials> {
@@ -176,6 +172,8 @@ struct Talk<'p> {
     event: &'p Event,
     deadline: Instant,
     ready: Option<(Request, Connection)>,
+    /// An earlier copy of the request may have arrived.
+    repeat: bool,
 }
 
 impl Talk<'_> {
@@ -202,8 +200,12 @@ impl Conversation for Talk<'_> {
         Ok(())
     }
 
+    fn follows_earlier_copy(&mut self) {
+        self.repeat = true;
+    }
+
     async fn send(&mut self, key: &str) -> Reply {
-        let Provider { name, options, host, locked_out, .. } = self.provider;
+        let Provider { options, host, .. } = self.provider;
         let (request, mut connection) = self.ready.take().expect("an attempt connects before it sends");
         let request = match request::seal(request, options, &self.provider.credentials(), self.event, key) {
             Ok(request) => request,
@@ -227,11 +229,11 @@ impl Conversation for Talk<'_> {
         if response.whole && options.second_copy != SecondCopy::Harmful {
             host.keep(connection);
         }
-        let refused = matches!(response.status, 401 | 403 | 407);
-        if !locked_out.swap(refused, Ordering::Relaxed) && refused {
-            tracing::error!(destination = %name, status = response.status, "the provider refuses our credentials: correct auth or auth_file, and send SIGHUP");
+        if self.repeat {
+            rules::reply_to_repeat(options, &response)
+        } else {
+            rules::reply(options, &response)
         }
-        rules::reply(options, &response)
     }
 
     async fn look_up(&mut self, key: &str) -> Result<Option<Answer>, Outcome> {

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consign_core::effect::{Answer, LearntBy, Reply, Verdict};
-use consign_core::json::Json;
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::json::{Json, unmarked};
+use consign_core::outcome::{Doubt, Outcome, answer_reason};
 
 use super::connection::Response;
 use super::{Options, Url, today};
 
 /// When a provider is asked again that is still at the first copy.
 const RUNNING: Duration = Duration::from_secs(2);
+
+/// Points to the result of a POST that was processed (RFC 9110, section 15.4.4).
+const SEE_OTHER: u16 = 303;
 
 /// Where providers name a request for their support.
 const REQUEST_IDS: [&str; 5] =
@@ -22,7 +25,8 @@ const REQUEST_IDS: [&str; 5] =
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Condition {
     pub statuses: Vec<RangeInclusive<u16>>,
-    /// At each of these JSON pointers the body has one of these values.
+    /// At each of these JSON pointers the body has one of these values. In an answer rule, the empty pointer also
+    /// matches a plain-text body, without the white space around it.
     pub values: Vec<(String, Vec<Json>)>,
 }
 
@@ -64,6 +68,10 @@ pub struct Lookup {
 }
 
 impl Condition {
+    fn is_about_whole_body(&self) -> bool {
+        matches!(&self.values[..], [(pointer, _)] if pointer.is_empty())
+    }
+
     /// `None` when that depends on a body that did not come whole, or is no JSON.
     fn holds(&self, status: u16, body: Option<&Json>) -> Option<bool> {
         if !self.statuses.iter().any(|statuses| statuses.contains(&status)) {
@@ -88,6 +96,20 @@ impl Response {
 
     fn json(&self) -> Option<Json> {
         self.whole.then(|| Json::parse(&self.body).ok())?
+    }
+
+    fn text(&self) -> Option<Json> {
+        self.whole.then(|| Json::Text(String::from_utf8_lossy(unmarked(&self.body)).trim().into()))
+    }
+
+    /// The part of the body that a reason may quote: nothing if the body repeats a configured credential.
+    fn shown_body(&self, options: &Options) -> &[u8] {
+        let body = &self.body[..options.answer_bytes.min(self.body.len())];
+        let values = options.credentials.headers.values();
+        let mut secrets = values.filter_map(|value| value.as_bytes().rsplit(u8::is_ascii_whitespace).next());
+        let repeats =
+            |secret: &[u8]| secret.len() > 3 && body.windows(secret.len()).any(|part| part == secret);
+        if secrets.any(repeats) { &[] } else { body }
     }
 
     /// Seconds, or a date by the provider's own clock.
@@ -125,32 +147,85 @@ fn reference(body: Option<&Json>, pointer: Option<&str>) -> Option<String> {
     }
 }
 
-pub(super) fn reply(options: &Options, response: &Response) -> Reply {
-    let (status, body) = (response.status, response.json());
-    let answer = |verdict| response.answer(verdict, LearntBy::Answer, options.answer_bytes);
-    let mut matching = None;
+/// The first rule that matches the answer.
+///
+/// # Errors
+/// The rules cannot decide the answer and the default for its status must not; with a remark for the reason.
+fn matching<'o>(
+    options: &'o Options,
+    response: &Response,
+    json: Option<&Json>,
+) -> Result<Option<&'o AnswerRule>, &'static str> {
+    let status = response.status;
+    let mut undecided = false;
     for rule in &options.answers {
-        match rule.condition.holds(status, body.as_ref()) {
-            Some(true) => {
-                matching = Some(rule);
-                break;
-            }
-            // A gateway's page is no JSON, and means what its status says unless that is success.
-            None if !response.whole || (200..300).contains(&status) && !response.body.is_empty() => {
-                let why = format!(
-                    "the provider answered {status}, and a rule needs its body, which is cut or no JSON"
-                );
-                return Reply::Open(Outcome::Unknown(Doubt::Inconclusive(why)));
-            }
-            Some(false) | None => {}
+        let condition = &rule.condition;
+        let by_text =
+            condition.is_about_whole_body().then(|| condition.holds(status, response.text().as_ref()));
+        match (by_text.flatten(), condition.holds(status, json)) {
+            (Some(true), _) => return Ok(Some(rule)),
+            (_, Some(true)) if !undecided => return Ok(Some(rule)),
+            // A gateway's error page is not JSON, and means what its status says unless that is success.
+            (None, None) => undecided |= !response.whole || is_success(status) && !response.body.is_empty(),
+            (Some(false), _) | (None, Some(_)) => {}
         }
     }
-    let meaning = match (matching, status) {
+    // Whoever writes a condition for success does not want the default to confirm the answers that fail it.
+    let demands_more = |rule: &AnswerRule| {
+        let covers = |statuses: &RangeInclusive<u16>| {
+            statuses.contains(&status) || status == SEE_OTHER && *statuses.start() < 300
+        };
+        rule.meaning == Meaning::Decided(Verdict::Confirmed)
+            && !rule.condition.values.is_empty()
+            && rule.condition.statuses.iter().any(covers)
+    };
+    if undecided {
+        Err(", and an `answer` rule needs a complete JSON body")
+    } else if is_success(status) && options.answers.iter().any(demands_more) {
+        Err(", which does not meet the `when` condition for success")
+    } else {
+        Ok(None)
+    }
+}
+
+fn is_success(status: u16) -> bool {
+    matches!(status, 200..=299 | SEE_OTHER)
+}
+
+/// What the answer to the first copy of a request means.
+pub(super) fn reply(options: &Options, response: &Response) -> Reply {
+    read(options, response, false)
+}
+
+/// What the answer means when an earlier copy of the request may have arrived.
+pub(super) fn reply_to_repeat(options: &Options, response: &Response) -> Reply {
+    read(options, response, true)
+}
+
+fn read(options: &Options, response: &Response, after_earlier_copy: bool) -> Reply {
+    let (status, body, retry_after) = (response.status, response.json(), response.retry_after());
+    let answer = |verdict| response.answer(verdict, LearntBy::Answer, options.answer_bytes);
+    let reason = |remark| answer_reason(status, remark, response.shown_body(options));
+    let rule = match matching(options, response, body.as_ref()) {
+        Ok(rule) => rule,
+        Err(remark) => return Reply::Open(Outcome::Unknown(Doubt::Inconclusive(reason(remark)))),
+    };
+    let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
-        (None, 200..=299) => Meaning::Decided(Verdict::Confirmed),
+        (None, _) if is_success(status) => Meaning::Decided(Verdict::Confirmed),
+        (None, 409) if after_earlier_copy => {
+            let reason = reason(", so it may still be working on an earlier copy");
+            return Reply::Open(Outcome::Doubtful { reason, again: retry_after.or(Some(RUNNING)) });
+        }
+        // Idempotent APIs, including consign's own, answer 410 to a repeat whose result they no longer store.
+        (None, 410) if after_earlier_copy => {
+            let remark = " to a repeated request, so an earlier copy may have had its effect; ask the provider, then run \
+                          `consign dead resolve` or `consign dead requeue --new-effect`";
+            return Reply::Open(Outcome::Doubtful { reason: reason(remark), again: None });
+        }
         (None, 301 | 307 | 308 | 404 | 405 | 410) => Meaning::Unroutable,
         (None, 401 | 403 | 407 | 421 | 425 | 429) => Meaning::Refused,
-        (None, 400 | 402 | 411 | 413..=415 | 422 | 431 | 451) => {
+        (None, 400 | 402 | 409 | 411 | 413..=415 | 422 | 431 | 451) => {
             return Reply::Invalid(answer(Verdict::Rejected));
         }
         (None, 500..=599)
@@ -158,30 +233,25 @@ pub(super) fn reply(options: &Options, response: &Response) -> Reply {
         {
             return Reply::Stuck(answer(Verdict::Rejected));
         }
-        (None, 409) => {
-            let reason = "the provider answered 409: it is still at an earlier copy".into();
-            return Reply::Open(Outcome::Doubtful {
-                reason,
-                again: response.retry_after().or(Some(RUNNING)),
-            });
-        }
-        // Many applications answer a POST that succeeded with 302, and gateways say 503 also when their upstream died afterwards.
+        // Many applications answer a successful POST with 302, and a gateway also answers 503 or 408 when the upstream
+        // server failed after it had done the work.
         (None, _) => Meaning::Unknown,
     };
     match meaning {
         Meaning::Decided(verdict) => Reply::Decided(Answer {
-            reference: matching.and_then(|rule| reference(body.as_ref(), rule.reference.as_deref())),
-            follow_up: matching.and_then(|rule| rule.event.clone()),
+            reference: rule.and_then(|rule| reference(body.as_ref(), rule.reference.as_deref())),
+            follow_up: rule.and_then(|rule| rule.event.clone()),
             ..answer(verdict)
         }),
-        Meaning::Refused => Reply::Undone(response.refusal("the provider")),
-        Meaning::Unroutable => Reply::Undone(Outcome::Unroutable {
-            code: status,
-            text: "from the provider: correct the url; no redirect is followed".into(),
-        }),
-        Meaning::Unknown => {
-            Reply::Open(Outcome::Unknown(Doubt::Answered { status, retry_after: response.retry_after() }))
+        Meaning::Refused => Reply::Undone(Outcome::Refused { reason: reason(""), retry_after }),
+        Meaning::Unroutable => {
+            let text = reason(" (check `url`; redirects are not followed)");
+            Reply::Undone(Outcome::Unroutable { code: status, text })
         }
+        Meaning::Unknown if retry_after.is_some() => {
+            Reply::Open(Outcome::Unknown(Doubt::Answered { status, retry_after }))
+        }
+        Meaning::Unknown => Reply::Open(Outcome::Unknown(Doubt::Inconclusive(reason("")))),
     }
 }
 

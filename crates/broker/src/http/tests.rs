@@ -1,5 +1,7 @@
 //! What needs no connection.
 
+mod answers;
+
 use consign_core::effect::Verdict;
 use consign_core::event::{Aggregate, EventId};
 use consign_core::json::Json;
@@ -55,10 +57,13 @@ fn only_statuses_that_prove_it_count_as_not_done() {
             .collect::<Vec<u16>>()
     };
 
-    assert_eq!(those(|reply| matches!(reply, Reply::Decided(_))), (200..300).collect::<Vec<_>>());
+    assert_eq!(
+        those(|reply| matches!(reply, Reply::Decided(_))),
+        (200..300).chain([303]).collect::<Vec<_>>()
+    );
     assert_eq!(
         those(|reply| matches!(reply, Reply::Invalid(_))),
-        [400, 402, 411, 413, 414, 415, 422, 431, 451]
+        [400, 402, 409, 411, 413, 414, 415, 422, 431, 451]
     );
     assert_eq!(
         those(|reply| matches!(reply, Reply::Undone(Outcome::Unroutable { .. }))),
@@ -68,7 +73,7 @@ fn only_statuses_that_prove_it_count_as_not_done() {
         those(|reply| matches!(reply, Reply::Undone(Outcome::Refused { .. }))),
         [401, 403, 407, 421, 425, 429]
     );
-    assert_eq!(those(|reply| matches!(reply, Reply::Open(_))).len(), 900 - 100 - 9 - 6 - 6);
+    assert_eq!(those(|reply| matches!(reply, Reply::Open(_))).len(), 900 - 101 - 10 - 6 - 6);
 }
 
 #[test]

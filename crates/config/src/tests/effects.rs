@@ -36,6 +36,17 @@ fn what_could_repeat_or_lose_an_effect_is_refused_by_name() {
 }
 
 #[test]
+fn a_condition_for_success_needs_no_second_rule_and_may_name_a_plain_text_body() {
+    for (when, mistakes_expected) in
+        [("pointer = '/errcode', is = [0]", 0), ("pointer = '', is = ['ok']", 0), ("is = ['ok']", 1)]
+    {
+        let config = story().replacen("[402]", &format!("['2xx'], when = {{ {when} }}"), 1);
+        let found = mistakes(&config);
+        assert_eq!(found.len(), mistakes_expected, "{when}: {found:?}");
+    }
+}
+
+#[test]
 fn credentials_change_without_a_restart_and_are_never_shown() {
     let with = |auth| {
         read_with(

@@ -36,7 +36,12 @@ pub fn rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> AnswerR
         if when.is.is_empty() {
             checker.refuse(&key("when.is"), "is missing: write is = [\"succeeded\"]");
         }
-        Some((checker.required(&key("when.pointer"), when.pointer, "pointer = \"/status\"")?, when.is))
+        let example = "pointer = \"/status\", or pointer = \"\" for a plain-text body";
+        let pointer = match when.pointer {
+            Some(whole_body) if whole_body.is_empty() => whole_body,
+            other => checker.required(&key("when.pointer"), other, example)?,
+        };
+        Some((pointer, when.is))
     });
     let reference = raw.reference.inspect(|text| pointer(checker, &key("reference"), text));
     AnswerRule {
