@@ -6,7 +6,7 @@
 //! - [`options`]: what a seed decides before it runs. [`world`]: what then happens.
 //! - [`inbox`]: the consumers. [`store`], [`broker`]: the outbox's database and the broker. [`queue`], [`draw`]: the schedule and its randomness.
 //! - [`transactions`]: the check-back of transaction messages. [`panics`]: engines that panic.
-//! - [`effects`]: one effect at a provider.
+//! - [`effects`]: one effect at a provider. [`provider`]: many events at a provider that fails for some or all.
 //! - [`book`], [`trace`], [`situation`]: what is written down.
 //! - [`run`]: many seeds. [`report`]: what they came to. [`shrink`], [`render`]: a failure made small, as a table.
 //! - [`guard`]: the store's guards, for the mutants of the feature `mutants`.
@@ -21,6 +21,7 @@ pub mod inbox;
 pub mod mutants;
 pub mod options;
 pub mod panics;
+pub mod provider;
 pub mod queue;
 pub mod render;
 pub mod report;

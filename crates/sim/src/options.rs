@@ -93,6 +93,9 @@ faults! {
     RefusedStatuses "refused-statuses" "The store refuses to mark some events SENT or DEAD, until somebody mends the table.",
     BrokenHandlers "broken-handlers" "What every handler needs is missing for a while, such as a column: all deliveries are refused alike.",
     OldRelays "old-relays" "Beside owners run relays of a release that knows no lease on an outbox.",
+    FailingPayloads "failing-payloads" "An HTTP provider always fails for some events: an error status, a hang or a reset.",
+    Declines "declines" "An HTTP provider declines an event with 400, 402 or 422.",
+    ProviderOutages "provider-outages" "An HTTP provider fails for all events, up to three times in a row.",
     EarlySweeps "early-sweeps" "In ordered mode the database's clock jumps by a lease right before a sweep, which takes rows from living relays.",
 }
 
@@ -110,6 +113,7 @@ impl Faults {
         const OF_HANDLERS: u64 = 0x6861_6e64_6c65;
         const OF_RELEASES: u64 = 0x7265_6c65_6173;
         const OF_SWEEPS: u64 = 0x7377_6565_7073;
+        const OF_PROVIDERS: u64 = 0x7072_6f76_6964;
         if draw.chance(3) {
             return Self::NONE;
         }
@@ -122,6 +126,12 @@ impl Faults {
         faults.0[Fault::RefusedStatuses as usize] = Seeded::new(seed ^ OF_TABLES).chance(5);
         faults.0[Fault::BrokenHandlers as usize] = Seeded::new(seed ^ OF_HANDLERS).chance(15);
         faults.0[Fault::OldRelays as usize] = Seeded::new(seed ^ OF_RELEASES).chance(10);
+        let mut of_providers = Seeded::new(seed ^ OF_PROVIDERS);
+        if of_providers.chance(5) {
+            for fault in [Fault::FailingPayloads, Fault::Declines, Fault::ProviderOutages] {
+                faults.0[fault as usize] = of_providers.chance(50);
+            }
+        }
         faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
         faults
     }

@@ -27,6 +27,7 @@ use crate::store::{Nature, Row, SimStore, Status};
 use crate::trace::Actor;
 use crate::transactions;
 use relay::Slot;
+pub(crate) use relay::routes;
 use situations::Met;
 use work::Work;
 
@@ -250,6 +251,7 @@ impl World {
     pub fn run(&mut self) {
         transactions::run(self.options.seed, &mut self.book);
         crate::effects::run(self.options.seed, &mut self.book);
+        crate::provider::run(self.options.seed, self.faults, &mut self.strikes, &mut self.book);
         if !self.sound() {
             return;
         }

@@ -231,7 +231,7 @@ impl Slot {
 }
 
 /// Routes that send each event to the destination its type names.
-pub(super) fn routes(destinations: usize) -> RouteTable {
+pub(crate) fn routes(destinations: usize) -> RouteTable {
     let names: Vec<DestinationName> =
         DESTINATIONS[..destinations].iter().map(|name| DestinationName::new(*name)).collect();
     let key = Template::parse("{event_type}").expect("it is a template");

@@ -84,5 +84,8 @@ crate::situations! { 0,
     ChangedWhileRead "changed-while-read" "An owner settled a row that somebody had changed since it was read.",
     StoodBy "competing-stood-by" "A competing relay claimed nothing, because the outbox had an owner.",
     OwnerMetRival "owner-met-rival" "An owner found claims that were not its own.",
+    FailingPayloadEnded "failing-payload-ended" "An event that a provider always failed for became a dead letter while others succeeded.",
+    DeclineRepeated "decline-repeated" "An event became a dead letter because a provider declined it again.",
+    OutageCountedAnAttempt "outage-counted-an-attempt" "A healthy event failed in two outages of a provider with a success between them, and was sent later.",
     RolledBack "producer-rolled-back" "A producer rolled back after it inserted its event.",
 }
