@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Doubt, Outcome, answer_reason, without_body};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_failpoint as failpoint;
@@ -74,6 +74,7 @@ where
         }
         let mut draining = false;
         let mut claiming = false;
+        let mut open_circuits = vec![false; self.destinations.len()];
         loop {
             while let Some(command) = relay.next_command() {
                 match command {
@@ -92,6 +93,13 @@ where
                     }
                     Command::Report(report) => self.log(&report),
                     Command::Stopped => return relay.totals(),
+                }
+            }
+            let now = self.clock.now();
+            for ((name, destination), open) in self.destinations.iter().zip(&mut open_circuits) {
+                if relay.circuit_is_open(now, name) != *open {
+                    *open = !*open;
+                    destination.circuit_changed(*open);
                 }
             }
             let timer = relay.next_timer();
@@ -184,21 +192,31 @@ where
                 tracing::error!(outbox, event_id = %id, why, "event has no route and waits; others of its type are not logged for a minute");
             }
             Report::Unroutable(id, destination, why) => {
-                tracing::error!(outbox, event_id = %id, %destination, why, "message was unroutable: run consign topology apply, or correct its route; others of its type are not logged for a minute");
+                tracing::error!(
+                    outbox,
+                    event_id = %id,
+                    %destination,
+                    why = without_body(why),
+                    "message was unroutable and is retried. For a broker, the config needs a queue that is bound to \
+                     this route key: add the binding or correct the route, then run `consign topology apply`. For an \
+                     HTTP destination, check `url`. Other events of this type are not logged for a minute"
+                );
             }
-            Report::Dead(id, why) => tracing::error!(outbox, event_id = %id, why, "event went DEAD"),
+            Report::Dead(id, why) => {
+                tracing::error!(outbox, event_id = %id, why = without_body(why), "event went DEAD");
+            }
             Report::Accused(id, destination, why) => tracing::error!(
                 outbox,
                 event_id = %id,
                 %destination,
-                why,
-                "message was rejected: its event goes DEAD if that happens again after others of its kind were sent; \
-                 others of its type are not logged for a minute"
+                why = without_body(why),
+                "the destination did not accept this event; it is retried, and becomes a dead letter if it keeps \
+                 failing while other events succeed. Other events of this type are not logged for a minute"
             ),
             Report::Paused(way, why) => tracing::error!(
                 outbox,
                 way,
-                why,
+                why = without_body(why),
                 "events of many aggregates fail alike, so all of them wait while one at a time is tried: mend the \
                  destination or the route, they go on by themselves; see `consign status`"
             ),
@@ -211,7 +229,9 @@ where
             ),
             Report::Resumed(way) => tracing::info!(outbox, way, "events are sent again"),
             Report::CircuitOpened(destination, why) => {
-                tracing::warn!(outbox, %destination, why, "destination keeps failing and is left alone for a while");
+                let why = without_body(why);
+                let advice = circuit_advice(why);
+                tracing::warn!(outbox, %destination, why, "circuit opened: events wait until a probe succeeds{advice}");
             }
             Report::Available(destination) => {
                 tracing::info!(outbox, %destination, "destination is available");
@@ -241,6 +261,15 @@ where
                 tracing::warn!(outbox, unit = what, %error, "store failed, trying again");
             }
         }
+    }
+}
+
+/// An open circuit is the only sign of wrong credentials: a firewall gives the same answers to single events.
+fn circuit_advice(why: &str) -> &'static str {
+    if [401, 403, 407].iter().any(|status| why == answer_reason(*status, "", &[])) {
+        "; if no event succeeds, correct `auth` or `auth_file` and send SIGHUP"
+    } else {
+        ""
     }
 }
 

@@ -250,8 +250,9 @@ impl<D: Draw> Relay<D> {
     }
 
     /// Whether a circuit breaker holds back events for the destination, because too many publishes failed in a row.
-    pub fn circuit_is_open(&self, name: &DestinationName) -> bool {
-        let open = |outlet: &Outlet| outlet.circuit.is_open() || outlet.provider.backlog_circuit.is_open();
+    pub fn circuit_is_open(&self, now: Monotonic, name: &DestinationName) -> bool {
+        let open =
+            |outlet: &Outlet| outlet.circuit.is_open(now) || outlet.provider.backlog_circuit.is_open(now);
         self.outlets.get(name).is_some_and(open)
     }
 

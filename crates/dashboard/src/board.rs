@@ -14,6 +14,8 @@ use crate::{Dashboard, VERSION, lock, real};
 
 /// Rates are taken over this long.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
+/// Failed publishes are averaged over this many counts, which is a minute.
+const FAILURE_SNAPSHOTS: usize = 30;
 const EXCHANGE_EVERY: Duration = Duration::from_secs(5);
 /// A process that has said nothing for so long is gone.
 const SILENT: Duration = Duration::from_secs(20);
@@ -130,13 +132,18 @@ impl Figures {
 /// Keeps this process's numbers and the charts up to date. Nobody is asked.
 pub async fn count(dashboard: Arc<Dashboard>) {
     let (board, started) = (&dashboard.board, Instant::now());
-    let (mut before, mut then) = (Snapshot::default(), started);
+    let mut recent = VecDeque::from([(Snapshot::default(), started)]);
     loop {
         // The first numbers are wanted soon after the start.
         sleep(COUNT_EVERY.min(started.elapsed() + COUNT_EVERY / 10)).await;
         let now = dashboard.registry.snapshot();
-        lock(&board.own).update(&before, &now, then.elapsed(), dashboard.health.unready());
-        (before, then) = (now, Instant::now());
+        if let (Some((before, then)), Some((oldest, since))) = (recent.back(), recent.front()) {
+            let mut own = lock(&board.own);
+            own.update(before, &now, then.elapsed(), dashboard.health.unready());
+            own.average_failures(oldest, &now, since.elapsed());
+        }
+        recent.push_back((now, Instant::now()));
+        recent.drain(..recent.len().saturating_sub(FAILURE_SNAPSHOTS));
         let figures = board.figures();
         let point = [
             figures.sum(EVENTS, &["*", "new"]),
@@ -148,6 +155,16 @@ pub async fn count(dashboard: Arc<Dashboard>) {
 }
 
 impl Process {
+    /// An open circuit lets only one probe fail in up to half a minute, so a rate over two seconds would mostly be zero.
+    fn average_failures(&mut self, oldest: &Snapshot, now: &Snapshot, between: Duration) {
+        let mut averaged = Self::default();
+        averaged.update(oldest, now, between, Vec::new());
+        self.rates.extend(averaged.rates.into_iter().filter(|(series, _)| {
+            series.starts_with(PUBLISHES.name)
+                && (series.ends_with(" refused") || series.ends_with(" unknown"))
+        }));
+    }
+
     fn update(&mut self, before: &Snapshot, now: &Snapshot, between: Duration, unready: Vec<String>) {
         self.unready = unready;
         self.levels.clear();
@@ -203,6 +220,29 @@ mod tests {
     use consign::metrics::Registry;
 
     use super::*;
+
+    #[test]
+    fn a_failed_probe_stays_in_the_failure_rate_after_its_interval() {
+        let (registry, mut process) = (Registry::default(), Process::default());
+        let counter = |outcome| {
+            registry.counter(PUBLISHES, &[("outbox", "a"), ("destination", "b"), ("outcome", outcome)])
+        };
+        let counters = ["confirmed", "unknown"].map(counter);
+        let oldest = registry.snapshot();
+        for counter in counters {
+            counter.add(3);
+        }
+        let now = registry.snapshot();
+
+        process.update(&now, &now, COUNT_EVERY, Vec::new());
+        process.average_failures(&oldest, &now, Duration::from_mins(1));
+
+        let figures = Figures(process.rates);
+        assert_eq!(
+            ["confirmed", "unknown"].map(|outcome| figures.sum(PUBLISHES, &["a", "b", outcome])),
+            [Some(0.0), Some(0.05)]
+        );
+    }
 
     #[test]
     fn rates_of_processes_add_up_and_the_worst_level_counts() {

@@ -33,7 +33,7 @@ catalog! {
     PUBLISHES = "consign_publishes_total" "Publishes by how they ended.";
     PUBLISH_DURATION = "consign_publish_duration_seconds" "How long publishes took, whatever their end.";
     IN_FLIGHT = "consign_in_flight" "Publishes that wait for the broker's answer.";
-    ACCEPTING = "consign_destination_accepting" "1 while the destination is connected and not blocked by its broker, else 0.";
+    ACCEPTING = "consign_destination_accepting" "1 while the destination is connected, not blocked by its broker, and its circuit breaker is closed, else 0.";
     EVENT_DELAY = "consign_event_delay_seconds" "From the INSERT of an event to the broker's proof.";
     DELIVERIES = "consign_deliveries_total" "Deliveries by what they came to.";
     DELIVERY_DELAY = "consign_delivery_delay_seconds" "From the INSERT of an event to the commit of its effect.";

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use consign_core::lease::{Claim, ClaimRequest, Publish};
@@ -48,6 +48,8 @@ pub fn measured<S, D>(
             delay: registry.histogram(EVENT_DELAY, &of_both),
             in_flight: registry.gauge(IN_FLIGHT, &of_destination),
             accepting: registry.gauge(ACCEPTING, &of_destination),
+            ready: AtomicBool::new(false),
+            circuit_open: AtomicBool::new(false),
         };
         measured.in_flight.change(0.0);
         (name.clone(), Arc::new(measured))
@@ -151,7 +153,16 @@ pub struct MeasuredDestination<D> {
     delay: Arc<Histogram>,
     in_flight: Arc<Gauge>,
     accepting: Arc<Gauge>,
+    ready: AtomicBool,
+    circuit_open: AtomicBool,
     spans: Spans,
+}
+
+impl<D> MeasuredDestination<D> {
+    fn update_accepting(&self) {
+        let accepting = self.ready.load(Ordering::Relaxed) && !self.circuit_open.load(Ordering::Relaxed);
+        self.accepting.set(Some(f64::from(accepting)));
+    }
 }
 
 impl<D: Destination> Destination for MeasuredDestination<D> {
@@ -174,8 +185,15 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
         let readiness = self.destination.readiness_after(known).await;
-        self.accepting.set(Some(f64::from(readiness == Readiness::Accepting)));
+        self.ready.store(readiness == Readiness::Accepting, Ordering::Relaxed);
+        self.update_accepting();
         readiness
+    }
+
+    fn circuit_changed(&self, open: bool) {
+        self.circuit_open.store(open, Ordering::Relaxed);
+        self.update_accepting();
+        self.destination.circuit_changed(open);
     }
 }
 

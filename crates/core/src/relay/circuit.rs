@@ -13,6 +13,8 @@ const PAUSE_BASE: Duration = Duration::from_secs(1);
 const PAUSE_CAP: Duration = Duration::from_secs(30);
 /// Rows given back because of the destination wait no longer than this, so that they are due when it comes back.
 const ROW_WAIT_CAP: Duration = Duration::from_secs(5);
+/// A breaker whose pause ended this long ago is no longer reported as open.
+const UNPROBED_MAX: Duration = Duration::from_mins(1);
 /// What a destination may ask for at most.
 const RETRY_AFTER_CAP: Duration = Duration::from_hours(1);
 
@@ -165,9 +167,14 @@ impl Circuit {
         self.unavailable_since.is_none() && self.state == State::Closed
     }
 
-    /// True from the failure that opens the breaker until the destination answers again.
-    pub(super) fn is_open(&self) -> bool {
-        self.state != State::Closed
+    /// True from the failure that opens the breaker until the destination answers again, or until no event has come to
+    /// probe it for a while: other relays may have sent them all.
+    pub(super) fn is_open(&self, now: Monotonic) -> bool {
+        match self.state {
+            State::Closed => false,
+            State::Open { until, .. } => now < until.plus(UNPROBED_MAX),
+            State::Probing => true,
+        }
     }
 
     /// True while not even a probe may be sent: the destination is unavailable or has asked for a pause.
@@ -307,6 +314,17 @@ mod tests {
         assert!(closed().healthy() && !closed().is_unavailable());
         assert!(!open.healthy() && !open.is_unavailable());
         assert!(!away.healthy());
+    }
+
+    #[test]
+    fn a_breaker_is_reported_as_open_only_while_events_come_to_probe_it() {
+        let mut circuit = closed();
+        assert!(!circuit.is_open(NOW));
+        let idle = NOW.plus(pause(&mut circuit, None, 0.0) + UNPROBED_MAX);
+
+        assert!(circuit.is_open(idle.minus(millis(1))) && !circuit.is_open(idle));
+        circuit.probing();
+        assert!(circuit.is_open(idle));
     }
 
     #[test]

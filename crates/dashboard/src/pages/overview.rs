@@ -141,7 +141,11 @@ fn effect(visit: &Visit<'_>, figures: &Figures) -> Markup {
 }
 
 fn rate(per_second: f64) -> String {
-    if per_second > 0.0 && per_second < 10.0 { format!("{per_second:.1}") } else { grouped(per_second) }
+    if per_second > 0.0 && per_second < 10.0 {
+        format!("{:.1}", per_second.max(0.1))
+    } else {
+        grouped(per_second)
+    }
 }
 
 /// There is none while nothing happens.

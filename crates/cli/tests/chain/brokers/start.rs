@@ -13,7 +13,7 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
     let process = Child::start("run", &config, &[]);
     let told = async || {
         let log = process.log();
-        log.contains("message was unroutable: run consign topology apply")
+        log.contains("add the binding or correct the route, then run `consign topology apply`")
             && log.contains("run consign topology apply, or let the queue's owner create it")
     };
     world.eventually(SOON, "relay and consumer say what to do", told).await;

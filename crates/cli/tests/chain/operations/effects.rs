@@ -1,5 +1,6 @@
 //! Effects at a provider that misbehaves on purpose. Its ledger judges.
 
+mod answers;
 mod credentials;
 
 use consign_conformance::waiting::eventually;

@@ -1,0 +1,144 @@
+//! Failures that single events cause at a provider, and failures that all events share.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
+
+use consign_conformance::waiting::eventually;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::operations::site::{Site, drain};
+use crate::post::SOON;
+use crate::web::Client;
+
+/// Answers `{"say":"403 blocked"}` with that status and body, and everything with 500 while it is `down`.
+async fn provider(down: Arc<AtomicBool>) -> SocketAddr {
+    async fn answer(mut stream: TcpStream, down: Arc<AtomicBool>) -> std::io::Result<()> {
+        let mut request = Vec::new();
+        while !request.ends_with(b"\"}") {
+            request.push(stream.read_u8().await?);
+        }
+        let request = String::from_utf8_lossy(&request);
+        let said =
+            if down.load(Ordering::SeqCst) { Some("500 no database") } else { request.rsplit('"').nth(1) };
+        let (status, body) = said.and_then(|said| said.split_once(' ')).unwrap();
+        let head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}", body.len());
+        stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await
+    }
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(answer(stream, Arc::clone(&down)));
+        }
+    });
+    address
+}
+
+/// Events of the type `hook` go to the provider, under the harshest retry policy.
+async fn configure(site: &Site, down: &Arc<AtomicBool>) {
+    let at = provider(Arc::clone(down)).await;
+    let section = format!(
+        "[[route]]\nevent_type = 'hook'\ndestination = 'hook'\n\
+         [destination.hook]\ntype = 'http'\nurl = 'http://{at}/'\nallow_networks = ['127.0.0.1']\nsecond_copy = 'harmless'\n\
+         retry = {{ base_seconds = 1, cap_seconds = 1, max_age_seconds = 1 }}\n\
+         answer = [{{ status = ['2xx'], when = {{ pointer = '', is = ['ok'] }}, outcome = 'confirmed' }}]\n"
+    );
+    site.config_with("consign.toml", |text| section + &text);
+    assert_eq!(site.call(&["migrate"]).code, 0);
+}
+
+/// Inserts the events `PREFIX-1` and so on, each of its own aggregate.
+async fn insert(site: &Site, prefix: &str, count: u32, say: &str) {
+    static AGGREGATES: AtomicU32 = AtomicU32::new(1);
+    let row = |n| {
+        let aggregate = AGGREGATES.fetch_add(1, Ordering::SeqCst);
+        format!(r#"('{prefix}-{n}', {aggregate}, 'hook', '{{"say":"{say}"}}', 'NEW', {{now}}, {{now}})"#)
+    };
+    let rows = (1..=count).map(row).collect::<Vec<_>>().join(", ");
+    let columns = "event_id, aggregate_id, event_type, payload, status, available_at, created_at";
+    site.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {rows}")).await;
+}
+
+fn count(condition: &str) -> String {
+    format!("SELECT COUNT(*) FROM outbox_event WHERE {condition}")
+}
+
+async fn failing_events_end_while_the_others_are_sent(mode: &str) {
+    let site = Site::on_mysql_and_rabbitmq().await;
+    configure(&site, &Arc::default()).await;
+    site.config_with("consign.toml", |text| {
+        text.replacen("[relay]\n", &format!("[relay]\nmode = '{mode}'\n"), 1)
+    });
+    assert_eq!(site.call(&["migrate"]).code, 0);
+    for (prefix, say) in [("firewall", "403 blocked"), ("crash", "500 oops"), ("soft", "200 no")] {
+        insert(&site, prefix, 10, say).await;
+    }
+    let relay = site.start();
+
+    let traffic = async {
+        for number in 0.. {
+            insert(&site, &format!("good{number}"), 1, "200 ok").await;
+            site.until(&count("status = 'SENT'"), number + 1).await;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let dead = count("status = 'DEAD' AND event_id NOT LIKE 'good%'");
+    tokio::select! {
+        () = traffic => {}
+        () = site.until(&dead, 30) => {}
+    }
+
+    for answer in ["403, body: blocked", "500, body: oops", "200, which does not meet%body: no"] {
+        assert_eq!(
+            site.number(&count(&format!("last_error LIKE 'given up%answered {answer}'"))).await,
+            10,
+            "{answer}"
+        );
+    }
+    assert!(!relay.log().contains("oops"), "a body is in the log");
+    drain(relay).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failing_events_end_while_the_others_are_sent_in_every_mode() {
+    let run = failing_events_end_while_the_others_are_sent;
+    tokio::join!(run("competing"), run("ordered"), run("exclusive"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outage_shows_in_the_rows_and_the_gauge_and_only_declines_end_afterwards() {
+    let (site, down) = (Site::on_sqlite_and_embedded().await, Arc::new(AtomicBool::new(true)));
+    configure(&site, &down).await;
+    site.configure("[dashboard]\nlisten = '127.0.0.1:0'");
+    insert(&site, "good", 20, "200 ok").await;
+    let relay = site.start();
+    let client = Client::of(&relay).await;
+
+    site.until(&count("last_error LIKE '%the provider answered 500, body: no database'"), 20).await;
+    client.until("/metrics", "consign_destination_accepting{destination=\"hook\"} 0").await;
+    down.store(false, Ordering::SeqCst);
+    site.until(&count("status = 'SENT' AND attempts = 1"), 20).await;
+    client.until("/metrics", "consign_destination_accepting{destination=\"hook\"} 1").await;
+
+    for (prefix, say) in
+        [("card", "402 declined"), ("form", "422 no amount"), ("twice", "409 already refunded")]
+    {
+        insert(&site, prefix, 1, say).await;
+    }
+    site.until(&count("status = 'DEAD'"), 3).await;
+    let endings =
+        "SELECT CONCAT(attempts, ' ', last_error) FROM outbox_event WHERE status = 'DEAD' ORDER BY event_id";
+    assert_eq!(
+        site.texts(endings).await,
+        [
+            "1 the provider answered 402, body: declined",
+            "2 the provider answered 422, body: no amount",
+            "2 the provider answered 409, body: already refunded"
+        ]
+    );
+    assert_eq!(site.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
+    eventually(SOON, || async { relay.log().contains("circuit opened") }).await;
+}
