@@ -263,6 +263,11 @@ impl<D: Draw> Relay<D> {
         if surplus == 0 && outlet.circuit.healthy() && outlet.provider.backlog_circuit.healthy() {
             return;
         }
+        // The youngest row of the backlog gets the next free slot, so it is never surplus.
+        let rows = outlet.waiting.iter().map(|(claim, _)| claim);
+        let backlog = rows.filter(|claim| outlet.provider.group(claim, lease) == Group::Backlog);
+        let next =
+            backlog.max_by_key(|claim| insertion_order(claim, lease)).map(|claim| claim.event.id.clone());
         let mut released = Vec::new();
         for _ in 0..outlet.waiting.len() {
             let Some((claim, route)) = outlet.dequeue() else { break };
@@ -276,7 +281,9 @@ impl<D: Draw> Relay<D> {
                 (Admission::Probe, Group::Backlog | Group::Retry) => {
                     released.push(outlet.turn_away(now, claim, SHORT_WAIT));
                 }
-                (Admission::Full, Group::Backlog | Group::Retry) if surplus > 0 => {
+                (Admission::Full, Group::Backlog | Group::Retry)
+                    if surplus > 0 && next.as_ref() != Some(&claim.event.id) =>
+                {
                     surplus -= 1;
                     released.push(claim.release(outlet.return_delay(now, SHORT_WAIT), ""));
                 }
