@@ -255,7 +255,10 @@ impl<D: Draw> Relay<D> {
 
     /// Releases the rows behind an open circuit or hanging calls, so that claims go on and find the new events.
     fn release_blocked(&mut self, now: Monotonic, name: &DestinationName) {
-        let (lease, kept) = (self.settings.lease, self.settings.batch_rows as usize / 4);
+        let (lease, batch_rows) = (self.settings.lease, self.settings.batch_rows as usize);
+        // Half of the rows at which new ones would no longer be claimed, or be turned away as one of several destinations.
+        let kept =
+            if self.outlets.len() > 1 { batch_rows } else { self.settings.held_max() - batch_rows } / 2;
         let outlet = self.outlet(name);
         let mut older_flights = outlet.flights.values().filter(|flight| flight.call.group != Group::New);
         let stalled = older_flights.any(|flight| now.since(flight.started) >= STALLED_AFTER);

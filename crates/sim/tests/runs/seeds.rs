@@ -95,7 +95,8 @@ fn a_row_without_a_route_may_be_left_to_the_sweep_by_a_relay_that_stops() {
 
 /// Thirty calls hang, and claims are small. A healthy event in the backlog was released each time before a slot became free.
 #[test]
-fn the_youngest_event_of_a_backlog_waits_in_the_relay_for_a_free_slot() {
+fn a_healthy_event_of_a_backlog_waits_in_the_relay_for_a_free_slot() {
+    assert_breaks_nothing(5_998);
     assert_breaks_nothing(73_842);
 }
 
