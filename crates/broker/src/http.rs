@@ -17,7 +17,6 @@ mod url;
 #[cfg(test)]
 mod wire_tests;
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
 
@@ -114,8 +113,6 @@ pub struct Provider {
     host: Host,
     lookup_host: Option<Host>,
     turns: Semaphore,
-    /// The last answer refused our credentials.
-    locked_out: AtomicBool,
 }
 
 impl Provider {
@@ -134,7 +131,6 @@ impl Provider {
             host: Host::new(&options.url, &options).await?,
             lookup_host,
             turns: Semaphore::new(options.limits.window),
-            locked_out: AtomicBool::new(false),
             options,
         })
     }
@@ -166,7 +162,7 @@ impl Provider {
 
     /// One attempt's talk about an event.
     pub fn talk<'p>(&'p self, event: &'p Event, deadline: Instant) -> impl Conversation + 'p {
-        Talk { provider: self, event, deadline, ready: None, lookup_age: Duration::ZERO }
+        Talk { provider: self, event, deadline, ready: None, lookup_age: Duration::ZERO, repeat: false }
     }
 
     fn credentials(&self) -> Arc<Credentials> {
@@ -180,6 +176,8 @@ struct Talk<'p> {
     deadline: Instant,
     ready: Option<(Request, Connection)>,
     lookup_age: Duration,
+    /// An earlier copy of the request may have arrived.
+    repeat: bool,
 }
 
 impl Talk<'_> {
@@ -206,8 +204,12 @@ impl Conversation for Talk<'_> {
         Ok(())
     }
 
+    fn follows_earlier_copy(&mut self) {
+        self.repeat = true;
+    }
+
     async fn send(&mut self, key: &str) -> Reply {
-        let Provider { name, options, host, locked_out, .. } = self.provider;
+        let Provider { options, host, .. } = self.provider;
         let (request, mut connection) = self.ready.take().expect("an attempt connects before it sends");
         let request = match request::seal(request, options, &self.provider.credentials(), self.event, key) {
             Ok(request) => request,
@@ -232,12 +234,12 @@ impl Conversation for Talk<'_> {
         if response.whole && options.second_copy != SecondCopy::Harmful {
             host.keep(connection);
         }
-        let refused = matches!(response.status, 401 | 403 | 407);
-        if !locked_out.swap(refused, Ordering::Relaxed) && refused {
-            tracing::error!(destination = %name, status = response.status, "the provider refuses our credentials: correct auth or auth_file, and send SIGHUP");
-        }
         let _span = tracing::warn_span!("answer", destination = %name, event_id = %self.event.id).entered();
-        rules::reply(options, &response)
+        if self.repeat {
+            rules::reply_to_repeat(options, &response)
+        } else {
+            rules::reply(options, &response)
+        }
     }
 
     async fn look_up(&mut self, key: &str) -> Result<Option<Answer>, Outcome> {

@@ -96,6 +96,9 @@ faults! {
     FullTables "full-tables" "Every handler's statement fails for a while with the code of an outage, and the connection works.",
     MarkerPurges "marker-purges" "An operator purges markers, and old events arrive again.",
     OldRelays "old-relays" "Beside owners run relays of a release that knows no lease on an outbox.",
+    FailingPayloads "failing-payloads" "An HTTP provider always fails for some events: an error status, a hang or a reset.",
+    Declines "declines" "An HTTP provider declines an event with 400, 402 or 422.",
+    ProviderOutages "provider-outages" "An HTTP provider fails for all events, up to three times in a row.",
     EarlySweeps "early-sweeps" "In ordered mode the database's clock jumps by a lease right before a sweep, which takes rows from living relays.",
 }
 
@@ -114,6 +117,7 @@ impl Faults {
         const OF_ERRORS: u64 = 0x6572_726f_7273;
         const OF_RELEASES: u64 = 0x7265_6c65_6173;
         const OF_SWEEPS: u64 = 0x7377_6565_7073;
+        const OF_PROVIDERS: u64 = 0x7072_6f76_6964;
         if draw.chance(3) {
             return Self::NONE;
         }
@@ -130,6 +134,12 @@ impl Faults {
             faults.0[fault as usize] = apart.chance(12);
         }
         faults.0[Fault::OldRelays as usize] = Seeded::new(seed ^ OF_RELEASES).chance(10);
+        let mut of_providers = Seeded::new(seed ^ OF_PROVIDERS);
+        if of_providers.chance(5) {
+            for fault in [Fault::FailingPayloads, Fault::Declines, Fault::ProviderOutages] {
+                faults.0[fault as usize] = of_providers.chance(50);
+            }
+        }
         faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
         faults
     }

@@ -87,12 +87,12 @@ impl State {
         }
     }
 
-    /// I41: an operation whose marker was purged is not applied again.
+    /// I31: an operation whose marker was purged is not applied again.
     pub(super) fn check_not_purged(&mut self, order: i64) {
         let purged = self.purges.purged.contains(&order);
         require!(
             self.book,
-            "I41",
+            "I31",
             None,
             !purged,
             "order {order} was applied again after its marker was purged"

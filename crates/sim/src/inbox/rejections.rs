@@ -55,13 +55,13 @@ impl State {
         Some(error)
     }
 
-    /// I40: a delivery that only ever failed like an outage is dead-lettered only if a statement succeeded after its first
+    /// I30: a delivery that only ever failed like an outage is dead-lettered only if a statement succeeded after its first
     /// failure. L9 demands that it then is.
     pub(super) fn check_outage_is_disproved(&mut self, fact: usize) {
         let order = self.facts[fact].order;
         let Some(&first) = self.rejections.first.get(&order) else { return };
         let disproved = first <= self.rejections.accepted_at;
-        require!(self.book, "I40", Some(fact), disproved, "order {order} was dead-lettered during an outage");
+        require!(self.book, "I30", Some(fact), disproved, "order {order} was dead-lettered during an outage");
         self.book.met.meet_if(self.rejections.poisoned.contains(&order), Met::MisleadingErrorDead);
     }
 }

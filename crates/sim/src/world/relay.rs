@@ -234,7 +234,7 @@ impl Slot {
 }
 
 /// Routes that send each event to the destination its type names.
-pub(super) fn routes(destinations: usize) -> RouteTable {
+pub(crate) fn routes(destinations: usize) -> RouteTable {
     let names: Vec<DestinationName> =
         DESTINATIONS[..destinations].iter().map(|name| DestinationName::new(*name)).collect();
     let key = Template::parse("{event_type}").expect("it is a template");
@@ -486,7 +486,7 @@ impl World {
             require!(self.book, "L0", None, timer > now, "a timer of relay {relay} is due already");
         }
         let is_split = slot.refused_batch.take().is_none();
-        require!(self.book, "L12", None, is_split, "a batch with a refused row was not split at once");
+        require!(self.book, "L11", None, is_split, "a batch with a refused row was not split at once");
         let (held, most) = (engine.held(), slot.held_max);
         require!(self.book, "B1", None, held <= most, "relay {relay} holds {held} rows, at most {most}");
         // Past the end of its drain it leaves leases to end by themselves.

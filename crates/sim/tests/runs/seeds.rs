@@ -93,6 +93,13 @@ fn a_row_without_a_route_may_be_left_to_the_sweep_by_a_relay_that_stops() {
     assert_breaks_nothing(682_914_535_302);
 }
 
+/// Thirty calls hang, and claims are small. A healthy event in the backlog was released each time before a slot became free.
+#[test]
+fn a_healthy_event_of_a_backlog_waits_in_the_relay_for_a_free_slot() {
+    assert_breaks_nothing(5_998);
+    assert_breaks_nothing(73_842);
+}
+
 /// These failed with earlier versions of the simulator, where they drew other worlds.
 #[test]
 fn the_other_seeds_that_ever_failed_break_nothing() {

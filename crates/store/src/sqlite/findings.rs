@@ -113,7 +113,9 @@ pub(crate) async fn outbox(
     if exact_key(&indexes, &[id]).is_some() {
         findings.push(unique_key(&indexes, table, "outbox-key", &[id]));
     }
-    if shape.column("event_id").is_some_and(|column| column.numbered) && !has_autoincrement(connection, table).await? {
+    if shape.column("event_id").is_some_and(|column| column.numbered)
+        && !has_autoincrement(connection, table).await?
+    {
         findings.push(Finding::warning(
             "outbox-id-reused",
             subject(table, &shape.columns["event_id"]),
