@@ -209,7 +209,7 @@ impl Conversation for Talk<'_> {
     }
 
     async fn send(&mut self, key: &str) -> Reply {
-        let Provider { options, host, .. } = self.provider;
+        let Provider { name, options, host, .. } = self.provider;
         let (request, mut connection) = self.ready.take().expect("an attempt connects before it sends");
         let request = match request::seal(request, options, &self.provider.credentials(), self.event, key) {
             Ok(request) => request,
