@@ -197,7 +197,7 @@ where
                     event_id = %id,
                     %destination,
                     why = without_body(why),
-                    "message was unroutable and is retried. For a broker, the config needs a queue that is bound to \
+                    "message was unroutable and is retried. For a broker, the config needs a binding or topic for \
                      this route key: add the binding or correct the route, then run `consign topology apply`. For an \
                      HTTP destination, check `url`. Other events of this type are not logged for a minute"
                 );

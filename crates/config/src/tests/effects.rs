@@ -40,7 +40,7 @@ fn a_condition_for_success_needs_no_second_rule_and_may_name_a_plain_text_body()
     for (when, mistakes_expected) in
         [("pointer = '/errcode', is = [0]", 0), ("pointer = '', is = ['ok']", 0), ("is = ['ok']", 1)]
     {
-        let config = story().replacen("[402]", &format!("['2xx'], when = {{ {when} }}"), 1);
+        let config = story().replacen("[402]", &format!("['2xx']\nwhen = {{ {when} }}"), 1);
         let found = mistakes(&config);
         assert_eq!(found.len(), mistakes_expected, "{when}: {found:?}");
     }
