@@ -15,6 +15,7 @@ use crate::mapping::{Identifier, MarkerMapping, Names};
 use crate::session::{Bind, ColumnKey, Query, Row, Session, query};
 use crate::settling::count;
 use crate::sql::ROW_WALK;
+use crate::statement::{lists, padded};
 use crate::text::{Text, taken};
 use crate::unit::UnitError;
 
@@ -49,6 +50,18 @@ pub struct WalkedEvent {
     pub age: Option<Duration>,
     /// Since it was sent last; where that is not known, since it was created.
     pub rest: Option<Duration>,
+}
+
+/// A row of an outbox, which a relay may be unable to publish.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct OutboxRow {
+    /// The event, as far as the row can be read. Headers that cannot be parsed are left out.
+    pub walked: WalkedEvent,
+    /// Why no relay can publish the row.
+    pub problem: Option<String>,
+    /// The columns that are not UTF-8. The event has replacement characters in them.
+    pub garbled: Vec<&'static str>,
 }
 
 /// What to read of a table. Columns are named as the table names them.
@@ -223,6 +236,37 @@ impl TableWalk {
     /// # Errors
     /// As [`TableWalk::page`].
     pub async fn typed_page(&self, behind: &Position, rows: u32) -> Result<Page<TypedRow>, StoreError> {
+        let (range, places) = if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.behind() };
+        let values = places.into_iter().map(|place| self.bind(behind, place)).collect::<Result<_, _>>()?;
+        self.fetch(&range, values, rows).await
+    }
+
+    /// The rows whose first column of [`Rows::columns`] has one of these values, by that column's collation.
+    ///
+    /// # Errors
+    /// As [`TableWalk::page`]; or the walk has no columns.
+    pub async fn find(&self, values: &[&str]) -> Result<Vec<TypedRow>, StoreError> {
+        let column = self.columns.first().ok_or_else(|| unfit("the walk has no column to find rows by"))?;
+        // `only` filters the result anyway. As part of the range it lets the database use an index that begins with it.
+        let only = self.only.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name)).unwrap_or_default();
+        let mut found = Vec::new();
+        for list in lists(values) {
+            let list: Vec<&str> = padded(list).copied().collect();
+            let range = format!("{only}{} IN ({})", column.name, vec!["?"; list.len()].join(", "));
+            let values =
+                self.only.iter().map(|(_, text)| text.as_str()).chain(list).map(Into::into).collect();
+            found.extend(self.fetch(&range, values, u32::MAX).await?.kept);
+        }
+        Ok(found)
+    }
+
+    /// Reads at most `rows` rows that meet the condition `range`, whose placeholders take `values`.
+    async fn fetch(
+        &self,
+        range: &str,
+        values: Vec<Bind<'_>>,
+        rows: u32,
+    ) -> Result<Page<TypedRow>, StoreError> {
         let dialect = self.database.dialect();
         let key = self.key.iter().map(|read| match dialect {
             Dialect::MySql => format!("NULL, {}", self.selected(read)),
@@ -230,10 +274,7 @@ impl TableWalk {
         });
         let columns = self.columns.iter().map(|read| read.form.selected(dialect, &read.name));
         let columns: Vec<String> = key.chain(columns).collect();
-        let (range, places) = if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.behind() };
-        let values: Vec<_> =
-            places.into_iter().map(|place| self.bind(behind, place)).collect::<Result<_, _>>()?;
-        let select = self.select(&columns.join(", "), &range, None).bind_all(values).bind(rows);
+        let select = self.select(&columns.join(", "), range, None).bind_all(values).bind(rows);
         let found =
             self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
         let mut page = Page::default();

@@ -9,7 +9,7 @@ use consign_config::parts;
 use consign_config::reconcile::{DeclaredCheck, Measure, Side, Source};
 use consign_core::event::Event;
 use consign_core::json::Json;
-use consign_store::walk::{Cell, Rows, TypedRow, WalkedEvent, plain_number};
+use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow, WalkedEvent, plain_number};
 
 use super::equality::{are_equal, are_same_key, contrasted};
 use super::folder::Folder;
@@ -119,23 +119,27 @@ async fn stretches(
     let mut stretches = Vec::new();
     for (number, sender) in senders(run, side) {
         let side = side.clone();
-        let entry = move |WalkedEvent { event, age, .. }| {
-            matches!(&side.source, Source::Events(event_type) if *event_type == event.event_type).then(|| {
-                let (id, cells) = (event.id.as_str(), fields(&side).map(|name| field(&event, name)));
-                let cells: Vec<_> = cells.collect();
-                let is_unreadable = cells.contains(&None);
-                let cells = cells.into_iter().map(|cell| cell.unwrap_or(Cell::Null)).collect();
-                let mut entry = entry(
-                    &side,
-                    cells,
-                    window.weigh(age),
-                    (&(label, number, id), || format!("the event {id}")),
-                );
-                if is_unreadable {
-                    entry.value = Err(format!("the payload of the event {id} is not JSON"));
-                }
-                Entry { origin: Origin::Event(number, id.to_owned()), ..entry }
-            })
+        let entry = move |OutboxRow { walked: WalkedEvent { event, age, .. }, garbled, .. }| {
+            let id = event.id.as_str();
+            let not_utf8 = |column| format!("{column} of the event {id} is not UTF-8");
+            // An event whose type cannot be read may belong to this side.
+            let mut flaw = garbled.contains(&"event_type").then(|| not_utf8("event_type"));
+            if flaw.is_none() && !matches!(&side.source, Source::Events(meant) if *meant == event.event_type)
+            {
+                return None;
+            }
+            let cells = fields(&side).map(|name| {
+                let cell = if garbled.contains(&name) {
+                    Err(not_utf8(name))
+                } else {
+                    field(&event, name).ok_or_else(|| format!("the payload of the event {id} is not JSON"))
+                };
+                cell.map_err(|why| flaw = Some(why)).unwrap_or(Cell::Null)
+            });
+            let identity = (&(label, number, id), || format!("the event {id}"));
+            let entry = entry(&side, cells.collect(), window.weigh(age), identity);
+            let origin = Origin::Event(number, id.to_owned());
+            Some(Entry { value: flaw.map_or(entry.value, Err), origin, ..entry })
         };
         stretches.push(Stretch::Events(sender.store.clone()?, Arc::new(entry)));
     }
@@ -254,7 +258,7 @@ fn disagreement(
 }
 
 async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<Tally> {
-    let (mut tally, mut sum) = (Tally::default(), BigDecimal::default());
+    let (mut tally, mut sum) = (Tally::default(), None::<BigDecimal>);
     while let Some(Entry { parts, value, weight, origin, .. }) = entries.next_of(key).await? {
         if tally.rows == 0 {
             tally.parts = parts;
@@ -273,7 +277,7 @@ async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<T
                         key::shown(key)
                     );
                 };
-                sum += number.parse::<BigDecimal>()?;
+                *sum.get_or_insert_default() += number.parse::<BigDecimal>()?;
             }
             (Ok(value), Measure::Presence | Measure::Value(_)) => tally.value = Some(value),
         }
@@ -283,7 +287,9 @@ async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<T
         tally.origin = origin;
     }
     if matches!(side.measure, Measure::Sum(_)) {
-        tally.value = Some(Cell::Number(sum.normalized().to_plain_string()));
+        // No rows add up to 0. Rows that are all NULL add up to NULL, as in SQL: they do not prove a balance of 0.
+        let sum = sum.or_else(|| (tally.rows == 0).then(BigDecimal::default));
+        tally.value = Some(sum.map_or(Cell::Null, |sum| Cell::Number(sum.normalized().to_plain_string())));
     } else if tally.rows > 1 && tally.flaw.is_none() {
         tally.flaw = Some(format!("the key is not unique ({} rows)", tally.rows));
     }

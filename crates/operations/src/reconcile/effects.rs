@@ -8,10 +8,10 @@ use std::time::Duration;
 use anyhow::Context;
 use consign_broker::embedded::Look;
 use consign_core::declared::DeclaredComparison;
-use consign_core::operation::{Comparison, Operation};
+use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::value::Value;
 use consign_store::trace::{TracedDelivery, TracedRecord};
-use consign_store::walk::{Cell, Rows, TypedRow, WalkedEvent};
+use consign_store::walk::{Cell, OutboxRow, Rows, TypedRow, plain_number};
 use tokio::time::Instant;
 
 use super::folder::Folder;
@@ -61,6 +61,13 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     Ok(outcome)
 }
 
+/// These columns of a consumer's markers.
+fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
+    let table = &receiver.config.inbox;
+    let only = (table.actual("consumer_name").to_owned(), receiver.consumer.consumer.name().to_owned());
+    Rows { table: table.table.clone(), only: Some(only), columns, ..Rows::default() }
+}
+
 async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Stretch> {
     let (inbox, table) = (receiver.inbox.clone()?, &receiver.config.inbox);
     let actual = |column| table.actual(column).to_owned();
@@ -73,13 +80,8 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Stretch>
         }
         DeclaredComparison::Fingerprint(_) => columns.push(actual("fingerprint")),
     }
-    let rows = Rows {
-        table: table.table.clone(),
-        only: Some((actual("consumer_name"), receiver.consumer.consumer.name().to_owned())),
-        condition: None,
-        columns,
-        at: inbox.keeps("applied_at").await?.then(|| actual("applied_at")),
-    };
+    let at = inbox.keeps("applied_at").await?.then(|| actual("applied_at"));
+    let rows = Rows { at, ..marker_rows(receiver, columns) };
     let (walk, consumer) = (inbox.database().walk(rows).await?, receiver.consumer.consumer.name().to_owned());
     let table = Box::new(walk.clone());
     let entry = move |TypedRow { position, cells, age, .. }| {
@@ -111,7 +113,7 @@ fn events(
 ) -> anyhow::Result<Stretch> {
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let (producer, receiver) = (Arc::clone(&sender.config), receiver.clone());
-    let entry = move |walked: WalkedEvent| {
+    let entry = move |OutboxRow { walked, .. }| {
         let event = &walked.event;
         let at_most = match reach::of_consumer(&producer, event, &receiver) {
             Reach::Misses => return None,
@@ -254,21 +256,68 @@ async fn standing(
         if ids.is_empty() {
             continue;
         }
-        let mut events = sender.store.clone()?.revisit(&ids).await?;
-        events.retain(|walked| walked.is_sent);
-        let read: Vec<_> = events.iter().map(|walked| receiver.read(&walked.event)).collect();
+        let mut rows = sender.store.clone()?.revisit_rows(&ids).await?;
+        rows.retain(|row| row.walked.is_sent);
+        let read: Vec<_> = rows.iter().map(|row| receiver.read(&row.walked.event)).collect();
         let asked: Vec<_> =
             read.iter().map(|(message, operation)| (message, operation.as_ref().ok())).collect();
-        let traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
-        for ((walked, (_, operation)), found) in events.iter().zip(&read).zip(&traced) {
-            let id = walked.event.id.as_str();
-            verdicts.extend(
-                verdict(receiver, id, operation, found)
-                    .map(|verdict| (Origin::Event(number, id.to_owned()), verdict)),
-            );
+        let mut traced = receiver.inbox.clone()?.trace_all(receiver.consumer.consumer.name(), &asked).await?;
+        let markers = asked.iter().zip(&mut traced);
+        let markers = markers.filter_map(|((_, operation), found)| operation.zip(found.marker.as_mut()));
+        read_exactly(receiver, markers.collect()).await?;
+        for ((row, (_, operation)), found) in rows.iter().zip(&read).zip(&traced) {
+            let id = row.walked.event.id.as_str();
+            let verdict = match (verdict(receiver, id, operation, found), &row.problem) {
+                (None, _) => continue,
+                // It gets no place, so that `--repair` does not try to replay it.
+                (Some((Kind::Missing, None | Some(Place::Nowhere), _)), Some(problem)) => {
+                    (Kind::Missing, None, format!("its row is SENT, but no relay can publish it: {problem}"))
+                }
+                (Some(verdict), _) => verdict,
+            };
+            verdicts.insert(Origin::Event(number, id.to_owned()), verdict);
         }
     }
     Ok(verdicts)
+}
+
+/// Corrects the comparison columns of these markers. A consumer reads them through a cast to text, which keeps 6 digits of a
+/// MySQL FLOAT and 15 of a SQLite REAL, and gives NULL or `?` for bytes that are not UTF-8. A column that cannot be confirmed is
+/// removed, and then matches no value.
+async fn read_exactly(
+    receiver: &Receiver,
+    markers: Vec<(&Operation, &mut StoredMarker)>,
+) -> anyhow::Result<()> {
+    let names = markers.first().map(|(operation, _)| operation.marker_columns()).unwrap_or_default();
+    if names.is_empty() {
+        return Ok(());
+    }
+    let table = &receiver.config.inbox;
+    let columns = std::iter::once(table.actual("business_key")).chain(names.iter().copied());
+    let walk = receiver
+        .inbox
+        .clone()?
+        .database()
+        .walk(marker_rows(receiver, columns.map(str::to_owned).collect()))
+        .await?;
+    let keys: Vec<&str> = markers.iter().map(|(operation, _)| operation.key.as_str()).collect();
+    let rows = walk.find(&keys).await?;
+    for (operation, marker) in markers {
+        let row = rows.iter().find(|row| row.cells[0].text() == Some(&operation.key));
+        for (place, &name) in names.iter().enumerate() {
+            match (row.map(|row| &row.cells[1 + place]), marker.columns.get_mut(name)) {
+                (Some(Cell::Null), Some(cast)) => *cast = None,
+                (None | Some(Cell::Hex(_)), _) | (_, Some(None)) => drop(marker.columns.remove(name)),
+                (Some(Cell::Number(exact)), Some(Some(cast)))
+                    if plain_number(cast).is_some_and(|cast| cast != *exact) =>
+                {
+                    cast.clone_from(exact);
+                }
+                _ => {}
+            }
+        }
+    }
+    Ok(())
 }
 
 /// `None` when the event had its effect, needs none, or people have decided that it gets none.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use consign_core::ports::StoreError;
 use consign_store::Outbox;
 use consign_store::retention::OnSent;
-use consign_store::walk::{Page, Position, TableWalk, TypedRow, WalkedEvent};
+use consign_store::walk::{OutboxRow, Page, Position, TableWalk, TypedRow};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -27,7 +27,7 @@ const RETRIES: (u32, Duration) = (3, Duration::from_secs(1));
 
 /// One table of a side, and what its rows mean.
 pub enum Stretch {
-    Events(Outbox, Arc<dyn Fn(WalkedEvent) -> Option<Entry> + Send + Sync>),
+    Events(Outbox, Arc<dyn Fn(OutboxRow) -> Option<Entry> + Send + Sync>),
     Rows(Box<TableWalk>, Box<dyn Fn(TypedRow) -> Option<Entry> + Send + Sync>),
 }
 
@@ -139,7 +139,7 @@ impl Stretch {
         match self {
             Self::Events(outbox, entry) => {
                 let entry = Arc::clone(entry);
-                outbox.walk(behind, rows, move |event| entry(event)).await
+                outbox.walk_rows(behind, rows, move |row| entry(row)).await
             }
             Self::Rows(table, entry) => {
                 let Page { kept, rows, end } = table.typed_page(behind, rows).await?;

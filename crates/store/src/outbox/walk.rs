@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::event::{EventId, NewEvent};
+use consign_core::event::{Aggregate, Event, EventId, NewEvent};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use sha2::{Digest, Sha256};
@@ -10,20 +10,23 @@ use sha2::{Digest, Sha256};
 use crate::append::AppendError;
 use crate::audit;
 use crate::database::{Backend, Purpose};
+use crate::headers;
 use crate::outbox::Outbox;
 use crate::outbox::claim::stored;
 use crate::outbox::prepared::Prepared;
 use crate::record::Audit;
 use crate::record::draft::AuditDraft;
+use crate::row::StoredRow;
 use crate::session::{Row, query};
 use crate::settling::count;
 use crate::sql::CLAIM_FETCH;
 use crate::statement::{lists, padded};
 use crate::text::{ListText, Text};
-use crate::walk::{LackingEvent, Page, Position, TableWalk, WalkedEvent, age};
+use crate::walk::{LackingEvent, OutboxRow, Page, Position, TableWalk, WalkedEvent, age};
 
 impl<D: Backend> Outbox<D> {
-    /// What `keep` makes of the next `rows` events behind a position. Only one payload is in memory at a time.
+    /// What `keep` makes of the next `rows` events behind a position. Only one payload is in memory at a time. Rows that no relay
+    /// can publish are skipped.
     ///
     /// # Errors
     /// The database cannot be reached, or the table does not fit.
@@ -32,6 +35,19 @@ impl<D: Backend> Outbox<D> {
         behind: &Position,
         rows: u32,
         keep: impl Fn(WalkedEvent) -> Option<T> + Send + Sync + 'static,
+    ) -> Result<Page<T>, StoreError> {
+        self.walk_rows(behind, rows, move |row| publishable(row).and_then(&keep)).await
+    }
+
+    /// Like [`Outbox::walk`], but skips no row.
+    ///
+    /// # Errors
+    /// As [`Outbox::walk`].
+    pub async fn walk_rows<T: Send + 'static>(
+        &self,
+        behind: &Position,
+        rows: u32,
+        keep: impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static,
     ) -> Result<Page<T>, StoreError> {
         let prepared = self.prepared().await?;
         let behind = behind.first().map(|id| String::from_utf8_lossy(id));
@@ -45,7 +61,7 @@ impl<D: Backend> Outbox<D> {
                 let mut take = |row: Row| {
                     page.add(
                         vec![prepared.ids.read(&row, "event_id")?.into()],
-                        walked(&row, &prepared)?.and_then(&keep),
+                        keep(walked(&row, &prepared)?),
                     );
                     Ok(())
                 };
@@ -62,6 +78,14 @@ impl<D: Backend> Outbox<D> {
     /// # Errors
     /// As [`Outbox::walk`].
     pub async fn revisit(&self, event_ids: &[&str]) -> Result<Vec<WalkedEvent>, StoreError> {
+        Ok(self.revisit_rows(event_ids).await?.into_iter().filter_map(publishable).collect())
+    }
+
+    /// Like [`Outbox::revisit`], but skips no row.
+    ///
+    /// # Errors
+    /// As [`Outbox::walk`].
+    pub async fn revisit_rows(&self, event_ids: &[&str]) -> Result<Vec<OutboxRow>, StoreError> {
         let prepared = self.prepared().await?;
         let names = self.mapping().names();
         let text =
@@ -69,8 +93,7 @@ impl<D: Backend> Outbox<D> {
         let mut events = Vec::new();
         for list in lists(event_ids) {
             let select = query(text.sized(list.len())).bind_all(prepared.ids.bind_all(padded(list).copied()));
-            events
-                .extend(self.store().list(select, |row| walked(row, &prepared)).await?.into_iter().flatten());
+            events.extend(self.store().list(select, |row| walked(row, &prepared)).await?);
         }
         Ok(events)
     }
@@ -110,11 +133,45 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// `None` for a row that no relay can publish: it is no event for anybody.
-fn walked(row: &Row, prepared: &Prepared) -> Result<Option<WalkedEvent>, sqlx::Error> {
+fn walked(row: &Row, prepared: &Prepared) -> Result<OutboxRow, sqlx::Error> {
     let stored = stored(row, prepared)?;
     let created = stored.age_micros.map(|micros| Duration::from_micros(count(micros)));
     let sent = if prepared.shape.has("sent_at") { age(row, "sent_seconds")? } else { None };
     let is_sent = prepared.statuses.read(row.get("status")?) == "SENT";
-    Ok(stored.event().ok().map(|event| WalkedEvent { event, is_sent, age: created, rest: sent.or(created) }))
+    let mut garbled = Vec::new();
+    let (event, problem) = match stored.clone().event() {
+        Ok(event) => (event, None),
+        Err(problem) => (salvaged(stored, &mut garbled), Some(problem)),
+    };
+    let walked = WalkedEvent { event, is_sent, age: created, rest: sent.or(created) };
+    Ok(OutboxRow { walked, problem, garbled })
+}
+
+/// What can be read of a row that no relay can publish. Adds the columns that are not UTF-8 to `garbled`.
+fn salvaged(row: StoredRow, garbled: &mut Vec<&'static str>) -> Event {
+    let mut text = |column, bytes: Option<Vec<u8>>| {
+        Some(String::from_utf8(bytes?).unwrap_or_else(|error| {
+            garbled.push(column);
+            String::from_utf8_lossy(error.as_bytes()).into_owned()
+        }))
+    };
+    Event {
+        id: EventId::stored(row.event_id),
+        aggregate: Aggregate {
+            kind: text("aggregate_type", row.aggregate_type),
+            id: text("aggregate_id", row.aggregate_id),
+            version: row.aggregate_version,
+        },
+        event_type: text("event_type", row.event_type).unwrap_or_default(),
+        business_key: text("business_key", row.business_key),
+        payload: row.payload,
+        headers: row.headers.and_then(|json| headers::read(&json).ok()).unwrap_or_default(),
+        destination: text("destination", row.destination).filter(|name| !name.is_empty()),
+        route_key: text("route_key", row.route_key),
+        created_at_micros: row.created_at_micros,
+    }
+}
+
+fn publishable(row: OutboxRow) -> Option<WalkedEvent> {
+    row.problem.is_none().then_some(row.walked)
 }

@@ -63,6 +63,8 @@ impl Form {
         match (column.kind, name) {
             _ if declared == "binary(16)" => Self::Uuid,
             (ColumnKind::Integer | ColumnKind::Decimal, _) | (ColumnKind::Other, "year") => Self::Number,
+            // MySQL rounds a `DOUBLE(10, 2)` in floating point, so 1.14 is stored as 1.1400000000000001. It prints all declared digits.
+            (ColumnKind::Float, _) if declared.contains(',') => Self::Number,
             (ColumnKind::Float, "float") => Self::Single,
             (ColumnKind::Float, _) => Self::Double,
             (ColumnKind::Text | ColumnKind::Json, _) => Self::Text,

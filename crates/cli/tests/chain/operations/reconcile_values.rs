@@ -9,7 +9,10 @@ use super::site::Site;
 on_both! {
     values_are_compared_by_their_types
     keys_that_identify_no_single_row_are_reported
+    a_sum_skips_nulls_and_is_null_if_it_has_nothing_else
     events_are_compared_by_the_types_of_their_fields
+    a_marker_that_differs_only_in_the_last_digits_of_a_float_is_reported
+    outbox_rows_that_no_relay_can_publish_are_compared_or_reported
 }
 
 const WORK: &str = "[reconcile]\nwork_folder = \"work\"\nrows_per_second = 0\ngrace_seconds = 0\n";
@@ -72,7 +75,9 @@ const ON_SQLITE: [Case<'static>; 2] = [
     ([""; 2], &[["x'31'", "1"], ["'1.0'", "'1'"], ["0.1 + 0.2", "0.3"]], &[["1", "1.0"], ["1", "'1.0'"]]),
     (["DATETIME"; 2], &[["'v1.10'", "'v1.1'"]], &[]),
 ];
-const ON_MYSQL: [Case<'static>; 3] = [
+const ON_MYSQL: [Case<'static>; 5] = [
+    (["DOUBLE(10, 2)", "DECIMAL(10, 2)"], &[["1.14", "1.15"]], &[["1.14", "1.14"]]),
+    (["FLOAT(10, 2)", "DECIMAL(10, 2)"], &[["1234567.88", "1234567.9"]], &[["1234567.88", "1234567.88"]]),
     (["BIT(8)"; 2], &[["254", "255"], ["255", "NULL"]], &[["255", "255"]]),
     (["POINT"; 2], &[["POINT(1, 1)", "POINT(1, 1.5)"]], &[["POINT(1, 1)", "POINT(1, 1)"]]),
     (
@@ -154,6 +159,22 @@ async fn keys_that_identify_no_single_row_are_reported(site: Site) {
     assert_eq!(counts(&checks[3]), [4, 4, 3, 2, 0, 0], "a sum takes several rows, and no row without a key");
 }
 
+async fn a_sum_skips_nulls_and_is_null_if_it_has_nothing_else(site: Site) {
+    site.run(
+        "CREATE TABLE a (id INT PRIMARY KEY, k VARCHAR(9), n VARCHAR(9));
+         CREATE TABLE b (k VARCHAR(9) PRIMARY KEY, n INT);
+         INSERT INTO a VALUES (1, 'mixed', '1.50'), (2, 'mixed', NULL), (3, 'mixed', '0.5'), (4, 'null', NULL), (5, 'zero', NULL);
+         INSERT INTO b VALUES ('mixed', 2), ('null', NULL), ('zero', 0), ('no rows', 0)",
+    )
+    .await;
+    site.configure(WORK);
+    declare(&site, "sums", "table = 'a', key = '{k}', sum = 'n'", "table = 'b', key = '{k}', value = 'n'");
+
+    let checks = reconcile(&site, "", 3)["checks"].take();
+
+    assert_eq!(lines(&checks[0]["discrepancies"], &["key", "detail"]), ["zero NULL in a, 0 in b"]);
+}
+
 async fn events_are_compared_by_the_types_of_their_fields(site: Site) {
     site.run(
         "CREATE TABLE priced (id VARCHAR(9) PRIMARY KEY, price VARCHAR(9));
@@ -179,6 +200,67 @@ async fn events_are_compared_by_the_types_of_their_fields(site: Site) {
         lines(&checks[0]["discrepancies"], &["kind", "key", "event_id"]),
         ["extra NULL keyless", "different null e-2", "different text e-1", "different twice e-4"]
     );
+}
+
+async fn a_marker_that_differs_only_in_the_last_digits_of_a_float_is_reported(site: Site) {
+    let near = if site.now() == "NOW(6)" { "10.000001" } else { "10.000000000000002" };
+    site.run(
+        "ALTER TABLE consumed_operation DROP COLUMN amount; ALTER TABLE consumed_operation ADD amount FLOAT",
+    )
+    .await;
+    site.history(4).await;
+    // The markers 3 and 4 are of an earlier version, so only the second look can confirm them.
+    site.run(&format!(
+        "UPDATE consumed_operation SET amount = {near} WHERE event_id IN ('e-2', 'e-3');
+         UPDATE consumed_operation SET comparison_version = 2 WHERE event_id IN ('e-1', 'e-2');
+         UPDATE consumed_operation SET user_id = 0 WHERE event_id IN ('e-3', 'e-4')"
+    ))
+    .await;
+    let history =
+        "compare_version = 2\ncompare_history = [{ version = 1, compare = [\"amount\"] }]\nattempts_max";
+    site.config_with("consign.toml", |text| text.replace("attempts_max", history));
+    site.configure(WORK);
+
+    let checks = reconcile(&site, "", 3)["checks"].take();
+
+    assert_eq!(lines(&checks[0]["discrepancies"], &["kind", "event_id"]), ["different e-2", "different e-3"]);
+}
+
+async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(site: Site) {
+    if site.now() == "NOW(6)" {
+        site.run(
+            "ALTER TABLE outbox_event MODIFY event_type VARBINARY(64), MODIFY business_key VARBINARY(64)",
+        )
+        .await;
+    }
+    site.history(5).await;
+    site.run(
+        "UPDATE outbox_event SET business_key = event_id, headers = '[1]';
+         UPDATE outbox_event SET business_key = x'ff' WHERE event_id = 'e-4';
+         UPDATE outbox_event SET event_type = x'ff', status = 'DEAD' WHERE event_id = 'e-5';
+         UPDATE consumed_operation SET amount = 11 WHERE event_id = 'e-2';
+         DELETE FROM consumed_operation WHERE event_id IN ('e-3', 'e-5')",
+    )
+    .await;
+    site.configure(WORK);
+    let events = "events = 'OrderPaid', key = '{business_key}', value = '/amount'";
+    declare(&site, "amounts", events, "table = 'consumed_operation', key = '{event_id}', value = 'amount'");
+
+    let checks = reconcile(&site, "", 3)["checks"].take();
+
+    assert_eq!(
+        lines(&checks[0]["discrepancies"], &["kind", "key", "detail"]),
+        [
+            "missing NULL in the events OrderPaid, business_key of the event e-4 is not UTF-8",
+            "different e-2 10 in the events OrderPaid, 11 in consumed_operation",
+            "missing e-3 it is in the events OrderPaid, and not in consumed_operation",
+            "extra e-4 it is in consumed_operation, and not in the events OrderPaid",
+            "missing e-5 in the events OrderPaid, event_type of the event e-5 is not UTF-8",
+        ]
+    );
+    let found = &checks[1]["discrepancies"];
+    assert_eq!(lines(found, &["kind", "event_id", "place"]), ["different e-2 -", "missing e-3 -"]);
+    assert!(found[1]["detail"].as_str().unwrap().contains("no relay can publish it: headers"), "{found}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
