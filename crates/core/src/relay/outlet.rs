@@ -100,10 +100,9 @@ impl Outlet {
         }
     }
 
-    /// Remembers why the destination failed. The prefix `unknown: ` marks a row of which a copy may have arrived, so it
-    /// must not reach rows that were not sent.
+    /// Remembers why the destination failed.
     pub(super) fn note_cause(&mut self, cause: &str) {
-        self.unavailable_reason = format!("{UNAVAILABLE}: {}", cause.replace("unknown: ", ""));
+        self.unavailable_reason = unsent_because(UNAVAILABLE, cause);
     }
 
     /// Releases a row unpublished because of the destination. A row that has failed at a provider keeps its own error.
@@ -158,6 +157,12 @@ impl Outlet {
         self.quarantined -= usize::from(flight.lane == Lane::Quarantine);
         Some(flight)
     }
+}
+
+/// The reason of a row that is released unpublished because of another event's failure. The prefix `unknown: ` marks a row of which
+/// a copy may have arrived, so it is removed from the `cause`.
+pub(super) fn unsent_because(what: &str, cause: &str) -> String {
+    format!("{what}: {}", cause.replace("unknown: ", ""))
 }
 
 #[cfg(test)]

@@ -10,12 +10,13 @@ use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
 use super::circuit::Admission;
+use super::outlet::unsent_because;
 use super::provider_queue::{Call, Group};
 use super::way::ROW_WAIT;
 use super::{Command, Relay, Report};
 
-/// Why a row is released unpublished while its way pauses.
-const PAUSED: &str = "events of many aggregates fail alike on its way, which pauses";
+/// Why a row is released unpublished while its route is paused. The error that paused the route follows.
+const PAUSED: &str = "its route is paused because events of many aggregates fail there";
 
 impl<D: Draw> Relay<D> {
     pub(super) fn pump(&mut self, now: Monotonic) {
@@ -109,7 +110,9 @@ impl<D: Draw> Relay<D> {
             }
             Admission::Probe | Admission::Full if !self.is_free(now, &claim, &route.destination) => {
                 let delay = self.turn_delay(now, &route.destination);
-                self.push_settlement(now, claim.release(delay, PAUSED));
+                let cause = self.ways.pause_cause(&self.routes, &route.destination, claim.event());
+                let why = unsent_because(PAUSED, cause);
+                self.push_settlement(now, claim.release(delay, why));
                 return None;
             }
             Admission::Probe | Admission::Full => {}

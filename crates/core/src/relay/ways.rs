@@ -156,6 +156,16 @@ impl Ways {
         passage == Passage::Free
     }
 
+    /// The error that paused the event's route; empty while it is not paused.
+    pub(super) fn pause_cause(
+        &mut self,
+        routes: &RouteTable,
+        destination: &DestinationName,
+        event: &Event,
+    ) -> &str {
+        self.way(routes, destination, event).pause.as_ref().map_or("", |pause| &pause.why)
+    }
+
     fn tell(&mut self, now: Monotonic, note: TroubleNote) {
         self.notes.insert(note.scope().to_owned(), (now, note));
         self.ask_by(now.plus(LINGER));
