@@ -91,7 +91,7 @@ fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
             "add the route key to the `bindings` of a queue in the config and run `consign topology apply`, or correct \
              the `key` of the route; the relay retries by itself",
         ),
-        Cause::Failed | Cause::Held => graded(
+        Cause::Failed | Cause::Held | Cause::OlderThanPurge => graded(
             "events-failing",
             subject,
             text,
@@ -117,12 +117,17 @@ fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
 
 /// The store reports held messages, and a message that was parked a moment ago is no finding.
 fn of_messages(group: &Group, truncated: bool) -> Option<Finding> {
+    let fix = if group.cause == Cause::OlderThanPurge {
+        "list them with `consign dead list --reason \"marker purge\"`, and discard or requeue each"
+    } else {
+        "fix the cause that the error names, and make sure that the consumer is running; it retries by itself"
+    };
     (group.cause != Cause::Held && group.age >= GRACE).then(|| {
         Finding::warning(
             "messages-parked",
             group.target.as_deref().unwrap_or_default(),
             describe(group, "message", truncated),
-            "fix the cause that the error names, and make sure that the consumer is running; it retries by itself",
+            fix,
         )
     })
 }

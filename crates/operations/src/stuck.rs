@@ -9,7 +9,7 @@ use std::time::Duration;
 use consign_config::Config;
 use consign_core::ports::{ParkReason, StoreError};
 use consign_core::route::NoRoute;
-use consign_store::status::{Due, WaitingEvent, WaitingEvents};
+use consign_store::status::{Due, ParkedMessage, WaitingEvent, WaitingEvents};
 use consign_store::{Inbox, Outbox};
 
 use crate::reach;
@@ -44,6 +44,8 @@ pub enum Cause {
     Failed,
     /// The message failed while no other message succeeded, so its attempts do not count yet.
     Held,
+    /// The message's event is older than a marker purge, so an operator must decide whether it is applied.
+    OlderThanPurge,
     /// The event is due, and no relay claims it.
     Unclaimed,
     /// Nothing failed, but it has long waited for its turn.
@@ -59,6 +61,7 @@ impl Cause {
             Self::NoRoute => "no_route",
             Self::Failed => "failed",
             Self::Held => "held",
+            Self::OlderThanPurge => "older_than_purge",
             Self::Unclaimed => "unclaimed",
             Self::Queued => "queued",
             Self::Unrecorded => "unrecorded",
@@ -131,22 +134,27 @@ pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Grou
     Ok(Groups::of(members.collect(), truncated))
 }
 
-/// The parked messages of all consumers, among `limit` of each consumer.
+/// The parked messages of all consumers, among `limit` of each consumer, and up to `limit` that are older than a marker purge.
 pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     let messages = inbox.parked_messages(limit).await?;
     let truncated =
         messages.chunk_by(|one, next| one.consumer == next.consumer).any(|own| own.len() >= limit as usize);
-    let members = messages.into_iter().filter_map(|message| {
-        let (cause, error) = match message.reason {
-            ParkReason::Retry => (Cause::Failed, message.detail),
-            ParkReason::Held => (Cause::Held, message.detail),
-            ParkReason::Gap => (Cause::Queued, message.detail),
-            ParkReason::Requeued if message.age < GRACE => return None,
-            ParkReason::Requeued => (Cause::Queued, "requeued, and no consumer has taken it yet".into()),
-        };
-        let (target, age, example) = (Some(message.consumer), message.age, message.trace_id);
-        Some(Group { target, cause, error, count: 1, age, example })
+    let old = inbox.messages_before_cutoff(limit).await?;
+    let truncated = truncated || old.len() >= limit as usize;
+    let member = |message: ParkedMessage, cause| {
+        let ParkedMessage { consumer, trace_id, detail, age, .. } = message;
+        Group { target: Some(consumer), cause, error: detail, count: 1, age, example: trace_id }
+    };
+    let parked = messages.into_iter().filter_map(|message| match message.reason {
+        ParkReason::Retry => Some(member(message, Cause::Failed)),
+        ParkReason::Held => Some(member(message, Cause::Held)),
+        ParkReason::Gap => Some(member(message, Cause::Queued)),
+        ParkReason::Requeued => (message.age >= GRACE).then(|| Group {
+            error: "requeued, and no consumer has taken it yet".into(),
+            ..member(message, Cause::Queued)
+        }),
     });
+    let members = parked.chain(old.into_iter().map(|message| member(message, Cause::OlderThanPurge)));
     Ok(Groups::of(members.collect(), truncated))
 }
 

@@ -93,6 +93,7 @@ files! {
     CONFLICT_RESOLVE = "conflict_resolve";
     CONFLICT_COUNT = "conflict_count";
     DEAD_DELIVERY_RECORD = "dead_delivery_record";
+    DEAD_DELIVERY_SAMPLE = "dead_delivery_sample";
     DEAD_DELIVERY_SELECT = "dead_delivery_select";
     DEAD_DELIVERY_FIND = "dead_delivery_find";
     DEAD_DELIVERY_RESOLVE = "dead_delivery_resolve";

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use consign_core::finding::Finding;
-use consign_core::ports::StoreError;
+use consign_core::inbox::cutoff;
+use consign_core::ports::{ParkReason, StoreError};
 
 use crate::database::Backend;
 use crate::diagnostic::counted;
@@ -13,7 +14,7 @@ use crate::inbox::Inbox;
 use crate::record::draft::reason_of;
 use crate::session::{Row, Session, query};
 use crate::settling::count;
-use crate::sql::{PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
+use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
 use crate::status::{HeldDeliveries, ParkedMessage};
 use crate::text::Text;
 use crate::unit::UnitError;
@@ -41,6 +42,25 @@ impl<D: Backend> Inbox<D> {
             messages.extend(self.store().list(select, message).await?);
         }
         Ok(messages)
+    }
+
+    /// Reads the oldest `limit` messages that wait for an operator because their events are older than a marker purge. They
+    /// are stored as dead deliveries.
+    ///
+    /// # Errors
+    /// As [`Inbox::parked_messages`].
+    pub async fn messages_before_cutoff(&self, limit: u32) -> Result<Vec<ParkedMessage>, StoreError> {
+        let message = |row: &Row| {
+            Ok(ParkedMessage {
+                consumer: row.get("consumer_name")?,
+                trace_id: row.get("trace_id")?,
+                reason: ParkReason::Held,
+                detail: cutoff::REASON.into(),
+                age: Duration::from_micros(row.get::<Option<i64>>("age_micros")?.map_or(0, count)),
+            })
+        };
+        let text = Text::own(self.store().dialect(), DEAD_DELIVERY_SAMPLE);
+        self.store().list(query(&text).bind(cutoff::REASON).bind(limit), message).await
     }
 }
 

@@ -97,7 +97,10 @@ async fn restored_events_from_before_a_purge_wait_for_an_operator(site: Site) {
 
     site.until("SELECT COUNT(*) FROM consign_dead_delivery", 20).await;
     site.until(POINTS, 202).await;
-    assert_eq!(site.json(&["status"])["inbox"]["dead_deliveries"], 20);
+    let status = site.json(&["status"]);
+    let waiting = &status["waiting_messages"][0];
+    assert_eq!((&waiting["cause"], &waiting["count"]), (&"older_than_purge".into(), &20.into()), "{status}");
+    assert!(waiting["example"].as_str().is_some_and(|id| id.starts_with("e-")), "{status}");
     let one = format!("delivery:{}", site.number("SELECT MIN(id) FROM consign_dead_delivery").await);
     for choice in [&[one.as_str()][..], &["--all", "--yes"], &["--reason", "marker purge"]] {
         let refused = site.call(&[&["dead", "requeue"], choice].concat());

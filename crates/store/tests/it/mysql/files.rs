@@ -86,6 +86,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("dead_delivery_record", (Any, 0)),
         ("conflict_select", (Index("idx_id"), 3)),
         ("conflict_resolve", (Index("idx_id"), 2)),
+        ("dead_delivery_sample", (Index("idx_id"), 0)),
         ("dead_delivery_select", (Index("idx_id"), 2)),
         ("dead_delivery_resolve", (Index("idx_id"), 2)),
         ("dead_event_select", (Index("idx_pending"), 2)),

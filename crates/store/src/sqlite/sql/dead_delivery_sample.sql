@@ -1,0 +1,12 @@
+-- Purpose: the oldest unresolved dead deliveries that have one reason.
+-- Locks: none.
+-- Index: the table, in the order of its ids.
+SELECT "consumer_name" AS consumer_name,
+    COALESCE("message_id", "business_key") AS trace_id,
+    CAST(ROUND((julianday('now') - julianday("first_seen_at")) * 86400000.0) AS INTEGER) * 1000 AS age_micros
+FROM "consign_dead_delivery"
+WHERE "id" > 0
+    AND "resolved_at" IS NULL
+    AND "reason" = ?
+ORDER BY "id"
+LIMIT ?;
