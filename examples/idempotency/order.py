@@ -12,7 +12,7 @@ from decimal import Decimal
 import pymysql
 
 
-def stored(caller):
+def stored(caller: str) -> bytes:
     name = caller.encode()
     return name if len(name) <= 64 else b"\xff" + hashlib.sha256(name).digest()
 

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! connect ─► commit the doubt ─┬ there was none ───────────────────────────────────────────► send
-//!                              ├ the id has records of another request ───────────────────► people
+//!                              ├ the id has records of another request ───────────────────► operator
 //!                              ├ its answer is known ──────────────────────────────────────► that answer
 //!                              └ there was one ─┬ look-up ─┬ found ────────────────────────► that answer
 //!                                               │          ├ absent, long enough after it ─► send
 //!                                               │          └ absent too early, or failed ──► wait
 //!                                               └ none ────┬ key remembered, or harmless ──► send
-//!                                                          └ else ─────────────────────────► people
+//!                                                          └ else ─────────────────────────► operator
 //! ```
 //!
 //! The doubt is committed before the first byte and goes with the settle, so it does not matter who brings a row back: a sweep, a

@@ -113,7 +113,7 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
     world
         .run("UPDATE consign_idempotency SET created_at = created_at - INTERVAL 2 DAY WHERE token = 'old'")
         .await;
-    assert_eq!(run(&["purge", "--answers"], &config).stdout, "--yes would purge 1 answers and 0 markers\n");
+    assert_eq!(run(&["purge", "--answers"], &config).stdout, "--yes would purge 1 answer and 0 markers\n");
     assert_eq!(run(&["purge", "--answers", "--yes"], &config).stdout, "purged 1 answer and 0 markers\n");
 
     let toolchains = std::env::var("CONSIGN_TEST_LANGUAGES").unwrap_or_else(|_| "php java go python3".into());

@@ -165,12 +165,12 @@ impl State {
         let old = self.purges.precedes(fact.order);
         let other = fact.undecodable || self.conflicting(fact) || early || old;
         let rejected = self.rejections.first.contains_key(&fact.order);
-        let guilty = ((refused || rejected) && spent && others) || other;
+        let at_fault = ((refused || rejected) && spent && others) || other;
         self.book.met.meet_if(self.purges.purged.contains(&fact.order), Met::PurgedDuplicateHeld);
         if !refused && !other {
             self.check_outage_is_disproved(number);
         }
-        require!(self.book, "I10", Some(number), guilty, "put aside for no reason: {:?}", self.facts[number]);
+        require!(self.book, "I10", Some(number), at_fault, "put aside for no reason: {:?}", self.facts[number]);
     }
 
     /// A guard found that a fact came too early: it must be so. Progress only grows, so what it saw was there.
