@@ -139,7 +139,11 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     let messages = inbox.parked_messages(limit).await?;
     let truncated =
         messages.chunk_by(|one, next| one.consumer == next.consumer).any(|own| own.len() >= limit as usize);
-    let old = inbox.messages_before_cutoff(limit).await?;
+    let old = match inbox.messages_before_cutoff(limit).await {
+        // Without the table of dead deliveries there are none.
+        Err(StoreError::Schema(_)) => Vec::new(),
+        old => old?,
+    };
     let truncated = truncated || old.len() >= limit as usize;
     let member = |message: ParkedMessage, cause| {
         let ParkedMessage { consumer, trace_id, detail, age, .. } = message;

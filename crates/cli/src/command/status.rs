@@ -110,10 +110,11 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let inbox = store.inbox(config)?.status().await?;
     notes.extend(gave_up("inbox", &inbox.gave_up));
     notes.extend(inbox.held.iter().map(held_note));
-    let has_parked =
-        inbox.parked.is_some_and(|parked| parked > 0) || inbox.gave_up.contains(&"parked_deliveries");
+    // Messages that are older than a purge wait among the dead deliveries.
+    let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
+        || inbox.gave_up.contains(&"parked_deliveries");
     let waiting_messages =
-        if has_parked { waiting::messages(config, store, &mut notes).await? } else { Vec::new() };
+        if may_wait { waiting::messages(config, store, &mut notes).await? } else { Vec::new() };
     let held = inbox.held.iter().map(|held| {
         json!({
             "consumer": held.consumer, "deliveries": held.deliveries, "seconds": held.age.as_secs_f64(),

@@ -170,7 +170,14 @@ impl State {
         if !refused && !other {
             self.check_outage_is_disproved(number);
         }
-        require!(self.book, "I10", Some(number), at_fault, "put aside for no reason: {:?}", self.facts[number]);
+        require!(
+            self.book,
+            "I10",
+            Some(number),
+            at_fault,
+            "put aside for no reason: {:?}",
+            self.facts[number]
+        );
     }
 
     /// A guard found that a fact came too early: it must be so. Progress only grows, so what it saw was there.
