@@ -197,7 +197,14 @@ pub(super) fn reply_to_repeat(options: &Options, response: &Response) -> Reply {
 
 fn read(options: &Options, response: &Response, after_earlier_copy: bool) -> Reply {
     let (status, body, retry_after) = (response.status, response.json(), response.retry_after());
-    let answer = |verdict| response.answer(verdict, LearntBy::Answer, options.answer_bytes);
+    let answer = |verdict| {
+        // The reason of a declined event quotes the recorded body, so that body must not repeat a credential.
+        let kept = match verdict {
+            Verdict::Confirmed => options.answer_bytes,
+            Verdict::Rejected => response.shown_body(options).len(),
+        };
+        response.answer(verdict, LearntBy::Answer, kept)
+    };
     let reason = |remark| answer_reason(status, remark, response.shown_body(options));
     let rule = match matching(options, response, body.as_ref()) {
         Ok(rule) => rule,

@@ -105,6 +105,21 @@ fn conflict_and_gone_refer_to_an_earlier_copy_only_if_there_may_be_one() {
 }
 
 #[test]
+fn a_decline_that_repeats_a_credential_is_recorded_without_its_body() {
+    let mut options = with_rules(&[(REJECTED, &[])]);
+    options.credentials.headers.insert("authorization", "Bearer opensesame".parse().unwrap());
+    let recorded = |status, body| match rules::reply(&options, &response(status, &[], body)) {
+        Reply::Decided(answer) | Reply::Invalid(answer) => (answer.body.len(), answer.body_cut),
+        other => panic!("{status}: {other:?}"),
+    };
+
+    for status in [200, 400, 402, 422] {
+        assert_eq!(recorded(status, "opensesame may not"), (0, true), "{status}");
+        assert_eq!(recorded(status, "declined"), (8, false), "{status}");
+    }
+}
+
+#[test]
 fn a_reason_quotes_the_printable_start_of_the_body_without_secrets() {
     let mut options = options("https://pay.example");
     options.credentials.headers.insert("authorization", "Bearer opensesame".parse().unwrap());
