@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::test::FEATURES;
 use crate::workspace;
 
-/// What a target prints when it held; see crates/fuzz.
+/// What a target prints when it held; see proof/fuzz.
 const REPORT: &str = "fuzz-report ";
 /// How long a target runs when nobody says: ten minutes, as before a release.
 const SECONDS: u64 = 600;

@@ -23,7 +23,7 @@ pub fn run() -> Result<()> {
 /// Runs `cargo xtask explore`.
 pub fn explore(words: &[&str]) -> Result<ExitCode> {
     let seeds = explored(words, RandomState::new().hash_one(()) >> 32)?;
-    let advice = "fix the cause, and add each failing seed to crates/sim/tests/runs/seeds.rs";
+    let advice = "fix the cause, and add each failing seed to proof/sim/tests/runs/seeds.rs";
     simulate(&seeds, Some("seeds::every_seed_is_safe")).context(advice)?;
     Ok(ExitCode::SUCCESS)
 }

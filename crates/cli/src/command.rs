@@ -12,8 +12,10 @@ pub mod purge;
 pub mod reconcile;
 pub mod replay;
 pub mod run;
+#[cfg(feature = "tools")]
 pub mod sim;
 pub mod status;
+#[cfg(feature = "tools")]
 pub mod stub;
 pub mod topology;
 pub mod trace;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io::IsTerminal;
 
-use consign_output::printable;
+use consign_operations::output::printable;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;

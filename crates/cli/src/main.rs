@@ -6,6 +6,7 @@
 
 mod actor;
 mod command;
+mod demo;
 #[cfg(test)]
 mod fuzz;
 mod logging;
@@ -19,7 +20,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use consign_config::ConfigError;
-use consign_output::{self as output, Exit};
+use consign_operations::output::{self, Exit};
 
 /// Reliable messaging between a database and a broker: outbox, relay, inbox.
 ///
@@ -41,7 +42,7 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Show the whole chain on embedded parts while its processes are killed; ends with a reconciliation.
-    Demo(consign_lab::demo::Arguments),
+    Demo(demo::Arguments),
     /// Run relay and consumers in one process.
     Run(command::run::Arguments),
     /// Run the relay alone.
@@ -75,15 +76,20 @@ enum Command {
     /// Delete sent events and markers that nobody needs any more, in small batches.
     Purge(command::purge::Arguments),
     /// Measure throughput on the configured parts.
+    #[cfg(feature = "tools")]
     Bench(consign_bench::Arguments),
     /// Open every window between a commit, a message and an effect, the naive way and with consign.
+    #[cfg(feature = "tools")]
     Lab(consign_lab::Arguments),
     /// Play a provider of payments and text messages that misbehaves on request, to try effects against.
+    #[cfg(feature = "tools")]
     Stub(command::stub::Arguments),
     /// A process of the lab, which it starts by itself.
     #[command(hide = true)]
+    #[cfg(feature = "tools")]
     LabLife(consign_lab::LifeArguments),
     /// Run the engines in a simulated world where everything goes wrong, seed by seed, and check what must hold.
+    #[cfg(feature = "tools")]
     Sim(command::sim::Arguments),
 }
 
@@ -117,7 +123,7 @@ fn main() -> ExitCode {
 async fn dispatch(command: Command) -> anyhow::Result<Exit> {
     use command::run::Role;
     match command {
-        Command::Demo(arguments) => consign_lab::demo::run(arguments).await,
+        Command::Demo(arguments) => demo::run(arguments).await,
         Command::Run(arguments) => command::run::run(arguments, Role::Both).await,
         Command::Relay(arguments) => command::run::run(arguments, Role::Relay).await,
         Command::Consume(arguments) => command::consume::run(arguments).await,
@@ -134,10 +140,15 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Dashboard(arguments) => command::dashboard::run(arguments).await,
         Command::Replay(arguments) => command::replay::run(arguments).await,
         Command::Purge(arguments) => command::purge::run(arguments).await,
+        #[cfg(feature = "tools")]
         Command::Bench(arguments) => consign_bench::run(arguments).await,
+        #[cfg(feature = "tools")]
         Command::Lab(arguments) => consign_lab::run(arguments).await,
+        #[cfg(feature = "tools")]
         Command::Stub(arguments) => command::stub::run(arguments).await,
+        #[cfg(feature = "tools")]
         Command::LabLife(arguments) => consign_lab::live(arguments).await.map(|()| Exit::Fine),
+        #[cfg(feature = "tools")]
         Command::Sim(arguments) => command::sim::run(&arguments),
     }
 }

@@ -10,6 +10,7 @@ pub mod dead;
 pub mod doctor;
 pub mod effects;
 pub mod horizon;
+pub mod output;
 pub mod places;
 mod reach;
 pub mod reconcile;

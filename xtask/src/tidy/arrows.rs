@@ -59,7 +59,6 @@ const RULES: &[Rule] = &[
     Rule { package: "consign-stub", never: &["consign*"], why: "a judge shares no code with whom it judges" },
     Rule { package: "consign-failpoint", never: &["consign*"], why: "every crate may have crash points" },
     Rule { package: "seeded-fuzz", never: &["consign*"], why: "every crate may have fuzz targets" },
-    Rule { package: "consign-output", never: &["consign*"], why: "output is text, whatever it is about" },
     Rule {
         package: "consign-torture",
         never: &["consign", "consign-broker", "consign-core", "consign-filter", "consign-store"],
@@ -106,7 +105,11 @@ const RESERVED: &[Reserved] = &[
         users: COMMANDS,
         why: "library, stores and brokers are told what to do, not where it is written",
     },
-    Reserved { package: "consign-output", users: COMMANDS, why: "only commands have an output" },
+    Reserved {
+        package: "consign-operations",
+        users: COMMANDS,
+        why: "only commands and pages run operations",
+    },
     Reserved {
         package: "consign-bench",
         users: &["consign-cli"],

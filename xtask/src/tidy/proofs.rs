@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-/// Whether `proof` names a test that exists: its file below `crates/`, or in `xtask/`, then `::`, and its name.
+/// Whether `proof` names a test that exists: its file below `crates/`, `proof/` or the root, then `::`, and its name.
 pub fn exists(proof: &str, file: impl Fn(&str) -> Option<String>) -> bool {
     let Some((path, test)) = proof.split_once("::") else { return false };
-    let folder = if path.starts_with("xtask/") { "" } else { "crates/" };
-    file(&format!("{folder}{path}"))
+    ["crates/", "proof/", ""]
+        .iter()
+        .find_map(|folder| file(&format!("{folder}{path}")))
         .is_some_and(|text| ["(", "<"].iter().any(|next| text.contains(&format!("fn {test}{next}"))))
 }
 

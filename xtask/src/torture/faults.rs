@@ -9,7 +9,7 @@ use crate::tidy::proofs;
 
 const CATALOGUE: &str = include_str!("../../../docs/proof/faults.md");
 /// Where the torture lists its faults.
-const FAULTS: &str = "crates/torture/src/fault.rs";
+const FAULTS: &str = "proof/torture/src/fault.rs";
 /// How many faults there are of each kind.
 const KINDS: [(char, usize); 4] = [('F', 16), ('D', 22), ('B', 29), ('E', 18)];
 

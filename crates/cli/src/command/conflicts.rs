@@ -3,7 +3,7 @@
 use anyhow::{Context, bail};
 use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
-use consign_output::{self as output, Decisions, Exit, Form, Payload, Table};
+use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
 use consign_store::Inbox;
 use consign_store::record::{ConflictFilter, ConflictRecord};
 use serde_json::{Map, Value, json};

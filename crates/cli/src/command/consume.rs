@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use consign_output::Exit;
+use consign_operations::output::Exit;
 
 use crate::command::run::{self, Role};
 

@@ -9,7 +9,7 @@ use consign_config::parts::{self, Broker, Reach};
 use consign_config::{Config, ConfigArguments, Environment, RelayConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
-use consign_output::Exit;
+use consign_operations::output::Exit;
 use tokio::task::JoinSet;
 
 use crate::{signals, supervisor};

@@ -7,7 +7,7 @@ use consign_core::event::EventId;
 use consign_operations::dead::{
     Decider, Filters, Letter, LetterId, Listing, Verb, find, letter, missing, too_old,
 };
-use consign_output::{self as output, Exit, Form, Table};
+use consign_operations::output::{self, Exit, Form, Table};
 use serde_json::{Map, Value, json};
 
 use crate::actor::ActorArguments;

@@ -3,7 +3,7 @@
 use consign_config::ConfigArguments;
 use consign_core::finding::{Finding, Severity};
 use consign_operations::doctor::findings;
-use consign_output::{self as output, Exit};
+use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use serde_json::json;
 

@@ -4,7 +4,7 @@ use anyhow::{Context, anyhow};
 use consign_config::{ConfigArguments, parts};
 use consign_operations::dead::{LetterId, letter};
 use consign_operations::effects;
-use consign_output::{self as output, Decisions, Exit, Form, Table};
+use consign_operations::output::{self, Decisions, Exit, Form, Table};
 use serde_json::{Map, json};
 
 use crate::actor::ActorArguments;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use consign_config::ConfigArguments;
-use consign_output::{self as output, Exit};
+use consign_operations::output::{self, Exit};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -5,7 +5,7 @@ use std::io::{IsTerminal, stderr, stdin};
 use anyhow::{anyhow, ensure};
 use consign_config::{ConfigArguments, parts};
 use consign_core::ports::StoreError;
-use consign_output::{self as output, Exit};
+use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
 

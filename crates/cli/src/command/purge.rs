@@ -10,7 +10,7 @@ use std::time::Duration;
 use consign::shutdown::shutdown;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_operations::age;
-use consign_output::{self as output, Exit};
+use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use consign_store::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use futures_util::FutureExt;

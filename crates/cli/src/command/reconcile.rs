@@ -8,9 +8,9 @@ use consign::shutdown::shutdown;
 use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments};
 use consign_operations::age;
+use consign_operations::output::{self, Exit, Form, Progress};
 use consign_operations::reconcile::repair::{self, REPAIRS_MAX};
 use consign_operations::reconcile::{self, Checked, Options, Reconciler};
-use consign_output::{self as output, Exit, Form, Progress};
 
 use crate::actor::ActorArguments;
 use crate::signals;

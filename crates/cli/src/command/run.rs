@@ -33,7 +33,7 @@ use consign_config::parts::{AnyFilter, Broker, running};
 use consign_config::{Config, ConfigArguments, ConsumerConfig, OnConflict, TransactionConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
-use consign_output::Exit;
+use consign_operations::output::Exit;
 use opening::Opened;
 
 /// What the long-running commands are asked to do.

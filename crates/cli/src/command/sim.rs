@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use consign_output::{self as output, Exit, Progress};
+use consign_operations::output::{self, Exit, Progress};
 use consign_sim::options::{Cut, Options};
 use consign_sim::render;
 use consign_sim::run::{run_options, run_range};

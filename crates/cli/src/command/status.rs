@@ -7,7 +7,7 @@ use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments, DestinationConfig, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::effects::Open;
-use consign_output::{self as output, Exit, Table};
+use consign_operations::output::{self, Exit, Table};
 use consign_store::diagnostic::counted;
 use consign_store::order::OrderStatus;
 use consign_store::status::{HeldDeliveries, Stuck, UntakenRows};

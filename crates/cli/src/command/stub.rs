@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use consign_output::Exit;
+use consign_operations::output::Exit;
 use consign_stub::Stub;
 
 /// What `consign stub` is asked to do.

@@ -2,7 +2,7 @@
 
 use consign_config::{ConfigArguments, topology};
 use consign_core::finding::Severity;
-use consign_output::Exit;
+use consign_operations::output::Exit;
 use consign_store::diagnostic::counted;
 
 use crate::command::doctor;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use consign_config::ConfigArguments;
+use consign_operations::output::{self, Exit};
 use consign_operations::places::{PATIENCE, Places};
 use consign_operations::trace::{Contents, Tracer};
-use consign_output::{self as output, Exit};
 use consign_store::trace::SEARCHED_MAX;
 
 /// What `consign trace` is asked to do.

@@ -1,7 +1,7 @@
 //! The events of one status, a page at a time. No page is reached by skipping others. Above the first page of
 //! NEW events, those that are stuck are grouped by their last error.
 
-use consign_output::shortened;
+use consign_operations::output::shortened;
 use consign_store::mapping::STATUSES;
 use consign_store::record::EventFilter;
 use maud::{Markup, html};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consign_operations::dead::LetterId;
-use consign_output::printable;
+use consign_operations::output::printable;
 use maud::{Markup, html};
 
 use super::visit::Visit;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use consign_core::json::unmarked;
-use consign_output::Payload;
+use consign_operations::output::Payload;
 use maud::{Markup, html};
 use serde_json::value::RawValue;
 

@@ -3,12 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::output::Payload;
 use anyhow::{Context, bail};
 use consign_config::{Config, OutboxConfig};
 use consign_core::delivery::Message;
 use consign_core::event::EventId;
 use consign_core::event::Headers;
-use consign_output::Payload;
 use consign_store::record::{DeadDeliveryRecord, DeadEvent};
 use serde_json::{Map, Value, json};
 

@@ -1,6 +1,6 @@
 //! When two values of a declared check are proved to be equal.
 
-use consign_output::shortened;
+use crate::output::shortened;
 use consign_store::walk::{Cell, plain_number};
 
 use super::key::text;

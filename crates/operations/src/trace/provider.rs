@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
+use crate::output::shortened;
 use consign_config::Config;
 use consign_core::effect::{LearntBy, Verdict};
-use consign_output::shortened;
 use consign_store::effect::EffectRecords;
 
 use super::Contents;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use consign_output::{Table, printable};
+use crate::output::{Table, printable};
 use serde_json::{Value, json};
 
 /// The steps of an event's way.

@@ -8,7 +8,7 @@ use consign_core::declared::{DeclaredConsumer, KEY_CHARACTERS_MAX};
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
-use consign_output::{self as output, Exit};
+use consign_operations::output::{self, Exit};
 use consign_store::Inbox;
 use consign_store::demand::MarkerDemand;
 use consign_store::diagnostic::counted;

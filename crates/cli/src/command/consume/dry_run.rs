@@ -7,8 +7,8 @@ use anyhow::Context;
 use consign_config::parts;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::delivery::Message;
+use consign_operations::output::{self, Exit};
 use consign_operations::rehearsal::{Report, rehearse};
-use consign_output::{self as output, Exit};
 use consign_store::diagnostic::counted;
 use serde_json::{Value, json};
 

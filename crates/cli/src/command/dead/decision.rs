@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use consign_core::ports::StoreError;
 use consign_operations::dead::{COUNTED_MAX, Decider, Filters, Letter, LetterId, Verb, batches};
-use consign_output::{self as output, Decisions, Exit, Form, Progress};
+use consign_operations::output::{self, Decisions, Exit, Form, Progress};
 use serde_json::{Map, Value};
 
 use crate::pace::Pace;

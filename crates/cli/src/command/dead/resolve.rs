@@ -3,7 +3,7 @@
 use consign_config::{Config, parts};
 use consign_operations::dead::letter;
 use consign_operations::effects;
-use consign_output::{Decisions, Exit, Form};
+use consign_operations::output::{Decisions, Exit, Form};
 
 use crate::actor::ActorArguments;
 

@@ -2,7 +2,7 @@
 
 use consign::once::{Forgotten, Once};
 use consign_config::{Config, parts};
-use consign_output::{self as output, Exit, Progress};
+use consign_operations::output::{self, Exit, Progress};
 use consign_store::diagnostic::counted;
 use serde_json::json;
 

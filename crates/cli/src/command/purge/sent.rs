@@ -7,7 +7,7 @@ use consign_config::parts::{self, Store};
 use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::age;
-use consign_output::{self as output, Exit, Progress};
+use consign_operations::output::{self, Exit, Progress};
 use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 use serde_json::json;
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use consign_core::event::EventId;
 use consign_operations::age;
+use consign_operations::output::{self, Form, Table};
 use consign_operations::reconcile::repair::Repair;
 use consign_operations::reconcile::{Checked, Place};
-use consign_output::{self as output, Form, Table};
 use consign_store::Database;
 use consign_store::reconcile::Counts;
 use serde_json::{Value, json};

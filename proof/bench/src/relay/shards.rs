@@ -1,7 +1,7 @@
 //! `consign bench shards`: the same backlog in one database and spread over all, and with one relay and many.
 
 use consign_config::Config;
-use consign_output::{self as output, Table};
+use consign_operations::output::{self, Table};
 use serde_json::json;
 
 use super::drain::{Drain, MODES, Mode, cost, drain};

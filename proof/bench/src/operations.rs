@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use consign_config::Config;
-use consign_output::{self as output, Table};
+use consign_operations::output::{self, Table};
 use serde_json::{Map, Value};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

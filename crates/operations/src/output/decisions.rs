@@ -4,8 +4,8 @@ use std::io;
 
 use serde_json::{Map, Value, json};
 
+use super::Exit;
 use super::{print, print_json, printable};
-use crate::Exit;
 
 /// The answers of a command that was given several records.
 #[derive(Debug)]

@@ -1,5 +1,5 @@
 //! `consign lab`: every window between a commit, a message and an effect, opened on purpose, the naive way and with
-//! consign. And `consign demo`, the chain as it should be.
+//! consign.
 //!
 //! - `scenario`: the windows, one file each; `rig`: runs a side as processes that really die; `life`: such a process
 //! - `halves`: transaction messages of RocketMQ, both ways
@@ -10,7 +10,6 @@
 mod audit;
 mod chain;
 mod database;
-pub mod demo;
 mod halves;
 mod html;
 mod life;
@@ -32,7 +31,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, anyhow};
 use clap::ValueEnum;
-use consign_output::Exit;
+use consign_operations::output::Exit;
 use futures_util::{StreamExt, TryStreamExt};
 
 pub use life::{Arguments as LifeArguments, run as live};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_output::{self as output, Table};
+use consign_operations::output::{self, Table};
 use serde_json::json;
 use sqlx::SqlitePool;
 

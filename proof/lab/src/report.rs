@@ -1,6 +1,6 @@
 //! What a run came to, as a table and as JSON.
 
-use consign_output::{self as output, Table};
+use consign_operations::output::{self, Table};
 use serde::Serialize;
 
 use super::Compared;

@@ -5,7 +5,7 @@ mod purge;
 pub mod scratch;
 
 use consign_config::Config;
-use consign_output::{self as output, Table};
+use consign_operations::output::{self, Table};
 use serde_json::json;
 
 use super::rounded;

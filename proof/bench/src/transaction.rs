@@ -7,7 +7,7 @@ mod shop;
 mod topic_reader;
 
 use consign_config::Config;
-use consign_output::{self as output, Table};
+use consign_operations::output::{self, Table};
 use serde_json::json;
 
 use super::{median, median_ratio, rounded};

@@ -14,7 +14,7 @@ mod topic;
 mod transaction;
 
 use consign_config::{ConfigArguments, setup};
-use consign_output::Exit;
+use consign_operations::output::Exit;
 
 /// What `consign bench` is asked to do.
 #[derive(Debug, clap::Args)]

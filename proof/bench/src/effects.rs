@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow, bail, ensure};
 use consign::NewEvent;
 use consign_config::{Config, Environment, parts, setup};
-use consign_output::{self as output, Exit, Progress, Table};
+use consign_operations::output::{self, Exit, Progress, Table};
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::record::DeadFilter;
 use consign_store::{Database, Outbox, PayloadColumn, Schema};

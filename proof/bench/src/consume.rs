@@ -4,7 +4,7 @@ mod measure;
 mod scratch;
 
 use consign_config::Config;
-use consign_output::{self as output, Table};
+use consign_operations::output::{self, Table};
 use serde_json::json;
 
 use super::{median, median_ratio, rounded};

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use consign_output::{self as output, Exit};
+use consign_operations::output::{self, Exit};
 
 use audit::Audit;
 use orders::{OrderService, Purchases};
