@@ -42,7 +42,7 @@ tests:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: an event in outbox outbox has waited for 10m 0s"
-              runbook: docs/operations/alerts.md#eventslate
+              runbook: docs/operations/monitoring.md#eventslate
       - { alertname: EventsLate, eval_time: 17m, exp_alerts: [] }
 
   - name: a relay that claims nothing while events wait; one of another service with the same outbox name does not count
@@ -61,7 +61,7 @@ tests:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: no relay takes events from outbox outbox"
-              runbook: docs/operations/alerts.md#norelay
+              runbook: docs/operations/monitoring.md#norelay
 
   - name: relays that have ended say nothing, and are missed while consumers of the service run
     interval: 1m
@@ -78,7 +78,7 @@ tests:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: no relay takes events from outbox outbox"
-              runbook: docs/operations/alerts.md#norelay
+              runbook: docs/operations/monitoring.md#norelay
       - { alertname: Silent, eval_time: 30m, exp_alerts: [] }
 
   - name: a broker that is away is one alert, although relays stop claiming then
@@ -95,7 +95,7 @@ tests:
           - exp_labels: { severity: page, job: shop, destination: main }
             exp_annotations:
               summary: "shop: the broker or HTTP provider of destination main is unreachable, blocked or keeps failing"
-              runbook: docs/operations/alerts.md#destinationclosed
+              runbook: docs/operations/monitoring.md#destinationclosed
       - { alertname: NoRelay, eval_time: 25m, exp_alerts: [] }
       - { alertname: DestinationClosed, eval_time: 35m, exp_alerts: [] }
       - { alertname: NoRelay, eval_time: 35m, exp_alerts: [] }
@@ -110,7 +110,7 @@ tests:
           - exp_labels: { severity: page }
             exp_annotations:
               summary: "consign: no process answers Prometheus"
-              runbook: docs/operations/alerts.md#silent
+              runbook: docs/operations/monitoring.md#silent
       - { alertname: EventsLate, eval_time: 6m, exp_alerts: [] }
       - { alertname: NoRelay, eval_time: 6m, exp_alerts: [] }
       - { alertname: StoreAway, eval_time: 6m, exp_alerts: [] }
@@ -126,7 +126,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "shop: no process answers Prometheus"
-              runbook: docs/operations/alerts.md#silent
+              runbook: docs/operations/monitoring.md#silent
 
   - name: one of two services falls silent, which is one alert, and the other is updated
     interval: 1m
@@ -144,7 +144,7 @@ tests:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "shop: no process answers Prometheus"
-              runbook: docs/operations/alerts.md#silent
+              runbook: docs/operations/monitoring.md#silent
       - { alertname: NoRelay, eval_time: 30m, exp_alerts: [] }
       - { alertname: ConsumerStuck, eval_time: 30m, exp_alerts: [] }
 
@@ -164,7 +164,7 @@ tests:
           - exp_labels: { severity: page, job: shop, store: store }
             exp_annotations:
               summary: "shop: the database store does not answer"
-              runbook: docs/operations/alerts.md#storeaway
+              runbook: docs/operations/monitoring.md#storeaway
       - { alertname: NoRelay, eval_time: 19m, exp_alerts: [] }
       - { alertname: StoreAway, eval_time: 25m, exp_alerts: [] }
 
@@ -185,7 +185,7 @@ tests:
           - exp_labels: { severity: page, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: consumer points gets nothing done"
-              runbook: docs/operations/alerts.md#consumerstuck
+              runbook: docs/operations/monitoring.md#consumerstuck
 
   - name: consumers that have ended are missed while a relay of the service runs
     interval: 1m
@@ -201,7 +201,7 @@ tests:
           - exp_labels: { severity: page, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: consumer points gets nothing done"
-              runbook: docs/operations/alerts.md#consumerstuck
+              runbook: docs/operations/monitoring.md#consumerstuck
 
   - name: messages that no queue takes, also right after a start
     interval: 1m
@@ -216,7 +216,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, destination: main }
             exp_annotations:
               summary: "shop: no queue takes some messages for destination main"
-              runbook: docs/operations/alerts.md#unroutable
+              runbook: docs/operations/monitoring.md#unroutable
       - { alertname: Unroutable, eval_time: 35m, exp_alerts: [] }
 
   - name: what was given up and what contradicts itself waits for people
@@ -235,15 +235,15 @@ tests:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: relays gave up events of outbox outbox (2)"
-              runbook: docs/operations/alerts.md#forpeople
+              runbook: docs/operations/monitoring.md#forpeople
           - exp_labels: { severity: ticket, job: shop, consumer: points, kind: dead }
             exp_annotations:
               summary: "shop: consumer points gave up deliveries (1)"
-              runbook: docs/operations/alerts.md#forpeople
+              runbook: docs/operations/monitoring.md#forpeople
           - exp_labels: { severity: ticket, job: shop, consumer: points, kind: conflict }
             exp_annotations:
               summary: "shop: conflicts of consumer points wait for a decision (3)"
-              runbook: docs/operations/alerts.md#forpeople
+              runbook: docs/operations/monitoring.md#forpeople
       - { alertname: ForPeople, eval_time: 25m, exp_alerts: [] }
 
   - name: deliveries that are refused while no other one is applied
@@ -261,7 +261,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: deliveries of consumer points wait, and none is applied (4)"
-              runbook: docs/operations/alerts.md#refused
+              runbook: docs/operations/monitoring.md#refused
 
   - name: relays that lose more than one lease in a thousand; a single one is no news
     interval: 1m
@@ -278,7 +278,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: relays of outbox outbox are slower than their leases, so events are published twice"
-              runbook: docs/operations/alerts.md#fenced
+              runbook: docs/operations/monitoring.md#fenced
 
   - name: discrepancies are told once, however many processes know of them, until a run finds none
     interval: 1m
@@ -293,7 +293,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, check: points, kind: missing }
             exp_annotations:
               summary: "shop: check points found keys that are missing (3)"
-              runbook: docs/operations/alerts.md#discrepancies
+              runbook: docs/operations/monitoring.md#discrepancies
       - { alertname: Discrepancies, eval_time: 15m, exp_alerts: [] }
 
   - name: a check that should run and never ends; one that does, or has no schedule, is no news
@@ -312,7 +312,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, check: points }
             exp_annotations:
               summary: "shop: check points comes to no end, so nobody would see a loss"
-              runbook: docs/operations/alerts.md#reconcilelate
+              runbook: docs/operations/monitoring.md#reconcilelate
 
   - name: a provider did an effect twice; an in-doubt call is not a doubled effect
     interval: 1m
@@ -327,7 +327,7 @@ tests:
           - exp_labels: { severity: page, job: shop, destination: refunds }
             exp_annotations:
               summary: "shop: refunds did effects twice (1)"
-              runbook: docs/operations/alerts.md#effectdoubled
+              runbook: docs/operations/monitoring.md#effectdoubled
 
   - name: a provider that keeps failing alerts, and so do its in-doubt calls unless they are settled soon
     interval: 1m
@@ -342,7 +342,7 @@ tests:
           - exp_labels: { severity: page, job: shop, destination: refunds }
             exp_annotations:
               summary: "shop: the broker or HTTP provider of destination refunds is unreachable, blocked or keeps failing"
-              runbook: docs/operations/alerts.md#destinationclosed
+              runbook: docs/operations/monitoring.md#destinationclosed
       - { alertname: EffectsInDoubt, eval_time: 14m, exp_alerts: [] }
       - alertname: EffectsInDoubt
         eval_time: 18m
@@ -350,7 +350,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox, destination: refunds }
             exp_annotations:
               summary: "shop: the outcome of calls to provider refunds is unknown (3)"
-              runbook: docs/operations/alerts.md#effectsindoubt
+              runbook: docs/operations/monitoring.md#effectsindoubt
       - { alertname: EffectsInDoubt, eval_time: 22m, exp_alerts: [] }
 
   - name: a single event that keeps failing or has no route alerts, unless another process has its route
@@ -367,13 +367,13 @@ tests:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox, destination: refunds }
             exp_annotations:
               summary: "shop: events of outbox outbox fail at destination refunds (1)"
-              runbook: docs/operations/alerts.md#eventsfailing
+              runbook: docs/operations/monitoring.md#eventsfailing
       - alertname: EventsWithoutRoute
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: no route matches some events of outbox outbox (1)"
-              runbook: docs/operations/alerts.md#eventswithoutroute
+              runbook: docs/operations/monitoring.md#eventswithoutroute
       - { alertname: EventsFailing, eval_time: 12m, exp_alerts: [] }
       - { alertname: EventsWithoutRoute, eval_time: 12m, exp_alerts: [] }

@@ -1,4 +1,4 @@
-# Alerts for Prometheus 2.42 or newer. docs/operations/alerts.md says what to do about each, and how to load this file.
+# Alerts for Prometheus 2.42 or newer. docs/operations/monitoring.md says what to do about each, and how to load this file.
 #
 # `job` tells the services apart: two of them may have an outbox or a consumer of the same name. What a service had within the
 # last day is expected to be there, since a process that has ended says nothing any more.
@@ -12,7 +12,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: an event in outbox {{ $labels.outbox }} has waited for {{ $value | humanizeDuration }}"
-          runbook: docs/operations/alerts.md#eventslate
+          runbook: docs/operations/monitoring.md#eventslate
 
       # A relay also stops claiming while all destinations are closed, which is another alert. The second half is for an outbox whose
       # relays have all ended, while other processes of the service still answer.
@@ -31,7 +31,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: no relay takes events from outbox {{ $labels.outbox }}"
-          runbook: docs/operations/alerts.md#norelay
+          runbook: docs/operations/monitoring.md#norelay
 
       - alert: Silent
         expr: |
@@ -41,7 +41,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ or $labels.job `consign` }}: no process answers Prometheus"
-          runbook: docs/operations/alerts.md#silent
+          runbook: docs/operations/monitoring.md#silent
 
       - alert: StoreAway
         expr: min by (job, store) (consign_store_up) == 0
@@ -49,7 +49,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: the database {{ $labels.store }} does not answer"
-          runbook: docs/operations/alerts.md#storeaway
+          runbook: docs/operations/monitoring.md#storeaway
 
       - alert: DestinationClosed
         expr: min by (job, destination) (consign_destination_accepting) == 0
@@ -57,7 +57,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: the broker or HTTP provider of destination {{ $labels.destination }} is unreachable, blocked or keeps failing"
-          runbook: docs/operations/alerts.md#destinationclosed
+          runbook: docs/operations/monitoring.md#destinationclosed
 
       # The second half is as in NoRelay.
       - alert: ConsumerStuck
@@ -75,14 +75,14 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} gets nothing done"
-          runbook: docs/operations/alerts.md#consumerstuck
+          runbook: docs/operations/monitoring.md#consumerstuck
 
       - alert: Unroutable
         expr: sum by (job, destination) (increase(consign_publishes_total{outcome="unroutable"}[10m])) > 0
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: no queue takes some messages for destination {{ $labels.destination }}"
-          runbook: docs/operations/alerts.md#unroutable
+          runbook: docs/operations/monitoring.md#unroutable
 
       # Whatever the error is. One failing event is enough, although it may be too little to open a circuit breaker.
       - alert: EventsFailing
@@ -91,7 +91,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: events of outbox {{ $labels.outbox }} fail at destination {{ $labels.destination }} ({{ $value }})"
-          runbook: docs/operations/alerts.md#eventsfailing
+          runbook: docs/operations/monitoring.md#eventsfailing
 
       # `min`: during a deployment, an event that the routes of one process match is not stuck.
       - alert: EventsWithoutRoute
@@ -100,7 +100,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: no route matches some events of outbox {{ $labels.outbox }} ({{ $value }})"
-          runbook: docs/operations/alerts.md#eventswithoutroute
+          runbook: docs/operations/monitoring.md#eventswithoutroute
 
       - alert: ForPeople
         expr: |
@@ -113,7 +113,7 @@ groups:
             {{ $labels.job }}: {{ if $labels.outbox }}relays gave up events of outbox {{ $labels.outbox }}
             {{- else if eq $labels.kind "dead" }}consumer {{ $labels.consumer }} gave up deliveries
             {{- else }}conflicts of consumer {{ $labels.consumer }} wait for a decision{{ end }} ({{ $value }})
-          runbook: docs/operations/alerts.md#forpeople
+          runbook: docs/operations/monitoring.md#forpeople
 
       # Refused deliveries are no dead letters before others are applied, and a small service may have no others.
       - alert: Refused
@@ -124,7 +124,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: deliveries of consumer {{ $labels.consumer }} wait, and none is applied ({{ $value }})"
-          runbook: docs/operations/alerts.md#refused
+          runbook: docs/operations/monitoring.md#refused
 
       - alert: Fenced
         expr: |
@@ -134,14 +134,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: relays of outbox {{ $labels.outbox }} are slower than their leases, so events are published twice"
-          runbook: docs/operations/alerts.md#fenced
+          runbook: docs/operations/monitoring.md#fenced
 
       - alert: Discrepancies
         expr: max by (job, check, kind) (consign_reconcile_discrepancies) > 0
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: check {{ $labels.check }} found keys that are {{ $labels.kind }} ({{ $value }})"
-          runbook: docs/operations/alerts.md#discrepancies
+          runbook: docs/operations/monitoring.md#discrepancies
 
       # The hour is for the first run, before which the check has never finished.
       - alert: ReconcileLate
@@ -152,14 +152,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: check {{ $labels.check }} comes to no end, so nobody would see a loss"
-          runbook: docs/operations/alerts.md#reconcilelate
+          runbook: docs/operations/monitoring.md#reconcilelate
 
       - alert: EffectDoubled
         expr: max by (job, destination) (consign_effects_open{kind="doubled"}) > 0
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.destination }} did effects twice ({{ $value }})"
-          runbook: docs/operations/alerts.md#effectdoubled
+          runbook: docs/operations/monitoring.md#effectdoubled
 
       # A retry or a lookup settles most in-doubt calls within minutes.
       - alert: EffectsInDoubt
@@ -168,4 +168,4 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: the outcome of calls to provider {{ $labels.destination }} is unknown ({{ $value }})"
-          runbook: docs/operations/alerts.md#effectsindoubt
+          runbook: docs/operations/monitoring.md#effectsindoubt

@@ -1,4 +1,4 @@
-// An idempotent request: docs/reference/idempotency.md. Arguments: host, port, database, user; MYSQL_PWD has the password.
+// An idempotent request: docs/guides/idempotent-apis.md. Arguments: host, port, database, user; MYSQL_PWD has the password.
 // Each line of input is a request: caller, key, method, target, content type and body, separated by tabs.
 package main
 

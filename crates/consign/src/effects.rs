@@ -1,4 +1,4 @@
-//! Effects outside the database: a provider as a destination of a relay. `docs/operations/effects.md` tells how it behaves.
+//! Effects outside the database: a provider as a destination of a relay. `docs/guides/http-calls.md` tells how it behaves.
 //!
 //! The outbox's database needs [`Schema::with_effects`](consign_store::Schema::with_effects), and the relay's routes
 //! [`RouteTable::with_limits`](crate::relay::RouteTable::with_limits) with the limits of the [`Options`].

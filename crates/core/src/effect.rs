@@ -12,7 +12,7 @@
 //! ```
 //!
 //! The doubt is committed before the first byte and goes with the settle, so it does not matter who brings a row back: a sweep, a
-//! replay, an older relay, a hand (`docs/decisions/0018`).
+//! replay, an older relay, a hand (`docs/internals/decisions/0018`).
 
 mod answer;
 mod fingerprint;

@@ -27,7 +27,7 @@ pub struct Fingerprint(pub [u8; 32]);
 
 impl Fingerprint {
     /// SHA-256 of the method, a line feed, the path with its query, a line feed, and the body: JSON in its canonical form when the
-    /// media type says JSON and it is, else byte by byte. `docs/reference/idempotency.md` has vectors.
+    /// media type says JSON and it is, else byte by byte. `docs/guides/idempotent-apis.md` has vectors.
     pub fn of(method: &str, target: &str, content_type: &str, body: &[u8]) -> Self {
         let media = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let is_json = media == "application/json" || media.ends_with("+json");

@@ -1,5 +1,5 @@
 //! A relay that owns its outbox by a lease reads rows without claiming them. What a claim would have written stands here instead,
-//! in memory, and so does the rule for when that is not enough (`docs/decisions/0019`).
+//! in memory, and so does the rule for when that is not enough (`docs/internals/decisions/0019`).
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

@@ -112,7 +112,7 @@ impl RouteTable {
     }
 
     /// The same table with the limits of an HTTP provider. The relay also judges the failures of this destination by the
-    /// rules for providers (`docs/decisions/0014`).
+    /// rules for providers (`docs/internals/decisions/0014`).
     #[must_use]
     pub fn with_limits(mut self, destination: DestinationName, limits: Limits) -> Self {
         self.limits.insert(destination, limits);

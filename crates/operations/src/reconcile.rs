@@ -6,7 +6,7 @@
 //! left side ── walk ─► sorted keys ─┘
 //! ```
 //!
-//! Keys are sorted here, on disk, so that neither collations nor indexes matter (`docs/decisions/0016`).
+//! Keys are sorted here, on disk, so that neither collations nor indexes matter (`docs/internals/decisions/0016`).
 //!
 //! - `effects`: the check that each consumer has, `provider`: that of each provider.
 //!   `declared`: the checks of the config. [`repair`]: what can be mended safely.

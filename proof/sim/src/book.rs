@@ -5,7 +5,7 @@ use consign_core::time::Monotonic;
 use crate::situation::Witness;
 use crate::trace::{Actor, Step, Trace};
 
-/// An invariant that does not hold. The ids are those of `docs/proof/simulator.md`.
+/// An invariant that does not hold. The ids are those of `docs/internals/proof/simulator.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// Which one, for instance `I2`.

@@ -1,7 +1,7 @@
 //! Relays that call an HTTP provider which fails for single payloads, declines others, and has outages.
 //!
 //! The database and the processes work here; `world` breaks those, and `effects` checks calls in doubt. This part checks
-//! that each failure is attributed to its real cause (invariants P1 to P4 of `docs/proof/simulator.md`).
+//! that each failure is attributed to its real cause (invariants P1 to P4 of `docs/internals/proof/simulator.md`).
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! Every advice has been followed: `docs/proof/advice.md` has a row, with its test, for each code of a finding.
+//! Every advice has been followed: `docs/internals/proof/advice.md` has a row, with its test, for each code of a finding.
 
 use std::path::Path;
 
-const PAGE: &str = "docs/proof/advice.md";
+const PAGE: &str = "docs/internals/proof/advice.md";
 
 /// Words with a hyphen that are no codes, in files about findings.
 const OTHERS: [&str; 10] = [

@@ -1,4 +1,4 @@
-//! The tables in `docs/proof` that name tests: each test is there.
+//! The tables in `docs/internals/proof` that name tests: each test is there.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ pub fn exists(proof: &str, file: impl Fn(&str) -> Option<String>) -> bool {
 
 /// Checks one page.
 pub fn check(root: &Path, path: &Path, content: &str) -> Vec<String> {
-    if !path.starts_with("docs/proof") {
+    if !path.starts_with("docs/internals/proof") {
         return Vec::new();
     }
     let read = |file: &str| std::fs::read_to_string(root.join(file)).ok();

@@ -1,4 +1,4 @@
-//! The fault catalogue, which is the table in `docs/proof/faults.md`: read, checked against the code, and printed.
+//! The fault catalogue, which is the table in `docs/internals/proof/faults.md`: read, checked against the code, and printed.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::tidy::proofs;
 
-const CATALOGUE: &str = include_str!("../../../docs/proof/faults.md");
+const CATALOGUE: &str = include_str!("../../../docs/internals/proof/faults.md");
 /// Where the torture lists its faults.
 const FAULTS: &str = "proof/torture/src/fault.rs";
 /// How many faults there are of each kind.
@@ -45,7 +45,7 @@ impl Automated {
 pub fn list(root: &Path, as_json: bool) -> Result<()> {
     let faults = read(CATALOGUE)?;
     let findings = findings(&faults, |file| std::fs::read_to_string(root.join(file)).ok());
-    ensure!(findings.is_empty(), "docs/proof/faults.md:\n{}", findings.join("\n"));
+    ensure!(findings.is_empty(), "docs/internals/proof/faults.md:\n{}", findings.join("\n"));
     if as_json {
         println!("{}", document(&faults));
         return Ok(());

@@ -1,4 +1,4 @@
-//! Idempotent requests from other languages, as `docs/reference/idempotency.md` tells them.
+//! Idempotent requests from other languages, as `docs/guides/idempotent-apis.md` tells them.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -29,7 +29,7 @@ fn the_vectors_hold_and_every_example_has_the_statements_of_the_page() {
             "{vector:?}"
         );
     }
-    let page = include_str!("../../../../docs/reference/idempotency.md");
+    let page = include_str!("../../../../docs/guides/idempotent-apis.md");
     let statements: Vec<&str> =
         page.lines().filter_map(|line| line.strip_suffix(';')).filter(|line| line.contains('?')).collect();
     let hashed = Call::new("a".repeat(65), "k", Fingerprint([0; 32])).unwrap().hashed_caller().unwrap();

@@ -14,7 +14,7 @@ fn topology(keys: &str) -> Topology {
     }
 }
 
-/// docs/operations/ordering.md: one queue per key, one consumer per queue.
+/// docs/guides/ordering.md: one queue per key, one consumer per queue.
 #[test]
 fn a_topology_that_keeps_the_order_can_be_declared() {
     let topology = topology(

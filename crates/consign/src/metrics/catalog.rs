@@ -1,4 +1,4 @@
-//! Every metric with its meaning. `docs/operations/metrics.md` has the same list with labels.
+//! Every metric with its meaning. `docs/operations/monitoring.md` has the same list with labels.
 
 use super::Metric;
 
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn the_page_explains_every_metric_and_no_other() {
-        let page = include_str!("../../../../docs/operations/metrics.md");
+        let page = include_str!("../../../../docs/operations/monitoring.md");
         let rows = page.lines().filter_map(|line| line.strip_prefix("| `consign_")?.split('`').next());
 
         let mut documented: Vec<String> = rows.map(|name| format!("consign_{name}")).collect();
@@ -78,13 +78,13 @@ mod tests {
 
     #[test]
     fn every_alert_names_its_own_heading_of_the_page() {
-        let page = include_str!("../../../../docs/operations/alerts.md");
+        let page = include_str!("../../../../docs/operations/monitoring.md");
         let headings: Vec<&str> = page.lines().filter_map(|line| line.strip_prefix("## ")).collect();
         let rules = include_str!("../../../../monitoring/alerts.yml").split("- alert: ").skip(1);
         let alerts: Vec<&str> = rules
             .map(|rule| {
                 let name = rule.lines().next().unwrap_or_default();
-                let runbook = format!("runbook: docs/operations/alerts.md#{}\n", name.to_lowercase());
+                let runbook = format!("runbook: docs/operations/monitoring.md#{}\n", name.to_lowercase());
                 assert!(rule.contains(&runbook), "{name} has no {runbook}");
                 name
             })

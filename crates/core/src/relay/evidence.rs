@@ -1,4 +1,4 @@
-//! Decides whether a failed HTTP call was caused by its event or by the provider (`docs/decisions/0014`).
+//! Decides whether a failed HTTP call was caused by its event or by the provider (`docs/internals/decisions/0014`).
 //!
 //! The status code does not say: a firewall answers 403 to one payload, and a revoked key gets 403 for all. So a failure
 //! is compared with what happened to other events. A *strike* is a repeated failure of an event while the provider was

@@ -1,4 +1,4 @@
-//! Chooses the next event for an HTTP provider, so that failing events do not hold up the others (`docs/decisions/0014`).
+//! Chooses the next event for an HTTP provider, so that failing events do not hold up the others (`docs/internals/decisions/0014`).
 //!
 //! A provider has two circuit breakers. The outlet's own admits *new* events. A second one admits the *backlog* and the
 //! *retries*, so their failures never delay a new event. Any answer that shows a working provider closes both.

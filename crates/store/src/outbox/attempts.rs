@@ -1,5 +1,5 @@
 //! The log of attempts: rows of `consign_attempt`, in the transactions of settles and sweeps. A success is recorded *inline*
-//! where that can be: in the event's own row, which its settle writes anyway (`docs/decisions/0008`).
+//! where that can be: in the event's own row, which its settle writes anyway (`docs/internals/decisions/0008`).
 
 use consign_core::event::EventId;
 use consign_core::settle::Trial;

@@ -295,7 +295,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         if !prepared.claims_whole {
             tracing::warn!(
                 relay = self.shared.relay,
-                "the owner claims all rows, since it cannot read them in one step: see docs/operations/exclusive.md"
+                "the owner claims all rows, since it cannot read them in one step: see docs/operations/performance.md"
             );
         }
         Ok(Arc::clone(kept.insert(Arc::new(table))))

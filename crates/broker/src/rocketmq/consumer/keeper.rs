@@ -15,7 +15,7 @@ use super::mapping::arrival;
 use crate::rocketmq::WAY_IN;
 
 /// How long a receive waits for a message: the least a proxy does. A consumer that dies leaves its polls behind, and what
-/// they take meanwhile is late, or lost by a broker that is not set up for it (docs/operations/rocketmq.md).
+/// they take meanwhile is late, or lost by a broker that is not set up for it (docs/guides/rocketmq.md).
 const POLL: Duration = Duration::from_secs(5);
 /// No proxy gives more at once.
 const RECEIVE_MAX: usize = 32;

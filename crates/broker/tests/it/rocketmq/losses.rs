@@ -56,7 +56,7 @@ async fn a_stopped_consumer_costs_its_messages_no_attempt_in_cluster_mode() {
     assert_eq!(counted_after_a_stop(Mode::Cluster, false).await, [1, 1, 1, 2], "and a refusal counts");
 }
 
-/// The limit that docs/operations/rocketmq.md names (`ChangeInvisibleTimeProcessor` of apache/rocketmq).
+/// The limit that docs/guides/rocketmq.md names (`ChangeInvisibleTimeProcessor` of apache/rocketmq).
 #[tokio::test]
 async fn an_ordered_group_counts_also_what_a_stopped_consumer_never_tried() {
     let counts = counted_after_a_stop(Mode::Local, true).await;

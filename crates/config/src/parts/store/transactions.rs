@@ -33,7 +33,7 @@ pub fn judge(transaction: &TransactionConfig, standing: Result<Standing, StoreEr
             format!(
                 "{found}: those older than send_again_hours are not sent again, because the broker may have delivered them"
             ),
-            "ask the consumers for their effects, and decide about each: docs/operations/transactions.md says how",
+            "ask the consumers for their effects, and decide about each: docs/guides/rocketmq.md says how",
         )
     } else if oldest >= LATE {
         Finding::warning(

@@ -112,7 +112,7 @@ fn summer(minutes: &str) -> Option<Finding> {
             "the clock of the session's time zone is put forward and back by {shift} minutes: in spring all events under way \
              are published twice, in autumn what waits and what a killed process held waits as much longer"
         ),
-        "switch the server to UTC, default_time_zone = '+00:00', as docs/operations/time-zones.md says",
+        "switch the server to UTC, default_time_zone = '+00:00', as docs/operations/production.md says",
     ))
 }
 

@@ -4,7 +4,7 @@
 --   a short delay would be rounded to now or to the next second.
 --   `sequence` is the order within an aggregate; it is assigned at INSERT, not at COMMIT. `idx_aggregate` is for ordered
 --   claims alone: every change of status moves a row in it, at a place of its own, which more than doubles what a claim of any
---   kind costs (docs/operations/scale.md). It has the type last: the servers read an index in order only when what comes before is compared by a plain equality, and the type may be NULL.
+--   kind costs (docs/operations/performance.md). It has the type last: the servers read an index in order only when what comes before is compared by a plain equality, and the type may be NULL.
 --   The four last columns are consign's own and never mapped. They are invisible, so that an INSERT without a
 --   column list and a copy by SELECT * see the table that they were written for. `consign_delay` is explained in
 --   settle_retry.sql. The other three only save work, so a server without invisible columns does not get them. Two of them

@@ -61,7 +61,7 @@ async fn a_clock_that_is_put_forward_and_back_is_reported_until_the_session_has_
 
 /// M6. The statements are those of the page that the finding names.
 async fn what_waits_keeps_its_date_when_the_server_is_switched_to_utc(server: Server) {
-    const PAGE: &str = include_str!("../../../../../../docs/operations/time-zones.md");
+    const PAGE: &str = include_str!("../../../../../../docs/operations/production.md");
     const HOUR: Duration = Duration::from_hours(1);
     let (_, rest) = PAGE.split_once("```sql").expect("the page has its statements");
     let (switch, _) = rest.split_once("```").expect("they end");
