@@ -22,7 +22,7 @@ use std::time::{Duration, SystemTime};
 
 use consign_core::effect::{Answer, Conversation, Reply, SecondCopy, Terms};
 use consign_core::event::Event;
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::route::{DestinationName, Limits};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
@@ -223,9 +223,13 @@ impl Conversation for Talk<'_> {
         };
         let response = match exchanging.await {
             Ok(response) => response,
-            Err(Failure::Lost(why)) => return Reply::Open(Outcome::Unknown(Doubt::ConnectionLost(why))),
-            Err(Failure::Unreadable(why)) => return Reply::Open(Outcome::Unknown(Doubt::Inconclusive(why))),
-            Err(Failure::Silent) => return Reply::Open(Outcome::Unknown(Doubt::ConfirmTimedOut)),
+            Err(Failure::Lost(why)) => {
+                return Reply::Open(Outcome::Unknown(UnknownReason::ConnectionLost(why)));
+            }
+            Err(Failure::Unreadable(why)) => {
+                return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(why)));
+            }
+            Err(Failure::Silent) => return Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut)),
             Err(failure @ (Failure::Forbidden(_) | Failure::Unsent(_))) => {
                 return Reply::Undone(unsent(failure));
             }

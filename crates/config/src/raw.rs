@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign::consumer::Strays;
+use consign::consumer::UnhandledPolicy;
 use consign::partitions::{self, PARTITIONS};
 use consign::retention::ATTEMPTS_KEPT;
 use consign_core::relay::RelaySettings;
@@ -224,7 +224,7 @@ impl Default for RawInbox {
             columns: BTreeMap::new(),
             retention_days: None,
             replay_horizon_days: 7,
-            stray_seconds: Strays::PATIENCE.as_secs(),
+            stray_seconds: UnhandledPolicy::PATIENCE.as_secs(),
         }
     }
 }

@@ -32,7 +32,11 @@ mod shared;
 use parked::{ParkedSource, Wake};
 use process::Process;
 pub use progress::Progress;
-pub use shared::{SharedQueue, SharedSource, Strays};
+pub use shared::{SharedQueue, SharedSource, UnhandledPolicy};
+
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::UnhandledPolicy as Strays;
 
 /// What a consumer makes of a message: the operation, and the business change to run with its marker.
 pub trait Interpret<Tx>: Send + Sync {

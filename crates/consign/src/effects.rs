@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use consign_core::effect::Attempt;
 use consign_core::lease::Publish;
-use consign_core::outcome::{Doubt, Outcome, Proof};
+use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, Lane, Readiness};
 use consign_core::time::Draw;
-use consign_store::effect::EffectDoubts;
+use consign_store::effect::InDoubtTable;
 use consign_store::{Backend, Outbox};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -30,7 +30,7 @@ const LAST_WORD: Duration = Duration::from_millis(250);
 #[derive(Clone, Debug)]
 pub struct Effects {
     provider: Arc<Provider>,
-    doubts: EffectDoubts,
+    doubts: InDoubtTable,
     clock: ProcessClock,
 }
 
@@ -67,10 +67,10 @@ impl Destination for Effects {
         let (relay, mut outcome) = oneshot::channel();
         tokio::spawn(self.clone().attempt(attempt, deadline, relay));
         if let Ok(outcome) = timeout_at(deadline + LAST_WORD, &mut outcome).await {
-            return outcome.unwrap_or(Outcome::Unknown(Doubt::Abandoned));
+            return outcome.unwrap_or(Outcome::Unknown(UnknownReason::Abandoned));
         }
         outcome.close();
-        outcome.try_recv().unwrap_or(Outcome::Unknown(Doubt::ConfirmTimedOut))
+        outcome.try_recv().unwrap_or(Outcome::Unknown(UnknownReason::ConfirmTimedOut))
     }
 
     /// There is no connection to watch: the relay's circuit finds out.

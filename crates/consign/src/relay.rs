@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::outcome::{Doubt, Outcome, answer_reason, without_body};
+use consign_core::outcome::{Outcome, UnknownReason, answer_reason, without_body};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_failpoint as failpoint;
@@ -90,7 +90,7 @@ where
                         let overdue = self.clock.instant(publish.deadline) + OVERDUE;
                         flights.push(async move {
                             let answered = timeout_at(overdue, destination.publish(lane, publish)).await;
-                            (id, answered.unwrap_or(Outcome::Unknown(Doubt::ConfirmTimedOut)))
+                            (id, answered.unwrap_or(Outcome::Unknown(UnknownReason::ConfirmTimedOut)))
                         });
                     }
                     Command::Report(report) => self.log(&report),

@@ -29,6 +29,12 @@ use crate::safeguard::{Safeguard, stands};
 pub use answer::{Answer, Ending, LearntBy, Verdict, key_of};
 pub use fingerprint::{Fingerprint, IdConflict};
 
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::InDoubtCall as Doubted;
+#[doc(hidden)]
+pub use self::InDoubtLog as Doubts;
+
 /// What a second copy of a request does at a provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecondCopy {
@@ -62,7 +68,12 @@ impl Terms {
     }
 
     /// Why only people can go on with this doubt at the destination of these terms, if that is so.
-    pub fn needs_people(&self, here: &DestinationName, doubt: &Doubted, within: Duration) -> Option<String> {
+    pub fn needs_people(
+        &self,
+        here: &DestinationName,
+        doubt: &InDoubtCall,
+        within: Duration,
+    ) -> Option<String> {
         let why = match self.second_copy {
             _ if doubt.heard.is_some() => return None,
             SecondCopy::Harmless => return None,
@@ -101,14 +112,14 @@ pub enum Past {
     /// No copy can have had an effect.
     Clear,
     /// One may.
-    Doubted(Doubted),
+    Doubted(InDoubtCall),
     /// It was confirmed; its first copy left so long ago.
     Done(Answer, Duration),
 }
 
 /// Copies have left, and their effect is not settled.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Doubted {
+pub struct InDoubtCall {
     /// Where they went.
     pub destination: DestinationName,
     /// The token of the last one.
@@ -124,11 +135,11 @@ pub struct Doubted {
 }
 
 /// Where doubts are kept: in the outbox's database, by its clock. Each call returns after its COMMIT.
-pub trait Doubts: Send + Sync {
+pub trait InDoubtLog: Send + Sync {
     /// Gives the effect's key and its past. Where there was no doubt there is one now, under the departure's token.
     fn depart(&self, copy: &Departure) -> impl Future<Output = Result<(String, Past), StoreError>> + Send;
 
-    /// As [`Doubts::depart`], but records of another request under the same id never count as this request's past. The store
+    /// As [`InDoubtLog::depart`], but records of another request under the same id never count as this request's past. The store
     /// either replaces them and assigns a new key, or reports the conflict and records nothing. The default compares nothing.
     fn depart_checked(
         &self,
@@ -202,11 +213,15 @@ pub struct Attempt {
 
 impl Attempt {
     /// Sends a copy if that is safe, and tells what the effect came to.
-    pub async fn run(&self, provider: &mut impl Conversation, doubts: &impl Doubts) -> Outcome {
+    pub async fn run(&self, provider: &mut impl Conversation, doubts: &impl InDoubtLog) -> Outcome {
         self.go(provider, doubts).await.unwrap_or_else(|stopped| stopped)
     }
 
-    async fn go(&self, provider: &mut impl Conversation, doubts: &impl Doubts) -> Result<Outcome, Outcome> {
+    async fn go(
+        &self,
+        provider: &mut impl Conversation,
+        doubts: &impl InDoubtLog,
+    ) -> Result<Outcome, Outcome> {
         // First, so that a provider that is away makes no doubts, whoever is killed meanwhile.
         provider.connect().await?;
         let copy = Departure {
@@ -257,10 +272,10 @@ impl Attempt {
     /// The answer to an earlier copy, or `None` when this one may leave.
     async fn clear_up(
         &self,
-        doubt: Doubted,
+        doubt: InDoubtCall,
         (copy, key): (&Departure, &str),
         provider: &mut impl Conversation,
-        doubts: &impl Doubts,
+        doubts: &impl InDoubtLog,
     ) -> Result<Option<Answer>, Outcome> {
         if let Some(reason) = self.terms.needs_people(&self.destination, &doubt, copy.within) {
             return Err(Outcome::Doubtful { reason, again: None });
@@ -309,7 +324,7 @@ impl Attempt {
 }
 
 /// When this fails the doubt stays as it is, which errs on the safe side.
-async fn land(doubts: &impl Doubts, copy: &Departure, cleared: bool) {
+async fn land(doubts: &impl InDoubtLog, copy: &Departure, cleared: bool) {
     let _ = doubts.land(copy, cleared).await;
 }
 

@@ -17,7 +17,7 @@
 //! - [`effect`]: calls to providers, never repeated on hope. [`once`]: requests to an API, each run once.
 //! - [`safeguard`]: the guards by name, for tests that take one away.
 //! - [`json`], [`value`]: exact reading of payload fields.
-//! - [`trouble`]: what processes tell each other when work fails whoever's it is.
+//! - [`systemic`]: what processes tell each other when work fails whoever's it is.
 //! - [`ports`]: what stores, destinations and sources implement. [`time`]: spans and randomness.
 
 #![warn(missing_docs)]
@@ -45,7 +45,11 @@ pub mod safeguard;
 pub mod settle;
 mod spelling;
 mod statement;
+pub mod systemic;
 pub mod time;
 pub mod transaction;
-pub mod trouble;
 pub mod value;
+
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::systemic as trouble;

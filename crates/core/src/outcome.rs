@@ -7,6 +7,10 @@ use std::time::Duration;
 
 use crate::effect::Ending;
 
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::UnknownReason as Doubt;
+
 /// The result of one publish. Not a `Result`: no `?` can carry a failure past its classification, and there is
 /// no default and no conversion from a timeout.
 #[must_use]
@@ -34,7 +38,7 @@ pub enum Outcome {
         retry_after: Option<Duration>,
     },
     /// Nobody knows: the message may or may not have been taken.
-    Unknown(Doubt),
+    Unknown(UnknownReason),
     /// A provider does not take the request, and its answer is recorded when the row is given up.
     Declined {
         /// Why, for the row's `last_error`.
@@ -88,7 +92,7 @@ pub enum Proof {
 
 /// Why an outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Doubt {
+pub enum UnknownReason {
     /// No confirm arrived before the publish deadline.
     ConfirmTimedOut,
     /// The connection ended after bytes of the message may have left.
@@ -108,7 +112,7 @@ pub enum Doubt {
     },
 }
 
-impl fmt::Display for Doubt {
+impl fmt::Display for UnknownReason {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ConfirmTimedOut => formatter.write_str("no confirm before the publish deadline"),

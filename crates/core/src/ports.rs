@@ -11,7 +11,7 @@ use crate::operation::{Operation, StoredMarker};
 use crate::outcome::Outcome;
 use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
 use crate::statement::Statement;
-use crate::trouble::{Trouble, TroubleNote};
+use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::value::Value;
 
 /// Why a store did not do what it was asked.
@@ -75,8 +75,8 @@ pub trait OutboxStore: Send + Sync {
     /// [`StoreError::Schema`] says so, and each is on its own.
     fn share_trouble(
         &self,
-        notes: &[TroubleNote],
-    ) -> impl Future<Output = Result<Vec<Trouble>, StoreError>> + Send {
+        notes: &[SystemicFailureNote],
+    ) -> impl Future<Output = Result<Vec<SystemicFailure>, StoreError>> + Send {
         let _ = notes;
         async { Err(StoreError::Schema("this store shares no trouble".into())) }
     }
@@ -428,8 +428,8 @@ pub trait InboxStore: Send + Sync {
     fn share_trouble(
         &self,
         consumer: &str,
-        notes: &[TroubleNote],
-    ) -> impl Future<Output = Result<Vec<Trouble>, StoreError>> + Send {
+        notes: &[SystemicFailureNote],
+    ) -> impl Future<Output = Result<Vec<SystemicFailure>, StoreError>> + Send {
         let _ = (consumer, notes);
         async { Err(StoreError::Schema("this store shares no trouble".into())) }
     }

@@ -35,8 +35,8 @@ use crate::outcome::Outcome;
 use crate::ports::{Claimed, Lane, Readiness, StoreError};
 use crate::route::{DestinationName, Route, RouteTable};
 use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
+use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::time::{Draw, Monotonic};
-use crate::trouble::{Trouble, TroubleNote};
 
 pub use report::{Report, Totals};
 pub use settings::{DeadHead, Order, RelaySettings};
@@ -68,7 +68,7 @@ pub enum Input {
     /// A sweep failed; another one follows.
     SweepFailed(StoreError),
     /// What trouble all relays know of.
-    Trouble(Vec<Trouble>),
+    Trouble(Vec<SystemicFailure>),
     /// Relays cannot tell each other about trouble now: this one is on its own until it asks again.
     TroubleUnshared(StoreError),
     /// A destination's readiness changed.
@@ -95,7 +95,7 @@ pub enum Command {
     /// Sweep; answer with [`Input::Swept`] or [`Input::SweepFailed`].
     Sweep(SweepRequest),
     /// Tell the other relays about trouble, and hear from them; answer with [`Input::Trouble`] or [`Input::TroubleUnshared`].
-    ShareTrouble(Vec<TroubleNote>),
+    ShareTrouble(Vec<SystemicFailureNote>),
     /// Tell operators.
     Report(Report),
     /// The drain is over; nothing is held any more.
@@ -217,7 +217,8 @@ impl<D: Draw> Relay<D> {
             Input::Swept(swept) => self.swept(now, swept),
             Input::SweepFailed(error) => self.sweep_failed(now, error),
             Input::Trouble(known) => {
-                let (entries, troubles): (Vec<_>, _) = known.into_iter().partition(Trouble::is_handover);
+                let (entries, troubles): (Vec<_>, _) =
+                    known.into_iter().partition(SystemicFailure::is_handover);
                 self.handover.read(now, &self.routes, &entries);
                 for way in self.ways.hear(now, troubles) {
                     self.report(Report::Resumed(way));

@@ -29,6 +29,10 @@ pub mod repair;
 use std::fmt;
 use std::time::Duration;
 
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::UnknownReason as Doubt;
+
 /// Proof that the local transaction committed.
 ///
 /// ```compile_fail,E0423
@@ -65,12 +69,12 @@ pub enum Verdict {
     /// Nobody gets it.
     Rollback(Rollback),
     /// Ask again.
-    Unknown(Doubt),
+    Unknown(UnknownReason),
 }
 
 /// Why a check-back is answered with "unknown".
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Doubt {
+pub enum UnknownReason {
     /// The message names another marker store, or none.
     Foreign,
     /// The message does not say when its transaction began.
@@ -85,7 +89,7 @@ pub enum Doubt {
     Store(crate::ports::StoreError),
 }
 
-impl fmt::Display for Doubt {
+impl fmt::Display for UnknownReason {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Foreign => formatter.write_str("the message belongs to another marker store"),

@@ -11,7 +11,7 @@ use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
-use consign_store::effect::{DoubtRecord, OpenEffects, ResultRecord};
+use consign_store::effect::{InDoubtRecord, OpenEffects, ResultRecord};
 use consign_store::record::Audit;
 use serde::Serialize;
 
@@ -55,7 +55,7 @@ impl Open {
     }
 
     /// `status` is that of the event, where the caller has read it.
-    pub(crate) fn doubtful(config: &Config, record: &DoubtRecord, status: Option<&str>) -> Option<Self> {
+    pub(crate) fn doubtful(config: &Config, record: &InDoubtRecord, status: Option<&str>) -> Option<Self> {
         let doubt = record.doubt.as_ref()?;
         let heard = doubt.heard.as_ref();
         let next = match provider(config, &record.destination) {
@@ -89,7 +89,7 @@ fn provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
     config.destinations.get(&DestinationName::new(name))?.provider()
 }
 
-fn needs_people(config: &Config, record: &DoubtRecord) -> Option<String> {
+fn needs_people(config: &Config, record: &InDoubtRecord) -> Option<String> {
     let (options, doubt) = (provider(config, &record.destination)?, record.doubt.as_ref()?);
     options.terms().needs_people(&doubt.destination, doubt, options.limits.deadline)
 }

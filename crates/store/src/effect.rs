@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use consign_core::effect::{Answer, Doubted, LearntBy, Verdict, key_of};
+use consign_core::effect::{Answer, InDoubtCall, LearntBy, Verdict, key_of};
 use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
@@ -22,8 +22,14 @@ pub(crate) mod follow_up;
 mod people;
 pub(crate) mod tables;
 
-pub use doubts::EffectDoubts;
+pub use doubts::InDoubtTable;
 pub use people::OpenEffects;
+
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::InDoubtRecord as DoubtRecord;
+#[doc(hidden)]
+pub use self::InDoubtTable as EffectDoubts;
 pub(crate) use people::Sequel;
 
 /// References and the like are cut to this many bytes.
@@ -31,13 +37,13 @@ const NAME_BYTES_MAX: usize = 255;
 
 /// A row of `consign_effect_doubt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DoubtRecord {
+pub struct InDoubtRecord {
     pub event_id: String,
     pub destination: String,
     /// The idempotency key that it was assigned in place of the one derived from its id.
     pub key: Option<String>,
     /// `None` when no copy can have had an effect.
-    pub doubt: Option<Doubted>,
+    pub doubt: Option<InDoubtCall>,
     /// Of a second answer that came too late.
     pub second_reference: Option<String>,
 }
@@ -61,7 +67,7 @@ pub struct ResultRecord {
 /// What is recorded of some effects, by the ids of their events.
 #[derive(Clone, Debug, Default)]
 pub struct EffectRecords {
-    pub doubts: HashMap<String, DoubtRecord>,
+    pub doubts: HashMap<String, InDoubtRecord>,
     pub results: HashMap<String, ResultRecord>,
 }
 
@@ -72,7 +78,7 @@ impl EffectRecords {
     }
 
     /// The doubt about an effect that was not.
-    pub fn doubt(&self, id: &str) -> Option<&Doubted> {
+    pub fn doubt(&self, id: &str) -> Option<&InDoubtCall> {
         self.doubts.get(id)?.doubt.as_ref().filter(|_| self.done(id).is_none())
     }
 
@@ -84,7 +90,7 @@ impl EffectRecords {
     }
 }
 
-impl DoubtRecord {
+impl InDoubtRecord {
     /// The key that its copies went under.
     pub fn key(&self) -> String {
         self.key.clone().unwrap_or_else(|| key_of(&EventId::stored(self.event_id.as_str())))
@@ -92,7 +98,7 @@ impl DoubtRecord {
 
     fn read(row: &Row) -> Result<Self, sqlx::Error> {
         let doubted = |since| {
-            Ok::<_, sqlx::Error>(Doubted {
+            Ok::<_, sqlx::Error>(InDoubtCall {
                 destination: DestinationName::new(row.get::<String>("destination")?),
                 token: row.get("token")?,
                 at: row.get("dated")?,

@@ -6,7 +6,7 @@ use consign_core::delivery::Message;
 use consign_core::finding::Finding;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{DeadDelivery, InboxStore, StoreError};
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
 use crate::database::{Backend, Database, Purpose};
@@ -159,7 +159,11 @@ impl<D: Backend> InboxStore for Inbox<D> {
         });
         unit.await
     }
-    async fn share_trouble(&self, consumer: &str, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
+    async fn share_trouble(
+        &self,
+        consumer: &str,
+        notes: &[SystemicFailureNote],
+    ) -> Result<Vec<SystemicFailure>, StoreError> {
         trouble::share(self.store(), Purpose::General, format!("consumer {consumer}"), notes).await
     }
 }

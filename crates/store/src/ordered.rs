@@ -8,7 +8,7 @@ use std::time::Instant;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
 use crate::database::{Backend, Database};
@@ -150,7 +150,7 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
         self.outbox.sweep(request).await
     }
 
-    async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
         self.outbox.share_trouble(notes).await
     }
 

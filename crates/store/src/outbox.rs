@@ -7,7 +7,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
 use crate::database::{Backend, Database, Purpose};
@@ -223,7 +223,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
         }
         self.noting(sweep::sweep(self.store(), prepared, request).await)
     }
-    async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
         let owner = trouble::of_outbox(self.mapping());
         trouble::share(self.store(), Purpose::Settle, owner, notes).await
     }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
 use crate::database::{Database, Purpose};
@@ -30,8 +30,8 @@ pub(crate) async fn share(
     database: &Database,
     purpose: Purpose,
     owner: String,
-    notes: &[TroubleNote],
-) -> Result<Vec<Trouble>, StoreError> {
+    notes: &[SystemicFailureNote],
+) -> Result<Vec<SystemicFailure>, StoreError> {
     if notes.is_empty() {
         return database.read(move |session| async move { known(session, &owner).await }.boxed()).await;
     }
@@ -60,26 +60,26 @@ pub(crate) async fn share(
 async fn write(
     session: &mut Session<'_>,
     owner: &str,
-    note: &TroubleNote,
+    note: &SystemicFailureNote,
     asked: Instant,
 ) -> Result<bool, UnitError> {
     // A note that waited for a connection is older by that.
     let since = |ago: Duration| Bind::Before(micros(ago + asked.elapsed()));
     match note {
-        TroubleNote::Failed { scope, ago, reason, pause } => {
+        SystemicFailureNote::Failed { scope, ago, reason, pause } => {
             let pause = pause.map_or(Bind::Null, |pause| Bind::After(micros(pause)));
             let reason = cut(reason, REASON_BYTES_MAX);
             let insert = query(&session.own(TROUBLE_FAILED)).bind(owner).bind(scope).bind(reason);
             insert.bind(since(*ago)).bind(pause).execute(session).await?;
             Ok(false)
         }
-        TroubleNote::Succeeded { scope, ago } => {
+        SystemicFailureNote::Succeeded { scope, ago } => {
             let update =
                 query(&session.own(TROUBLE_SUCCEEDED)).bind_all([since(*ago), since(*ago), since(*ago)]);
             update.bind(owner).bind(scope).execute(session).await?;
             Ok(false)
         }
-        TroubleNote::Probe { scope, lease } => {
+        SystemicFailureNote::Probe { scope, lease } => {
             let update = query(&session.own(TROUBLE_PROBE)).bind(Bind::After(micros(*lease)));
             Ok(update.bind(owner).bind(scope).execute(session).await? == 1)
         }
@@ -104,7 +104,7 @@ pub(crate) async fn findings(
         return Ok(vec![Finding::warning("trouble-table-missing", TABLE, text, "run `consign migrate`")]);
     }
     let mut known = known(session, &of_outbox(mapping)).await?;
-    known.retain(Trouble::is_open);
+    known.retain(SystemicFailure::is_open);
     if !known.is_empty()
         && let Some(types) = all_waiting(session, mapping, shape).await?
     {
@@ -131,8 +131,8 @@ async fn all_waiting(
     }
 }
 
-fn finding(trouble: &Trouble) -> Finding {
-    let Trouble { scope, since, reason, .. } = trouble;
+fn finding(trouble: &SystemicFailure) -> Finding {
+    let SystemicFailure { scope, since, reason, .. } = trouble;
     let (route, seconds) = (format!("route {}", route_name(scope)), since.as_secs());
     if trouble.paused.is_some() {
         return Finding::error(
@@ -156,15 +156,15 @@ fn finding(trouble: &Trouble) -> Finding {
     )
 }
 
-async fn known(session: &mut Session<'_>, owner: &str) -> Result<Vec<Trouble>, UnitError> {
+async fn known(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
     let select = query(&session.own(TROUBLE_SELECT)).bind(owner);
     let rows = select.fetch_all(session).await.map_err(migrated)?;
     Ok(rows.iter().map(trouble).collect::<Result<_, _>>()?)
 }
 
-fn trouble(row: &Row) -> Result<Trouble, sqlx::Error> {
+fn trouble(row: &Row) -> Result<SystemicFailure, sqlx::Error> {
     let span = |micros: i64| Duration::from_micros(count(micros));
-    Ok(Trouble {
+    Ok(SystemicFailure {
         scope: row.get("scope")?,
         reason: row.get("reason")?,
         since: span(row.get("since_micros")?),

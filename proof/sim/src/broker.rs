@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use consign_core::event::Event;
-use consign_core::outcome::{ChannelId, DeliveryTag, Doubt, Outcome, Proof};
+use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 use consign_core::time::Monotonic;
 
 use std::num::NonZeroU64;
@@ -65,17 +65,17 @@ pub fn confirmed() -> Outcome {
 
 /// No confirm came in time.
 pub fn timed_out() -> Outcome {
-    Outcome::Unknown(Doubt::ConfirmTimedOut)
+    Outcome::Unknown(UnknownReason::ConfirmTimedOut)
 }
 
 /// The channel died of one of its messages.
 pub fn channel_closed() -> Outcome {
-    Outcome::Unknown(Doubt::ChannelClosed("406 precondition failed".into()))
+    Outcome::Unknown(UnknownReason::ChannelClosed("406 precondition failed".into()))
 }
 
 /// The connection broke.
 pub fn connection_lost() -> Outcome {
-    Outcome::Unknown(Doubt::ConnectionLost("reset by peer".into()))
+    Outcome::Unknown(UnknownReason::ConnectionLost("reset by peer".into()))
 }
 
 /// The broker said no.

@@ -8,11 +8,11 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use consign_core::effect::{
-    Answer, Attempt, Conversation, Departure, Doubted, Doubts, LearntBy, Past, Reply, SecondCopy, Terms,
-    Verdict,
+    Answer, Attempt, Conversation, Departure, InDoubtCall, InDoubtLog, LearntBy, Past, Reply, SecondCopy,
+    Terms, Verdict,
 };
 use consign_core::event::{Aggregate, Event, EventId};
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 
@@ -134,7 +134,7 @@ impl State {
     }
 }
 
-impl Doubts for World {
+impl InDoubtLog for World {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
         let mut state = self.step("commits its doubt").await;
         let (now, settled) = (state.now, state.settled);
@@ -147,7 +147,7 @@ impl Doubts for World {
         let past = match settled {
             Some(since) => Past::Done(DONE, ago(since)),
             None if row.token == copy.token => Past::Clear,
-            None => Past::Doubted(Doubted {
+            None => Past::Doubted(InDoubtCall {
                 destination: copy.destination.clone(),
                 token: row.token.clone(),
                 at: String::new(),
@@ -201,7 +201,11 @@ impl Conversation for Talk<'_> {
         if arrives && !known {
             state.effects.push((now, now + SETTLED));
         }
-        if answers { Reply::Decided(DONE) } else { Reply::Open(Outcome::Unknown(Doubt::ConfirmTimedOut)) }
+        if answers {
+            Reply::Decided(DONE)
+        } else {
+            Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut))
+        }
     }
 
     async fn look_up(&mut self, _: &str) -> Result<Option<Answer>, Outcome> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use consign_core::effect::{Answer, Ending, LearntBy, Verdict};
 use consign_core::lease::Publish;
-use consign_core::outcome::{Doubt, Outcome, answer_reason};
+use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, DeadHead, Input, Order, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
@@ -65,7 +65,7 @@ impl Symptom {
         let reason = |status| answer_reason(status, "", b"no");
         match self {
             Self::Status(404) => Outcome::Unroutable { code: 404, text: reason(404) },
-            Self::Status(status @ 500..) => Outcome::Unknown(Doubt::Inconclusive(reason(status))),
+            Self::Status(status @ 500..) => Outcome::Unknown(UnknownReason::Inconclusive(reason(status))),
             Self::Status(status) => Outcome::Refused { reason: reason(status), retry_after: None },
             Self::Throttled => Outcome::Refused { reason: reason(429), retry_after: Some(RETRY_AFTER) },
             Self::Hang => broker::timed_out(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use consign_core::lease::Publish;
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Destination, Lane, Readiness};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
@@ -48,12 +48,16 @@ impl Destination for EmbeddedDestination {
             }
             // A writer that ended without an answer may have been in the middle of COMMIT.
             answered.await.unwrap_or_else(|_| {
-                Outcome::Unknown(Doubt::ConnectionLost("the embedded queue's writer ended".to_owned()))
+                Outcome::Unknown(UnknownReason::ConnectionLost(
+                    "the embedded queue's writer ended".to_owned(),
+                ))
             })
         };
         match timeout_at(deadline, exchange).await {
             Ok(outcome) => outcome,
-            Err(_) if decided.swap(true, Ordering::AcqRel) => Outcome::Unknown(Doubt::ConfirmTimedOut),
+            Err(_) if decided.swap(true, Ordering::AcqRel) => {
+                Outcome::Unknown(UnknownReason::ConfirmTimedOut)
+            }
             Err(_) => refused("the queue file stayed busy until the publish deadline"),
         }
     }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::event::Event;
-use consign_core::outcome::{Doubt, Outcome, Proof};
+use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::Readiness;
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{Connection, Row, SqliteExecutor};
@@ -437,7 +437,9 @@ impl Answer {
             }
             Self::Publish(answer, _) => drop(answer.send(match failure {
                 BatchError::RolledBack(reason) => refused(reason),
-                BatchError::CommitUnknown(reason) => Outcome::Unknown(Doubt::ConnectionLost(reason.clone())),
+                BatchError::CommitUnknown(reason) => {
+                    Outcome::Unknown(UnknownReason::ConnectionLost(reason.clone()))
+                }
             })),
             Self::Settle(answer, _) => drop(answer.send(Err(error()))),
             Self::Claim(answer, _) => drop(answer.send(Err(error()))),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::effect::{Answer, LearntBy, Reply, Verdict};
 use consign_core::json::{Json, unmarked};
-use consign_core::outcome::{Doubt, Outcome, answer_reason};
+use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 
 use super::connection::Response;
 use super::{Options, Url, today};
@@ -208,7 +208,7 @@ fn read(options: &Options, response: &Response, after_earlier_copy: bool) -> Rep
     let reason = |remark| answer_reason(status, remark, response.shown_body(options));
     let rule = match matching(options, response, body.as_ref()) {
         Ok(rule) => rule,
-        Err(remark) => return Reply::Open(Outcome::Unknown(Doubt::Inconclusive(reason(remark)))),
+        Err(remark) => return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason(remark)))),
     };
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
@@ -249,9 +249,9 @@ fn read(options: &Options, response: &Response, after_earlier_copy: bool) -> Rep
             Reply::Undone(Outcome::Unroutable { code: status, text })
         }
         Meaning::Unknown if retry_after.is_some() => {
-            Reply::Open(Outcome::Unknown(Doubt::Answered { status, retry_after }))
+            Reply::Open(Outcome::Unknown(UnknownReason::Answered { status, retry_after }))
         }
-        Meaning::Unknown => Reply::Open(Outcome::Unknown(Doubt::Inconclusive(reason("")))),
+        Meaning::Unknown => Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason("")))),
     }
 }
 

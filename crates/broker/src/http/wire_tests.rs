@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use consign_core::effect::{Attempt, Departure, Doubted, Doubts, Past, Verdict};
+use consign_core::effect::{Attempt, Departure, InDoubtCall, InDoubtLog, Past, Verdict};
 use consign_core::outcome::Proof;
 use consign_core::ports::StoreError;
 use flate2::Compression;
@@ -21,11 +21,11 @@ const HEADERS_BESIDE_LENGTH: usize = 999;
 /// The last call of the effect ended so long ago, without an answer; `None` when there was none.
 struct Earlier(Option<Duration>);
 
-impl Doubts for Earlier {
+impl InDoubtLog for Earlier {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
         let (destination, token, at) = (copy.destination.clone(), String::new(), String::new());
         let doubted =
-            |quiet| Past::Doubted(Doubted { destination, token, at, since: quiet, quiet, heard: None });
+            |quiet| Past::Doubted(InDoubtCall { destination, token, at, since: quiet, quiet, heard: None });
         Ok(("k".into(), self.0.map_or(Past::Clear, doubted)))
     }
 

@@ -1,7 +1,7 @@
 //! What the broker's word on a publish comes to. Pure.
 
 use consign_amqp::{ChannelError, ChannelId, CloseReason, ClosedBy, NotSent, Verdict};
-use consign_core::outcome::{ChannelId as CoreChannelId, DeliveryTag, Doubt, Outcome, Proof};
+use consign_core::outcome::{ChannelId as CoreChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 
 /// Whether what happens to a channel or connection must be the message's own doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,13 +32,13 @@ pub(super) fn outcome(
         Verdict::Nacked => refused("the broker refused the message (basic.nack)".to_owned()),
         Verdict::NotSent { reason: NotSent::Invalid(reason) } => Outcome::Rejected { reason },
         Verdict::NotSent { reason: NotSent::Unavailable(reason) } => refused(reason),
-        Verdict::TimedOut { .. } => Outcome::Unknown(Doubt::ConfirmTimedOut),
+        Verdict::TimedOut { .. } => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
         Verdict::ChannelClosed { code, text, in_flight } => closed(code, text, on_channel(in_flight)),
         Verdict::ConnectionLost { reason, in_flight } => match ended {
             Some(ChannelError::ConnectionLost(end)) if blames_a_request(&end) => {
                 closed(end.code, end.text, on_connection(in_flight))
             }
-            _ => Outcome::Unknown(Doubt::ConnectionLost(reason)),
+            _ => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
         },
     }
 }
@@ -53,13 +53,15 @@ fn closed(code: u16, text: String, company: Company) -> Outcome {
     let reason = format!("{code} {text}");
     match (company, code) {
         // An internal error may be the message's or the broker's: the attempt counts, nobody is given up at once.
-        (Company::Others, _) | (Company::Alone, 541) => Outcome::Unknown(Doubt::ChannelClosed(reason)),
+        (Company::Others, _) | (Company::Alone, 541) => {
+            Outcome::Unknown(UnknownReason::ChannelClosed(reason))
+        }
         (Company::Alone, 404) => Outcome::Unroutable { code, text },
         (Company::Alone, 403 | 506) => refused(reason),
         // Some brokers answer a resource alarm with 406: the message is not at fault.
         (Company::Alone, 406) if speaks_of_resources(&text) => refused(reason),
         // This side closed the channel, or nobody gave a code.
-        (Company::Alone, 0 | 200 | 320) => Outcome::Unknown(Doubt::ConnectionLost(reason)),
+        (Company::Alone, 0 | 200 | 320) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
         (Company::Alone, _) => {
             Outcome::Rejected { reason: format!("the broker closed the channel over it: {reason}") }
         }
@@ -115,7 +117,10 @@ mod tests {
         let blocked = NotSent::Unavailable("blocked".into());
         assert!(matches!(alone(Verdict::NotSent { reason: blocked }), Outcome::Refused { .. }));
         for blocked in [true, false] {
-            assert_eq!(alone(Verdict::TimedOut { blocked }), Outcome::Unknown(Doubt::ConfirmTimedOut));
+            assert_eq!(
+                alone(Verdict::TimedOut { blocked }),
+                Outcome::Unknown(UnknownReason::ConfirmTimedOut)
+            );
         }
     }
 
@@ -124,7 +129,7 @@ mod tests {
         for code in [403, 404, 406, 541] {
             let outcome = alone(channel_closed(code, "X", 2));
 
-            assert_eq!(outcome, Outcome::Unknown(Doubt::ChannelClosed(format!("{code} X"))));
+            assert_eq!(outcome, Outcome::Unknown(UnknownReason::ChannelClosed(format!("{code} X"))));
         }
     }
 
@@ -146,9 +151,12 @@ mod tests {
         assert!(matches!(alone(channel_closed(501, "FRAME_ERROR", 1)), Outcome::Rejected { .. }));
         assert!(matches!(
             alone(channel_closed(541, "INTERNAL_ERROR", 1)),
-            Outcome::Unknown(Doubt::ChannelClosed(_))
+            Outcome::Unknown(UnknownReason::ChannelClosed(_))
         ));
-        assert!(matches!(alone(channel_closed(0, "gone", 1)), Outcome::Unknown(Doubt::ConnectionLost(_))));
+        assert!(matches!(
+            alone(channel_closed(0, "gone", 1)),
+            Outcome::Unknown(UnknownReason::ConnectionLost(_))
+        ));
     }
 
     /// cloudamqp/lavinmq#2197: a resource alarm answered with 406 is no fault of the message.
@@ -174,11 +182,11 @@ mod tests {
         let network = connection_lost(0, ClosedBy::Network, 1, Company::Alone);
         let own = connection_lost(501, ClosedBy::Client, 1, Company::Alone);
 
-        assert!(matches!(suspects, Outcome::Unknown(Doubt::ChannelClosed(_))));
-        assert!(matches!(shared, Outcome::Unknown(Doubt::ChannelClosed(_))));
+        assert!(matches!(suspects, Outcome::Unknown(UnknownReason::ChannelClosed(_))));
+        assert!(matches!(shared, Outcome::Unknown(UnknownReason::ChannelClosed(_))));
         assert!(matches!(guilty, Outcome::Rejected { .. }));
         for lost in [forced, network, own] {
-            assert!(matches!(lost, Outcome::Unknown(Doubt::ConnectionLost(_))), "{lost:?}");
+            assert!(matches!(lost, Outcome::Unknown(UnknownReason::ConnectionLost(_))), "{lost:?}");
         }
     }
 }

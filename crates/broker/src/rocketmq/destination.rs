@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use consign_core::lease::Publish;
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Destination, Lane, Readiness};
 use consign_failpoint as failpoint;
 use consign_rocketmq::{Kind, Message, Options, Producer, StartError};
@@ -147,7 +147,7 @@ impl RocketMqDestination {
         failpoint::pass("publish.before_confirm");
         match timeout_at(deadline, sending).await {
             Ok(result) => outcome(result, &self.accepted),
-            Err(_) => Outcome::Unknown(Doubt::ConfirmTimedOut),
+            Err(_) => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
         }
     }
 

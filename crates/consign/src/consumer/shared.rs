@@ -32,14 +32,14 @@ const NAMED_MAX: usize = 100;
 
 /// Where the strays of a queue wait, and how long.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Strays {
+pub struct UnhandledPolicy {
     /// The name under which they are parked: the same in every process that reads the queue, and no consumer's name.
     pub name: String,
     /// How long they wait for a consumer that takes them.
     pub patience: Duration,
 }
 
-impl Strays {
+impl UnhandledPolicy {
     /// How long they wait, unless it is said otherwise.
     pub const PATIENCE: Duration = Duration::from_hours(24);
 }
@@ -49,7 +49,7 @@ impl Strays {
 pub struct SharedQueue<Q: Source, S> {
     source: Q,
     store: Arc<S>,
-    strays: Strays,
+    strays: UnhandledPolicy,
     clock: ProcessClock,
     takers: Vec<Taker<Q::Receipt>>,
     stop: Arc<Notify>,
@@ -92,7 +92,7 @@ where
     S: InboxStore + Parking + 'static,
 {
     /// A queue without consumers.
-    pub fn new(source: Q, store: S, strays: Strays, clock: ProcessClock) -> Self {
+    pub fn new(source: Q, store: S, strays: UnhandledPolicy, clock: ProcessClock) -> Self {
         let (store, stop, stage) =
             (Arc::new(store), Arc::new(Notify::new()), watch::Sender::new(Stage::Open));
         Self { source, store, strays, clock, takers: Vec::new(), stop, stage }
@@ -190,7 +190,7 @@ where
 
     /// Lets a stray wait in the database, and keeps it in hand until it is there.
     fn leave<R: Receipt + 'static>(&self, stray: Delivery<R>, mut shutdown: Shutdown) -> JoinHandle<()> {
-        let (store, Strays { name, patience }) = (Arc::clone(&self.store), self.strays.clone());
+        let (store, UnhandledPolicy { name, patience }) = (Arc::clone(&self.store), self.strays.clone());
         tokio::spawn(async move {
             let mut failed = refused(stray);
             loop {

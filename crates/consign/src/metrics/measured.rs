@@ -10,7 +10,7 @@ use consign_core::outcome::Outcome;
 use consign_core::ports::{Claimed, Destination, Lane, OutboxStore, Readiness, StoreError};
 use consign_core::route::DestinationName;
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
 use super::catalog::{
     ACCEPTING, CLAIM_DURATION, CLAIMS, EVENT_DELAY, IN_FLIGHT, PUBLISH_DURATION, PUBLISHES, SETTLE_DURATION,
@@ -138,7 +138,7 @@ impl<S: OutboxStore> OutboxStore for MeasuredStore<S> {
         self.store.sweep(request).await
     }
 
-    async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
         self.store.share_trouble(notes).await
     }
 

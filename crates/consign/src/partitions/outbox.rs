@@ -7,8 +7,8 @@ use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::Draw;
-use consign_core::trouble::{Trouble, TroubleNote};
 use consign_store::order::OrderSettings;
 use consign_store::{Backend, Database, ExclusiveOutbox, OrderedOutbox, Outbox};
 
@@ -117,7 +117,7 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
         self.table().sweep(request).await
     }
 
-    async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
         self.table().share_trouble(notes).await
     }
 

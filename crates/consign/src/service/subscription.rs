@@ -12,7 +12,7 @@ use super::broker::Open;
 use super::running::Ended;
 use crate::adapters::AnySource;
 use crate::clock::ProcessClock;
-use crate::consumer::{ConsumerSettings, SharedQueue, Strays};
+use crate::consumer::{ConsumerSettings, SharedQueue, UnhandledPolicy};
 use crate::shutdown::Shutdown;
 
 /// What a consumer reads, and how it runs.
@@ -89,7 +89,10 @@ pub(super) fn sources<S: InboxStore + Parking + Clone + 'static>(
             readers.map(|(_, reader)| reader.prefetch).reduce(|sum, more| sum.saturating_add(more.get()));
         let prefetch = prefetch.unwrap_or(Subscription::PREFETCH);
         let whole = shared.entry(queue).or_insert_with(|| {
-            let strays = Strays { name: format!("{}/{queue}", broker.name()), patience: Strays::PATIENCE };
+            let strays = UnhandledPolicy {
+                name: format!("{}/{queue}", broker.name()),
+                patience: UnhandledPolicy::PATIENCE,
+            };
             SharedQueue::new(broker.source(queue, prefetch), store.clone(), strays, clock)
         });
         sources.push(AnySource::Shared(whole.part(consumer, event_types, prefetch.get())));

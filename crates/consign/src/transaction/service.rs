@@ -12,7 +12,7 @@ pub use consign_core::transaction::marker::Pause;
 use consign_core::transaction::marker::{MarkerStore, Unconfirmed};
 use consign_core::transaction::message::TransactionKey;
 use consign_core::transaction::repair::{Ledger, Looked, Missing, Repaired, look, repair};
-use consign_core::transaction::{Doubt, Spans, Verdict};
+use consign_core::transaction::{Spans, UnknownReason, Verdict};
 use futures_util::{StreamExt, future::ready, stream, stream::FuturesUnordered};
 
 use crate::shutdown::Shutdown;
@@ -164,12 +164,14 @@ where
             Verdict::Unknown(doubt) => {
                 count(&counters.unknowns, 1);
                 match doubt {
-                    Doubt::Young => tracing::debug!(transaction = %key, %doubt, "check-back is left open"),
-                    Doubt::Foreign
-                    | Doubt::Undated
-                    | Doubt::Forgotten
-                    | Doubt::Contested
-                    | Doubt::Store(_) => {
+                    UnknownReason::Young => {
+                        tracing::debug!(transaction = %key, %doubt, "check-back is left open");
+                    }
+                    UnknownReason::Foreign
+                    | UnknownReason::Undated
+                    | UnknownReason::Forgotten
+                    | UnknownReason::Contested
+                    | UnknownReason::Store(_) => {
                         tracing::warn!(transaction = %key, topic = question.topic, %doubt, "check-back is left open");
                     }
                 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::lease::PublishId;
-use crate::outcome::{Doubt, Outcome};
+use crate::outcome::{Outcome, UnknownReason};
 use crate::safeguard::{Safeguard, stands};
 use crate::settle::Transition;
 use crate::time::{Draw, Monotonic};
@@ -47,7 +47,7 @@ impl<D: Draw> Relay<D> {
         let ids: Vec<PublishId> =
             self.outlets.values().flat_map(|outlet| outlet.flights.keys().copied()).collect();
         for id in ids {
-            self.landed(now, id, Outcome::Unknown(Doubt::Abandoned));
+            self.landed(now, id, Outcome::Unknown(UnknownReason::Abandoned));
         }
     }
 }

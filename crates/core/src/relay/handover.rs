@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use crate::route::{DestinationName, NoRoute, RouteTable};
 use crate::safeguard::{Safeguard, stands};
+use crate::systemic::{HANDOVER_MARK, SystemicFailure, SystemicFailureNote, scope};
 use crate::time::{Draw, Monotonic};
-use crate::trouble::{HANDOVER_MARK, Trouble, TroubleNote, scope};
 
 use super::Relay;
 use super::circuit::Admission;
@@ -79,7 +79,7 @@ impl Handover {
     }
 
     /// The entries to write in the exchange that begins. Only a `healthy` relay offers its routes.
-    fn entries(&mut self, routes: &RouteTable, healthy: bool) -> Vec<TroubleNote> {
+    fn entries(&mut self, routes: &RouteTable, healthy: bool) -> Vec<SystemicFailureNote> {
         self.exchange_at = None;
         self.unwritten.values_mut().for_each(|carried| *carried = true);
         let requests = self.unwritten.keys().map(|route| entry(REQUEST, route, REQUEST_LIFE));
@@ -88,7 +88,7 @@ impl Handover {
     }
 
     /// Takes the entries of all relays from the answer to an exchange, and decides whether to stand by.
-    pub(super) fn read(&mut self, now: Monotonic, routes: &RouteTable, entries: &[Trouble]) {
+    pub(super) fn read(&mut self, now: Monotonic, routes: &RouteTable, entries: &[SystemicFailure]) {
         self.unwritten.retain(|_, carried| !*carried);
         let requested: Vec<String> =
             live(entries, REQUEST, REQUEST_LIFE).map(|(route, _)| route.into()).collect();
@@ -113,8 +113,8 @@ impl Handover {
     }
 }
 
-fn entry(kind: &str, route: &str, life: Duration) -> TroubleNote {
-    TroubleNote::Failed {
+fn entry(kind: &str, route: &str, life: Duration) -> SystemicFailureNote {
+    SystemicFailureNote::Failed {
         scope: scope(&format!("{HANDOVER_MARK}{kind}{route}")),
         ago: Duration::ZERO,
         reason: "not a failure: relays with different routes agree on which of them publishes".into(),
@@ -125,10 +125,10 @@ fn entry(kind: &str, route: &str, life: Duration) -> TroubleNote {
 /// The unexpired entries of one kind, by route. An entry with more than its `life` left was written before the database's clock was
 /// set back, and does not count.
 fn live<'e>(
-    entries: &'e [Trouble],
+    entries: &'e [SystemicFailure],
     kind: &'static str,
     life: Duration,
-) -> impl Iterator<Item = (&'e str, &'e Trouble)> {
+) -> impl Iterator<Item = (&'e str, &'e SystemicFailure)> {
     entries.iter().filter_map(move |entry| {
         let route = entry.scope.strip_prefix(HANDOVER_MARK)?.strip_prefix(kind)?;
         entry.paused.filter(|left| !left.is_zero() && *left <= life).map(|_| (route, entry))
@@ -157,7 +157,7 @@ impl<D: Draw> Relay<D> {
 
     /// This relay's requests and offers. Others stop for an offer, so a relay with any fault makes none: its new config may be the
     /// broken one.
-    pub(super) fn handover_entries(&mut self, now: Monotonic) -> Vec<TroubleNote> {
+    pub(super) fn handover_entries(&mut self, now: Monotonic) -> Vec<SystemicFailureNote> {
         let healthy = self.outlets.values().all(|outlet| outlet.circuit.admission(now) == Admission::Full)
             && !self.claim_backoff.failing()
             && !self.settle_backoff.failing()

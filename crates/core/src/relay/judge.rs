@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::event::Event;
 use crate::lease::{Pending, PublishId};
-use crate::outcome::{Doubt, Outcome};
+use crate::outcome::{Outcome, UnknownReason};
 use crate::ports::Lane;
 use crate::retry::{RetryPolicy, UnroutablePolicy};
 use crate::route::DestinationName;
@@ -133,7 +133,7 @@ impl<D: Draw> Relay<D> {
         self.push_settlement(now, flight.pending.settle(to));
     }
 
-    fn unknown(&mut self, now: Monotonic, flight: Flight, name: &DestinationName, doubt: &Doubt) {
+    fn unknown(&mut self, now: Monotonic, flight: Flight, name: &DestinationName, doubt: &UnknownReason) {
         self.totals.unknown += 1;
         let why = format!("unknown: {doubt}");
         let circuit = &self.outlet(name).circuit;
@@ -141,7 +141,7 @@ impl<D: Draw> Relay<D> {
         let unavailable = circuit.is_unavailable();
         let alone = !flight.company && flight.healthy_start;
         let counts = match doubt {
-            Doubt::ChannelClosed(reason)
+            UnknownReason::ChannelClosed(reason)
                 if flight.lane == Lane::Window
                     && self.phase == Phase::Running
                     && stands(Safeguard::ChannelDeathBlamesNobody) =>
@@ -149,38 +149,42 @@ impl<D: Draw> Relay<D> {
                 return self.quarantine(now, flight, name, reason);
             }
             // The channel was this message's own: nobody else can be blamed.
-            Doubt::ChannelClosed(_) => {
+            UnknownReason::ChannelClosed(_) => {
                 flight.lane == Lane::Quarantine || !stands(Safeguard::ChannelDeathBlamesNobody)
             }
             // A broker that blocks its publishers answers nobody, and says so only after the first publish. One that stores
             // without being safe does so with every message.
-            Doubt::ConfirmTimedOut | Doubt::Inconclusive(_) => {
+            UnknownReason::ConfirmTimedOut | UnknownReason::Inconclusive(_) => {
                 ((answered || alone) && !unavailable) || !stands(Safeguard::OutageIsNoFault)
             }
             // A lost connection takes everybody along; only a lone row can have caused it.
-            Doubt::ConnectionLost(_) => alone,
-            Doubt::Abandoned | Doubt::Answered { .. } => false,
+            UnknownReason::ConnectionLost(_) => alone,
+            UnknownReason::Abandoned | UnknownReason::Answered { .. } => false,
         };
         match doubt {
-            Doubt::ConfirmTimedOut | Doubt::Inconclusive(_) | Doubt::ConnectionLost(_) => {
+            UnknownReason::ConfirmTimedOut
+            | UnknownReason::Inconclusive(_)
+            | UnknownReason::ConnectionLost(_) => {
                 self.failed(now, name, None, &why);
             }
-            Doubt::Answered { retry_after, .. } => self.failed(now, name, *retry_after, &why),
+            UnknownReason::Answered { retry_after, .. } => self.failed(now, name, *retry_after, &why),
             // Neither says anything about the destination: a closed channel speaks about its messages.
-            Doubt::ChannelClosed(_) | Doubt::Abandoned => self.outlet(name).circuit.probe_withdrawn(now),
+            UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {
+                self.outlet(name).circuit.probe_withdrawn(now);
+            }
         }
         let to = if counts {
             self.blame(now, &flight, why, Sentence::AfterLastAttempt)
         } else {
             let delay = match doubt {
-                Doubt::Abandoned => Duration::ZERO,
-                Doubt::Answered { retry_after, .. } => {
+                UnknownReason::Abandoned => Duration::ZERO,
+                UnknownReason::Answered { retry_after, .. } => {
                     retry_after.map_or_else(|| self.refused_delay(&flight.pending, name), granted)
                 }
-                Doubt::ChannelClosed(_)
-                | Doubt::ConfirmTimedOut
-                | Doubt::Inconclusive(_)
-                | Doubt::ConnectionLost(_) => self.backoff(&flight.pending, name),
+                UnknownReason::ChannelClosed(_)
+                | UnknownReason::ConfirmTimedOut
+                | UnknownReason::Inconclusive(_)
+                | UnknownReason::ConnectionLost(_) => self.backoff(&flight.pending, name),
             };
             Transition::Release { delay, why }
         };

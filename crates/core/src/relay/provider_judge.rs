@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::effect::Ending;
-use crate::outcome::{Doubt, Outcome, is_answer};
+use crate::outcome::{Outcome, UnknownReason, is_answer};
 use crate::retry::UnroutablePolicy;
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, stands};
@@ -65,16 +65,16 @@ impl Failure {
                 (reason.clone(), if is_answer(reason) { Kind::Refused } else { Kind::Unsent }, *retry_after)
             }
             Outcome::Unroutable { text, .. } => (format!("unroutable: {text}"), Kind::Unroutable, None),
-            Outcome::Unknown(Doubt::Inconclusive(answer)) => {
+            Outcome::Unknown(UnknownReason::Inconclusive(answer)) => {
                 (format!("unknown: {answer}"), Kind::Unknown, None)
             }
-            Outcome::Unknown(doubt @ Doubt::Answered { retry_after, .. }) => {
+            Outcome::Unknown(doubt @ UnknownReason::Answered { retry_after, .. }) => {
                 (format!("unknown: {doubt}"), Kind::Unknown, *retry_after)
             }
-            Outcome::Unknown(Doubt::ConfirmTimedOut) => {
+            Outcome::Unknown(UnknownReason::ConfirmTimedOut) => {
                 ("unknown: the provider did not answer before the deadline".into(), Kind::Unknown, None)
             }
-            Outcome::Unknown(doubt @ Doubt::ConnectionLost(_)) => {
+            Outcome::Unknown(doubt @ UnknownReason::ConnectionLost(_)) => {
                 (format!("unknown: {doubt}"), Kind::Unknown, None)
             }
             Outcome::Doubtful { reason, again: again @ Some(_) } if is_answer(reason) => {
@@ -87,7 +87,7 @@ impl Failure {
             | Outcome::Rejected { .. }
             | Outcome::Declined { .. }
             | Outcome::Doubtful { .. }
-            | Outcome::Unknown(Doubt::ChannelClosed(_) | Doubt::Abandoned) => return None,
+            | Outcome::Unknown(UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned) => return None,
         };
         Some(Self { why, kind, retry_after })
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use crate::event::{Event, EventId};
 use crate::safeguard::{Safeguard, stands};
+use crate::systemic::SystemicFailure;
 use crate::time::Monotonic;
-use crate::trouble::Trouble;
 
 use super::outlet::Flight;
 
@@ -189,7 +189,12 @@ impl Way {
 
     /// What all relays know at `now`, counted from `asked_at`, when this one began to ask; `None` when they know of no trouble.
     /// True when that ends a pause.
-    pub(super) fn hear(&mut self, now: Monotonic, asked_at: Monotonic, trouble: Option<&Trouble>) -> bool {
+    pub(super) fn hear(
+        &mut self,
+        now: Monotonic,
+        asked_at: Monotonic,
+        trouble: Option<&SystemicFailure>,
+    ) -> bool {
         let succeeded = trouble.and_then(|trouble| trouble.succeeded).map(|ago| asked_at.minus(ago));
         self.elsewhere = self.elsewhere.max(succeeded);
         self.alike.retain(|_, tried| Some(*tried) > self.elsewhere);

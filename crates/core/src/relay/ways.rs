@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::event::Event;
 use crate::ports::StoreError;
 use crate::route::{DestinationName, RouteTable};
+use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
 use crate::time::Monotonic;
-use crate::trouble::{Trouble, TroubleNote, scope};
 
 use super::outlet::Flight;
 use super::way::{Blame, Passage, Way};
@@ -25,9 +25,9 @@ const ASK_EVERY: (Duration, Duration, Duration) =
 pub(super) struct Ways {
     known: BTreeMap<DestinationName, BTreeMap<String, Way>>,
     /// What all relays know, by scope, as far as this one has heard; counted from the moment when it began to ask.
-    heard: (Monotonic, BTreeMap<String, Trouble>),
+    heard: (Monotonic, BTreeMap<String, SystemicFailure>),
     /// What the others are to hear, by scope, and since when.
-    notes: BTreeMap<String, (Monotonic, TroubleNote)>,
+    notes: BTreeMap<String, (Monotonic, SystemicFailureNote)>,
     /// When the question began that has no answer yet.
     asked_at: Option<Monotonic>,
     due: Monotonic,
@@ -39,7 +39,7 @@ pub(super) struct Ways {
 
 /// True also when a success came right behind the first failure. A relay dates it back by the time that its question took, so
 /// to the one that waits for a success it may have come before.
-fn may_seem_open(trouble: &Trouble) -> bool {
+fn may_seem_open(trouble: &SystemicFailure) -> bool {
     const CLOSE: Duration = Duration::from_millis(100);
     trouble.succeeded.is_none_or(|ago| ago + CLOSE > trouble.since)
 }
@@ -96,7 +96,7 @@ impl Ways {
         }
         let scope = way.scope.clone();
         let ago = Duration::ZERO;
-        self.tell(now, TroubleNote::Succeeded { scope: scope.clone(), ago });
+        self.tell(now, SystemicFailureNote::Succeeded { scope: scope.clone(), ago });
         Some(scope)
     }
 
@@ -125,7 +125,7 @@ impl Ways {
         self.pausing |= pause.is_some();
         // What succeeds elsewhere counts for an event that waits to be judged.
         if pause.is_some() || (last && blame == Blame::Nobody) {
-            self.tell(now, TroubleNote::Failed { scope, ago, reason: why.into(), pause });
+            self.tell(now, SystemicFailureNote::Failed { scope, ago, reason: why.into(), pause });
         }
         (blame, news)
     }
@@ -151,7 +151,7 @@ impl Ways {
                 return way.passage(now, &event.id, patience) == Passage::Free;
             }
             let scope = way.scope.clone();
-            self.tell(now, TroubleNote::Probe { scope, lease: patience });
+            self.tell(now, SystemicFailureNote::Probe { scope, lease: patience });
         }
         passage == Passage::Free
     }
@@ -166,7 +166,7 @@ impl Ways {
         self.way(routes, destination, event).pause.as_ref().map_or("", |pause| &pause.why)
     }
 
-    fn tell(&mut self, now: Monotonic, note: TroubleNote) {
+    fn tell(&mut self, now: Monotonic, note: SystemicFailureNote) {
         self.notes.insert(note.scope().to_owned(), (now, note));
         self.ask_by(now.plus(LINGER));
     }
@@ -184,7 +184,7 @@ impl Ways {
     }
 
     /// What the others are to hear now, if it is time to ask them.
-    pub(super) fn ask(&mut self, now: Monotonic) -> Option<Vec<TroubleNote>> {
+    pub(super) fn ask(&mut self, now: Monotonic) -> Option<Vec<SystemicFailureNote>> {
         self.ask_at().filter(|due| now >= *due)?;
         self.asked_at = Some(now);
         let (asked_at, heard) = &self.heard;
@@ -194,7 +194,7 @@ impl Ways {
                 && success >= asked_at.minus(trouble.since)
             {
                 let ago = now.since(success);
-                let told = TroubleNote::Succeeded { scope: way.scope.clone(), ago };
+                let told = SystemicFailureNote::Succeeded { scope: way.scope.clone(), ago };
                 self.notes.entry(way.scope.clone()).or_insert((now, told));
             }
         }
@@ -203,9 +203,9 @@ impl Ways {
     }
 
     /// The others' answer. Gives the names of ways whose pause is over.
-    pub(super) fn hear(&mut self, now: Monotonic, troubles: Vec<Trouble>) -> Vec<String> {
+    pub(super) fn hear(&mut self, now: Monotonic, troubles: Vec<SystemicFailure>) -> Vec<String> {
         let asked_at = self.asked_at.take().unwrap_or(now);
-        let open = troubles.iter().any(Trouble::is_open);
+        let open = troubles.iter().any(SystemicFailure::is_open);
         self.alone = false;
         self.heard = (asked_at, troubles.into_iter().map(|one| (one.scope.clone(), one)).collect());
         let mut over = Vec::new();
@@ -224,7 +224,7 @@ impl Ways {
     pub(super) fn hear_nothing(&mut self, now: Monotonic, error: &StoreError) {
         self.asked_at = None;
         self.alone = true;
-        self.notes.retain(|_, (_, note)| !matches!(note, TroubleNote::Probe { .. }));
+        self.notes.retain(|_, (_, note)| !matches!(note, SystemicFailureNote::Probe { .. }));
         for way in self.known.values_mut().flat_map(BTreeMap::values_mut) {
             if let Some(pause) = &mut way.pause {
                 pause.asked = false;

@@ -3,7 +3,7 @@
 use crate::ports::StoreError;
 use crate::transaction::half::Question;
 use crate::transaction::marker::{Fence, Look, Marker, MarkerStore};
-use crate::transaction::{Commit, Doubt, Rollback, Spans, Verdict};
+use crate::transaction::{Commit, Rollback, Spans, UnknownReason, Verdict};
 
 /// Answers a check-back from the markers. It has no side effect but the rollback marker, so the same question may be asked
 /// any number of times, by several brokers' threads at once.
@@ -12,7 +12,7 @@ use crate::transaction::{Commit, Doubt, Rollback, Spans, Verdict};
 /// every error, is `Unknown`: never a guess.
 pub async fn check<S: MarkerStore>(store: &S, question: &Question, spans: &Spans) -> Verdict {
     if question.store.as_deref() != Some(store.name().as_str()) {
-        return Verdict::Unknown(Doubt::Foreign);
+        return Verdict::Unknown(UnknownReason::Foreign);
     }
     let Look { marker, now_micros } = match store.look(&question.key).await {
         Ok(look) => look,
@@ -28,7 +28,7 @@ pub async fn check<S: MarkerStore>(store: &S, question: &Question, spans: &Spans
         Ok(Fence::Inserted) => Verdict::Rollback(Rollback(())),
         Ok(Fence::Taken) => match store.look(&question.key).await {
             Ok(Look { marker: Some(marker), .. }) => decided(marker),
-            Ok(Look { marker: None, .. }) => Verdict::Unknown(Doubt::Contested),
+            Ok(Look { marker: None, .. }) => Verdict::Unknown(UnknownReason::Contested),
             Err(error) => unknown(error),
         },
         Err(error) => unknown(error),
@@ -43,20 +43,20 @@ fn decided(marker: Marker) -> Verdict {
 }
 
 fn unknown(error: StoreError) -> Verdict {
-    Verdict::Unknown(Doubt::Store(error))
+    Verdict::Unknown(UnknownReason::Store(error))
 }
 
 /// Why a transaction without a marker must not be fenced.
-fn doubt(question: &Question, now_micros: i64, spans: &Spans) -> Option<Doubt> {
-    let Some(begun) = question.begun_at_micros else { return Some(Doubt::Undated) };
+fn doubt(question: &Question, now_micros: i64, spans: &Spans) -> Option<UnknownReason> {
+    let Some(begun) = question.begun_at_micros else { return Some(UnknownReason::Undated) };
     let age = i128::from(now_micros) - i128::from(begun);
     let span = |span: std::time::Duration| i128::try_from(span.as_micros()).unwrap_or(i128::MAX);
     if age < span(spans.longest()) {
         // Also when it seems to begin in the future: the store's clock went back.
-        Some(Doubt::Young)
+        Some(UnknownReason::Young)
     } else if age >= span(spans.horizon()) {
         // Its marker may have been there and be forgotten.
-        Some(Doubt::Forgotten)
+        Some(UnknownReason::Forgotten)
     } else {
         None
     }

@@ -2,7 +2,7 @@
 
 use consign_core::event::{Event, EventId, InvalidEvent, NewEvent};
 use consign_core::finding::{Finding, Severity};
-use consign_core::outcome::Doubt;
+use consign_core::outcome::UnknownReason;
 use consign_core::route::DestinationName;
 
 use crate::harness::event;
@@ -56,11 +56,11 @@ fn a_new_event_keeps_the_id_that_was_chosen() {
 fn a_doubt_says_what_is_not_known() {
     let why = || "reset by peer".to_owned();
     for (doubt, text) in [
-        (Doubt::ConfirmTimedOut, "no confirm before the publish deadline"),
-        (Doubt::ConnectionLost(why()), "connection lost: reset by peer"),
-        (Doubt::ChannelClosed(why()), "channel closed: reset by peer"),
-        (Doubt::Inconclusive(why()), "the answer proves nothing: reset by peer"),
-        (Doubt::Abandoned, "abandoned while waiting for the outcome"),
+        (UnknownReason::ConfirmTimedOut, "no confirm before the publish deadline"),
+        (UnknownReason::ConnectionLost(why()), "connection lost: reset by peer"),
+        (UnknownReason::ChannelClosed(why()), "channel closed: reset by peer"),
+        (UnknownReason::Inconclusive(why()), "the answer proves nothing: reset by peer"),
+        (UnknownReason::Abandoned, "abandoned while waiting for the outcome"),
     ] {
         assert_eq!(doubt.to_string(), text);
     }

@@ -10,13 +10,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::lease::{Claim, ClaimRequest, Publish, PublishId};
-use consign_core::outcome::{ChannelId, DeliveryTag, Doubt, Outcome, Proof};
+use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 use consign_core::ports::{Claimed, Lane, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings, Report};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::Monotonic;
-use consign_core::trouble::{Trouble, TroubleNote};
 
 use crate::draw::Seeded;
 
@@ -119,15 +119,15 @@ pub fn refused() -> Outcome {
 }
 
 pub fn timed_out() -> Outcome {
-    Outcome::Unknown(Doubt::ConfirmTimedOut)
+    Outcome::Unknown(UnknownReason::ConfirmTimedOut)
 }
 
 pub fn channel_closed() -> Outcome {
-    Outcome::Unknown(Doubt::ChannelClosed("406 precondition failed".into()))
+    Outcome::Unknown(UnknownReason::ChannelClosed("406 precondition failed".into()))
 }
 
 pub fn connection_lost() -> Outcome {
-    Outcome::Unknown(Doubt::ConnectionLost("reset by peer".into()))
+    Outcome::Unknown(UnknownReason::ConnectionLost("reset by peer".into()))
 }
 
 pub fn seconds(seconds: u64) -> Duration {
@@ -163,7 +163,7 @@ pub struct Harness {
     /// Sweeps asked for and not answered.
     pub sweeps: VecDeque<SweepRequest>,
     /// Notes about trouble on their way to the other relays, which do not answer by themselves.
-    pub shares: VecDeque<Vec<TroubleNote>>,
+    pub shares: VecDeque<Vec<SystemicFailureNote>>,
     pub reports: Vec<Report>,
     pub stops: usize,
 }
@@ -207,7 +207,7 @@ impl Harness {
     }
 
     /// Answers the open question about trouble, waiting for it if it comes later; gives what the relay told.
-    pub fn heard(&mut self, troubles: Vec<Trouble>) -> Vec<TroubleNote> {
+    pub fn heard(&mut self, troubles: Vec<SystemicFailure>) -> Vec<SystemicFailureNote> {
         while self.shares.is_empty() {
             self.pass_to_timer();
         }

@@ -13,7 +13,7 @@ use consign_core::transaction::local::{MarkError, Prepared};
 use consign_core::transaction::marker::{Evidence, Marker, Pause, Unconfirmed};
 use consign_core::transaction::message::{TransactionKey, TransactionMessage};
 use consign_core::transaction::repair::{Repaired, look, repair};
-use consign_core::transaction::{Doubt, End, InvalidSpans, Spans, Verdict};
+use consign_core::transaction::{End, InvalidSpans, Spans, UnknownReason, Verdict};
 
 use crate::inbox::memory::run;
 use memory::{Broker, Fault, Markers};
@@ -63,7 +63,9 @@ fn a_committed_marker_is_answered_with_commit_and_a_rollback_marker_with_rollbac
 #[test]
 fn an_absent_marker_is_unknown_while_the_transaction_may_run_and_is_fenced_afterwards() {
     let question = question(100);
-    for (seconds, doubt) in [(0, Doubt::Young), (100, Doubt::Young), (159, Doubt::Young)] {
+    for (seconds, doubt) in
+        [(0, UnknownReason::Young), (100, UnknownReason::Young), (159, UnknownReason::Young)]
+    {
         let store = store_at(seconds);
         assert_eq!(answer(&store, &question), Verdict::Unknown(doubt), "at {seconds}");
         assert_eq!(store.marker(&question.key), None, "at {seconds}");
@@ -89,7 +91,7 @@ fn a_transaction_older_than_the_horizon_is_never_fenced() {
     let horizon = i64::try_from(spans().horizon().as_secs()).unwrap();
 
     let store = store_at(horizon);
-    assert_eq!(answer(&store, &question), Verdict::Unknown(Doubt::Forgotten));
+    assert_eq!(answer(&store, &question), Verdict::Unknown(UnknownReason::Forgotten));
     assert_eq!(store.marker(&question.key), None);
 
     assert!(matches!(answer(&store_at(horizon - 1), &question), Verdict::Rollback(_)));
@@ -113,7 +115,7 @@ fn a_fence_that_finds_the_key_taken_answers_what_is_there() {
     }
     let store = store_at(60);
     store.fences.lock().unwrap().push_back(Fault::Vanishes);
-    assert_eq!(answer(&store, &question), Verdict::Unknown(Doubt::Contested));
+    assert_eq!(answer(&store, &question), Verdict::Unknown(UnknownReason::Contested));
 }
 
 /// `ForeignIsUnknown` of the model; apache/rocketmq#9791.
@@ -126,7 +128,7 @@ fn a_message_of_another_marker_store_is_unknown_whatever_is_in_this_one() {
             if let Some(marker) = marker {
                 store.put(&question.key, marker);
             }
-            assert_eq!(answer(&store, &question), Verdict::Unknown(Doubt::Foreign));
+            assert_eq!(answer(&store, &question), Verdict::Unknown(UnknownReason::Foreign));
             assert_eq!((store.marker(&question.key), *store.fence_calls.lock().unwrap()), (marker, 0));
         }
     }
@@ -137,7 +139,7 @@ fn a_message_without_a_date_is_answered_from_a_marker_alone() {
     let question = Question { begun_at_micros: None, ..question(0) };
     let store = store_at(3600);
 
-    assert_eq!(answer(&store, &question), Verdict::Unknown(Doubt::Undated));
+    assert_eq!(answer(&store, &question), Verdict::Unknown(UnknownReason::Undated));
     store.put(&question.key, Marker::Committed);
     assert!(matches!(answer(&store, &question), Verdict::Commit(_)));
 }
@@ -154,7 +156,7 @@ fn an_error_of_the_store_is_unknown_at_every_step() {
         StoreError::Data("no".into()),
         StoreError::Mismatch("no".into()),
     ] {
-        let unknown = Verdict::Unknown(Doubt::Store(error.clone()));
+        let unknown = Verdict::Unknown(UnknownReason::Store(error.clone()));
 
         let looking = store_at(60);
         looking.looks.lock().unwrap().push_back(Some(error.clone()));
@@ -235,12 +237,12 @@ fn spans_are_kept_as_they_were_given() {
 #[test]
 fn every_doubt_says_why_nothing_is_answered() {
     for (doubt, text) in [
-        (Doubt::Foreign, "the message belongs to another marker store"),
-        (Doubt::Undated, "the message does not say when its transaction began"),
-        (Doubt::Young, "the local transaction may still be running"),
-        (Doubt::Forgotten, "the transaction is older than what markers are kept for"),
-        (Doubt::Contested, "the marker's key is taken by nothing that is committed"),
-        (Doubt::Store(unavailable()), "the store is unavailable: down"),
+        (UnknownReason::Foreign, "the message belongs to another marker store"),
+        (UnknownReason::Undated, "the message does not say when its transaction began"),
+        (UnknownReason::Young, "the local transaction may still be running"),
+        (UnknownReason::Forgotten, "the transaction is older than what markers are kept for"),
+        (UnknownReason::Contested, "the marker's key is taken by nothing that is committed"),
+        (UnknownReason::Store(unavailable()), "the store is unavailable: down"),
     ] {
         assert_eq!(doubt.to_string(), text);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use consign_core::effect::{Departure, Doubts, Ending, Fingerprint, IdConflict, Past};
+use consign_core::effect::{Departure, Ending, Fingerprint, IdConflict, InDoubtLog, Past};
 use consign_core::ports::StoreError;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
@@ -26,17 +26,17 @@ type Waiting = (Call, oneshot::Sender<Result<Departed, StoreError>>);
 
 /// The doubts about the effects of one outbox. Cloning it shares everything.
 #[derive(Clone, Debug)]
-pub struct EffectDoubts {
+pub struct InDoubtTable {
     outbox: Outbox,
     departures: mpsc::Sender<Waiting>,
 }
 
 impl<D: Backend> Outbox<D> {
     /// Where attempts keep their doubts. Needs a tokio runtime.
-    pub fn doubts(&self) -> EffectDoubts {
+    pub fn doubts(&self) -> InDoubtTable {
         let (departures, waiting) = mpsc::channel(TOGETHER_MAX);
         tokio::spawn(write(self.erased(), waiting));
-        EffectDoubts { outbox: self.erased(), departures }
+        InDoubtTable { outbox: self.erased(), departures }
     }
 }
 
@@ -68,7 +68,7 @@ async fn commit(outbox: &Outbox, calls: Arc<[Call]>) -> Result<Vec<Departed>, St
     outbox.noting(unit.await)
 }
 
-impl EffectDoubts {
+impl InDoubtTable {
     /// Keeps an answer that no settle will bring.
     pub async fn hear(&self, ending: Arc<Ending>) -> Result<(), StoreError> {
         let prepared = self.outbox.prepared().await?;
@@ -99,7 +99,7 @@ impl EffectDoubts {
     }
 }
 
-impl Doubts for EffectDoubts {
+impl InDoubtLog for InDoubtTable {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
         self.enqueue(copy, None)
             .await?

@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 
 use super::follow_up::Detail;
 use super::tables::{Known, Table, Tables};
-use super::{DoubtRecord, EffectRecords, ResultRecord, ending};
+use super::{EffectRecords, InDoubtRecord, ResultRecord, ending};
 use crate::audit;
 use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
@@ -35,7 +35,7 @@ pub struct OpenEffects {
     /// How many were done twice, and nobody has dealt with that.
     pub doubled: u64,
     /// The oldest of the doubtful.
-    pub doubts: Vec<DoubtRecord>,
+    pub doubts: Vec<InDoubtRecord>,
     /// The newest of those done twice.
     pub doubles: Vec<ResultRecord>,
 }
@@ -103,7 +103,7 @@ impl<D: Backend> Outbox<D> {
         let mut open = OpenEffects { doubtful, doubled, ..OpenEffects::default() };
         if limit > 0 {
             let doubts = listed(DOUBT_SELECT).bind(outbox).bind(destination).bind(ago()).bind(limit);
-            open.doubts = self.store().list(doubts, DoubtRecord::read).await?;
+            open.doubts = self.store().list(doubts, InDoubtRecord::read).await?;
             let doubles = listed(RESULT_SELECT).bind(outbox).bind(true).bind(destination).bind(limit);
             open.doubles = self.store().list(doubles, ResultRecord::read).await?;
         }

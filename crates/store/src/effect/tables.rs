@@ -11,7 +11,7 @@ use consign_core::effect::{Fingerprint, IdConflict, Verdict};
 use consign_core::route::DestinationName;
 use uuid::Uuid;
 
-use super::{DoubtRecord, EffectRecords, ResultRecord, lists};
+use super::{EffectRecords, InDoubtRecord, ResultRecord, lists};
 use crate::dialect::Dialect;
 use crate::introspection::look::own_columns;
 use crate::mapping::{Identifier, Names, OutboxMapping};
@@ -218,7 +218,7 @@ impl<'p> Tables<'p> {
         if origin.outbox != self.outbox {
             known.others.entry(id).or_default().push(origin);
         } else if table == Table::Doubts {
-            known.records.doubts.insert(id.clone(), DoubtRecord::read(row)?);
+            known.records.doubts.insert(id.clone(), InDoubtRecord::read(row)?);
             known.doubts.insert(id, origin);
         } else {
             known.records.results.insert(id.clone(), ResultRecord::read(row)?);

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use consign_core::ports::{OutboxStore, StoreError};
-use consign_core::trouble::Trouble;
+use consign_core::systemic::SystemicFailure;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
@@ -127,7 +127,7 @@ impl<D: Backend> Outbox<D> {
             Err(StoreError::Schema(_)) => return Ok(Vec::new()),
             Err(error) => return Err(error),
         };
-        let open: Vec<Trouble> = known.into_iter().filter(Trouble::is_open).collect();
+        let open: Vec<SystemicFailure> = known.into_iter().filter(SystemicFailure::is_open).collect();
         let types = if open.is_empty() { Some(Vec::new()) } else { counter.types(waiting).await? };
         let stuck = open.into_iter().map(|trouble| Stuck {
             waiting: types.as_ref().map(|types| waiting_for(&trouble.scope, types)),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::effect::{Answer, Departure, Doubts, Ending, LearntBy, Past, Verdict};
+use consign_core::effect::{Answer, Departure, Ending, InDoubtLog, LearntBy, Past, Verdict};
 use consign_core::event::EventId;
 use consign_core::lease::{ClaimRequest, PublishLimits};
 use consign_core::outcome::Proof;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consign_core::ports::{OutboxStore, StoreError};
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use tokio::task::JoinSet;
 
 use super::StoreFixture;
@@ -14,16 +14,21 @@ const WAY: &str = "rabbit OrderPaid";
 const RELAYS: usize = 8;
 const PATIENCE: Duration = Duration::from_mins(1);
 
-fn failed(pause: Option<Duration>) -> TroubleNote {
-    TroubleNote::Failed { scope: WAY.into(), ago: Duration::ZERO, reason: "312 NO_ROUTE".into(), pause }
+fn failed(pause: Option<Duration>) -> SystemicFailureNote {
+    SystemicFailureNote::Failed {
+        scope: WAY.into(),
+        ago: Duration::ZERO,
+        reason: "312 NO_ROUTE".into(),
+        pause,
+    }
 }
 
-fn succeeded(ago: Duration) -> TroubleNote {
-    TroubleNote::Succeeded { scope: WAY.into(), ago }
+fn succeeded(ago: Duration) -> SystemicFailureNote {
+    SystemicFailureNote::Succeeded { scope: WAY.into(), ago }
 }
 
 /// Tells; a contended store is told again.
-async fn tell<S: OutboxStore>(store: &S, notes: &[TroubleNote]) -> Vec<Trouble> {
+async fn tell<S: OutboxStore>(store: &S, notes: &[SystemicFailureNote]) -> Vec<SystemicFailure> {
     loop {
         match store.share_trouble(notes).await {
             Err(StoreError::Contended(_)) => {}
@@ -32,7 +37,7 @@ async fn tell<S: OutboxStore>(store: &S, notes: &[TroubleNote]) -> Vec<Trouble> 
     }
 }
 
-async fn only<S: OutboxStore>(store: &S, notes: &[TroubleNote]) -> Trouble {
+async fn only<S: OutboxStore>(store: &S, notes: &[SystemicFailureNote]) -> SystemicFailure {
     let mut known = tell(store, notes).await;
     assert_eq!(known.len(), 1, "{known:?}");
     known.remove(0)
@@ -55,7 +60,7 @@ pub async fn what_one_relay_says_the_others_hear<F: StoreFixture>(kind: F::Kind)
 
 pub async fn one_relay_at_a_time_tries_whether_a_pause_is_over<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let probe = [TroubleNote::Probe { scope: WAY.into(), lease: LONG }];
+    let probe = [SystemicFailureNote::Probe { scope: WAY.into(), lease: LONG }];
     let store = fixture.store();
     tell(&store, &[failed(Some(LONG))]).await;
     assert!(!only(&store, &probe).await.probe, "the pause is not over");
@@ -116,7 +121,12 @@ pub async fn news_of_a_pause_that_is_over_begins_none<F: StoreFixture>(kind: F::
     tell(&store, &[failed(Some(LONG))]).await;
     tell(&store, &[succeeded(Duration::ZERO)]).await;
 
-    let late = TroubleNote::Failed { scope: WAY.into(), ago: LONG, reason: "late".into(), pause: Some(LONG) };
+    let late = SystemicFailureNote::Failed {
+        scope: WAY.into(),
+        ago: LONG,
+        reason: "late".into(),
+        pause: Some(LONG),
+    };
     let heard = only(&store, &[late]).await;
 
     assert_eq!(heard.paused, None, "{heard:?}");

@@ -11,7 +11,7 @@ use consign_core::lease::{ClaimRequest, Publish};
 use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::{Claimed, Destination, Lane, OutboxStore, Readiness, Source, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
 use crate::life::{Life, Paid};
 use crate::mailbox;
@@ -120,7 +120,7 @@ impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
         self.inner.sweep(request).await
     }
 
-    async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
         self.inner.share_trouble(notes).await
     }
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::Monotonic;
-use consign_core::trouble::{Trouble, TroubleNote};
 
 use super::SimStore;
 
@@ -26,8 +26,8 @@ impl SimStore {
         &mut self,
         now: Monotonic,
         asked_at: Monotonic,
-        notes: &[TroubleNote],
-    ) -> Vec<Trouble> {
+        notes: &[SystemicFailureNote],
+    ) -> Vec<SystemicFailure> {
         let (now, late) = (self.clock(now), now.since(asked_at));
         self.trouble.retain(|_, known| now.since(known.failed_at) < MEMORY);
         let mut probes = Vec::new();
@@ -36,7 +36,7 @@ impl SimStore {
                 probes.push(note.scope());
             }
         }
-        let trouble = |(scope, known): (&String, &Known)| Trouble {
+        let trouble = |(scope, known): (&String, &Known)| SystemicFailure {
             scope: scope.clone(),
             since: now.since(known.began_at),
             paused: known.paused_until.map(|until| until.since(now)),
@@ -48,16 +48,16 @@ impl SimStore {
     }
 
     /// True for a wish to probe that is granted.
-    fn write(&mut self, now: Monotonic, late: Duration, note: &TroubleNote) -> bool {
+    fn write(&mut self, now: Monotonic, late: Duration, note: &SystemicFailureNote) -> bool {
         let known = self.trouble.get_mut(note.scope());
         match (note, known) {
-            (TroubleNote::Failed { scope, ago, reason, pause }, None) => {
+            (SystemicFailureNote::Failed { scope, ago, reason, pause }, None) => {
                 let paused_until = pause.map(|pause| now.plus(pause));
                 let (began_at, failed_at, succeeded_at) = (now.minus(*ago + late), now, None);
                 let known = Known { reason: reason.clone(), began_at, failed_at, paused_until, succeeded_at };
                 self.trouble.insert(scope.clone(), known);
             }
-            (TroubleNote::Failed { ago, reason, pause, .. }, Some(known)) => {
+            (SystemicFailureNote::Failed { ago, reason, pause, .. }, Some(known)) => {
                 let began_at = now.minus(*ago + late);
                 let over = known.succeeded_at.is_some_and(|at| at >= known.began_at);
                 known.began_at = if over { began_at } else { known.began_at.min(began_at) };
@@ -67,17 +67,17 @@ impl SimStore {
                 let paused_until = pause.filter(|_| !ended).map(|pause| now.plus(pause));
                 known.paused_until = paused_until.or(known.paused_until);
             }
-            (TroubleNote::Succeeded { ago, .. }, Some(known)) => {
+            (SystemicFailureNote::Succeeded { ago, .. }, Some(known)) => {
                 let at = now.minus(*ago + late);
                 known.paused_until = known.paused_until.filter(|_| at < known.began_at);
                 known.succeeded_at = known.succeeded_at.max(Some(at));
             }
-            (TroubleNote::Probe { lease, .. }, Some(known)) => {
+            (SystemicFailureNote::Probe { lease, .. }, Some(known)) => {
                 let due = known.paused_until.is_some_and(|until| until <= now);
                 known.paused_until = if due { Some(now.plus(*lease)) } else { known.paused_until };
                 return due;
             }
-            (TroubleNote::Succeeded { .. } | TroubleNote::Probe { .. }, None) => {}
+            (SystemicFailureNote::Succeeded { .. } | SystemicFailureNote::Probe { .. }, None) => {}
         }
         false
     }

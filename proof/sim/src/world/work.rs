@@ -7,8 +7,8 @@ use consign_core::lease::ClaimRequest;
 use consign_core::ports::StoreError;
 use consign_core::relay::Input;
 use consign_core::settle::{SettleBatch, Settlement, SweepRequest, Transition};
+use consign_core::systemic::SystemicFailureNote;
 use consign_core::time::Monotonic;
-use consign_core::trouble::TroubleNote;
 
 use crate::options::Fault;
 use crate::store::number;
@@ -25,7 +25,7 @@ pub(super) enum Work {
     Settle(SettleBatch, Unclaimed),
     Sweep(SweepRequest),
     /// With the moment from which its notes count.
-    ShareTrouble(Monotonic, Vec<TroubleNote>),
+    ShareTrouble(Monotonic, Vec<SystemicFailureNote>),
 }
 
 impl Work {

@@ -11,8 +11,8 @@ use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::Monotonic;
-use consign_core::trouble::{Trouble, TroubleNote};
 use consign_sim::book::Book;
 use consign_sim::store::{Nature, Row, SimStore, Status};
 
@@ -55,7 +55,7 @@ impl OutboxStore for Shared {
         Ok(store.sweep(book, request))
     }
 
-    async fn share_trouble(&self, notes: &[TroubleNote]) -> Result<Vec<Trouble>, StoreError> {
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
         let Table { store, book } = &mut *self.table();
         book.now = book.now.plus(TICK);
         Ok(store.share_trouble(book.now, book.now, notes))

@@ -30,7 +30,7 @@ fn verdict(options: &Options, status: u16, body: &str) -> Option<Verdict> {
 
 fn reason(options: &Options, status: u16, body: &str) -> String {
     match rules::reply(options, &response(status, &[], body)) {
-        Reply::Open(Outcome::Unknown(Doubt::Inconclusive(reason)))
+        Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(reason)))
         | Reply::Undone(Outcome::Refused { reason, .. } | Outcome::Unroutable { text: reason, .. }) => reason,
         other => panic!("{status} {body}: {other:?}"),
     }

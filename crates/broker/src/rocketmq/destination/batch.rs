@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_failpoint as failpoint;
 use consign_rocketmq::{Message, Producer};
 use tokio::sync::{mpsc, oneshot};
@@ -63,12 +63,14 @@ impl Batches {
             // On its way to the socket, or through it.
             failpoint::pass("publish.before_confirm");
             answered.await.unwrap_or_else(|_| {
-                Outcome::Unknown(Doubt::ConnectionLost("the destination was closed meanwhile".to_owned()))
+                Outcome::Unknown(UnknownReason::ConnectionLost(
+                    "the destination was closed meanwhile".to_owned(),
+                ))
             })
         };
         match timeout_at(deadline, exchange).await {
             Ok(outcome) => outcome,
-            Err(_) if taken.swap(true, Ordering::AcqRel) => Outcome::Unknown(Doubt::ConfirmTimedOut),
+            Err(_) if taken.swap(true, Ordering::AcqRel) => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
             Err(_) => refused("no request was free before the publish deadline"),
         }
     }

@@ -1,6 +1,6 @@
 //! What the answer to a send comes to. Pure.
 
-use consign_core::outcome::{Doubt, Outcome, Proof};
+use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_rocketmq::{CallError, Code, Receipt};
 
 use super::accepted::StoredStatus;
@@ -13,7 +13,7 @@ pub(super) fn outcome(result: Result<Receipt, CallError>, accepted: &[StoredStat
             offset: receipt.offset,
         }),
         Err(CallError::NotSent { reason }) => refused(reason),
-        Err(CallError::Unknown { reason }) => Outcome::Unknown(Doubt::ConnectionLost(reason)),
+        Err(CallError::Unknown { reason }) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
         Err(CallError::Answered { code, message }) => answered(code, &message, accepted),
     }
 }
@@ -24,7 +24,7 @@ fn answered(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
         return if accepted.contains(&status) {
             Outcome::Confirmed(Proof::AcceptedAs { status: status.name() })
         } else {
-            Outcome::Unknown(Doubt::Inconclusive(text))
+            Outcome::Unknown(UnknownReason::Inconclusive(text))
         };
     }
     match code {
@@ -58,7 +58,7 @@ fn answered(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
         | Code::UNSUPPORTED
         | Code::VERSION_UNSUPPORTED => refused(text),
         Code::INTERNAL_SERVER_ERROR => in_words(code, message),
-        _ => Outcome::Unknown(Doubt::Inconclusive(text)),
+        _ => Outcome::Unknown(UnknownReason::Inconclusive(text)),
     }
 }
 
@@ -95,7 +95,7 @@ fn in_words(code: Code, message: &str) -> Outcome {
     } else if says(&THE_BROKER) || says(&NOT_REACHED) {
         refused(format!("{code}: {message}"))
     } else {
-        Outcome::Unknown(Doubt::Inconclusive(format!("{code}: {message}")))
+        Outcome::Unknown(UnknownReason::Inconclusive(format!("{code}: {message}")))
     }
 }
 

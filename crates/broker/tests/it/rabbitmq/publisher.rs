@@ -8,7 +8,7 @@ use consign_amqp::{ConnectOptions, FieldTable, FieldValue};
 use consign_broker::rabbitmq::{DestinationOptions, RabbitMqDestination};
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use consign_core::event::Event;
-use consign_core::outcome::{Doubt, Outcome, Proof};
+use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, Lane, Readiness};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -137,7 +137,7 @@ async fn an_oversized_message_is_isolated_and_its_ninety_nine_neighbours_are_con
         let number: usize = id.parse().unwrap();
         let outcome = match outcome {
             // Refused: the channel was gone before the message's turn came. The relay publishes both again.
-            Outcome::Unknown(Doubt::ChannelClosed(_)) | Outcome::Refused { .. } => {
+            Outcome::Unknown(UnknownReason::ChannelClosed(_)) | Outcome::Refused { .. } => {
                 suspects += 1;
                 fixture.publish(&destination, Lane::Quarantine, event(id, payload(number)), "bound").await
             }
@@ -229,7 +229,9 @@ async fn a_missing_exchange_is_told_in_quarantine_and_hurts_no_other_destination
 
         assert!(outcomes.iter().all(|(_, outcome)| !confirmed(outcome)));
         assert!(
-            outcomes.iter().any(|(_, outcome)| matches!(outcome, Outcome::Unknown(Doubt::ChannelClosed(_)))),
+            outcomes
+                .iter()
+                .any(|(_, outcome)| matches!(outcome, Outcome::Unknown(UnknownReason::ChannelClosed(_)))),
             "{outcomes:?}"
         );
         assert!(matches!(alone, Outcome::Unroutable { code: 404, .. }), "{alone:?}");

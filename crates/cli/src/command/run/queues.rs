@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use consign::adapters::AnySource;
 use consign::clock::ProcessClock;
-use consign::consumer::{SharedQueue, Strays};
+use consign::consumer::{SharedQueue, UnhandledPolicy};
 use consign::shutdown::Shutdown;
 use consign_store::Inbox;
 use tokio::task::JoinSet;
@@ -34,7 +34,7 @@ pub async fn open<'a>(
     for ((source, queue), consumers) in shared {
         let prefetch = consumers.iter().fold(0_u16, |sum, consumer| sum.saturating_add(consumer.prefetch));
         let whole = ConsumerConfig { prefetch, ..consumers[0].clone() };
-        let strays = Strays { name: strays(source, queue), patience: config.inbox.stray_patience };
+        let strays = UnhandledPolicy { name: strays(source, queue), patience: config.inbox.stray_patience };
         let mut queue = SharedQueue::new(broker.source(config, &whole).await?, store.clone(), strays, clock);
         for consumer in consumers {
             let part = queue.part(consumer.consumer.name(), &consumer.events, prefetch);

@@ -9,7 +9,7 @@ use consign_core::ports::Claimed;
 use consign_core::relay::{Input, RelaySettings, Report};
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::settle::Transition;
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
 use crate::harness::{Harness, Row, confirmed, millis, routes, row, rows, seconds};
 
@@ -195,7 +195,7 @@ fn the_others_hear_of_a_pause_and_one_of_all_relays_tries() {
     fail(&mut harness, rows("e", 10, "a"), unroutable);
     let told = harness.heard(vec![trouble(Some(seconds(1)), false)]);
     assert!(
-        matches!(&told[..], [TroubleNote::Failed { scope, pause: Some(_), .. }] if scope == WAY),
+        matches!(&told[..], [SystemicFailureNote::Failed { scope, pause: Some(_), .. }] if scope == WAY),
         "{told:?}"
     );
 
@@ -203,7 +203,7 @@ fn the_others_hear_of_a_pause_and_one_of_all_relays_tries() {
     harness.claimed([row("asks", "a")]);
     harness.settle_all();
     let told = harness.heard(vec![trouble(Some(seconds(20)), false)]);
-    assert!(matches!(&told[..], [TroubleNote::Probe { .. }]), "{told:?}");
+    assert!(matches!(&told[..], [SystemicFailureNote::Probe { .. }]), "{told:?}");
     harness.claimed([row("waits", "a")]);
     assert!(harness.flying().is_empty(), "another relay tries");
     harness.settle_all();
@@ -222,7 +222,7 @@ fn a_relay_that_starts_waits_with_the_others_and_goes_on_with_them() {
     assert!(harness.flying().is_empty());
     harness.settle_all();
 
-    harness.heard(vec![Trouble { succeeded: Some(millis(1)), ..trouble(None, false) }]);
+    harness.heard(vec![SystemicFailure { succeeded: Some(millis(1)), ..trouble(None, false) }]);
     harness.claimed(rows("e", 3, "a"));
     assert_eq!(harness.flights.len(), 3);
 }
@@ -233,10 +233,10 @@ fn what_succeeds_at_another_relay_judges_an_event_too() {
     harness.heard(vec![]);
     harness.publish_one(row("bad", "a"), rejected());
     let told = harness.heard(vec![trouble(None, false)]);
-    assert!(matches!(&told[..], [TroubleNote::Failed { pause: None, .. }]), "{told:?}");
+    assert!(matches!(&told[..], [SystemicFailureNote::Failed { pause: None, .. }]), "{told:?}");
     harness.pass(seconds(10));
 
-    harness.heard(vec![Trouble { succeeded: Some(millis(500)), ..trouble(None, false) }]);
+    harness.heard(vec![SystemicFailure { succeeded: Some(millis(500)), ..trouble(None, false) }]);
     let to = harness.publish_one(row("bad", "a").attempt(2), rejected());
 
     assert!(matches!(to, Transition::Dead { .. }), "{to:?}");
@@ -248,15 +248,22 @@ fn a_relay_tells_of_its_successes_where_others_fail() {
     harness.heard(vec![]);
     harness.others_succeed("a");
 
-    harness.heard(vec![Trouble { since: seconds(6), ..trouble(None, false) }]);
+    harness.heard(vec![SystemicFailure { since: seconds(6), ..trouble(None, false) }]);
     let told = harness.heard(vec![]);
 
-    assert!(matches!(&told[..], [TroubleNote::Succeeded { scope, .. }] if scope == WAY), "{told:?}");
+    assert!(matches!(&told[..], [SystemicFailureNote::Succeeded { scope, .. }] if scope == WAY), "{told:?}");
 }
 
-fn trouble(paused: Option<Duration>, probe: bool) -> Trouble {
+fn trouble(paused: Option<Duration>, probe: bool) -> SystemicFailure {
     let since = Duration::from_secs(5);
-    Trouble { scope: WAY.into(), since, paused, reason: "312 NO_ROUTE".into(), succeeded: None, probe }
+    SystemicFailure {
+        scope: WAY.into(),
+        since,
+        paused,
+        reason: "312 NO_ROUTE".into(),
+        succeeded: None,
+        probe,
+    }
 }
 
 /// As when `headers` is mapped to a column of another kind.
@@ -289,7 +296,7 @@ fn a_way_is_tried_though_only_events_are_left_that_failed_before() {
 
     for _ in 0..10 {
         let told = harness.heard(vec![trouble(Some(Duration::ZERO), false)]);
-        if matches!(told[..], [TroubleNote::Probe { .. }]) {
+        if matches!(told[..], [SystemicFailureNote::Probe { .. }]) {
             return;
         }
         harness.claimed([row("e0", "a").attempt(2)]);
@@ -342,7 +349,7 @@ fn a_way_is_tried_though_its_trouble_is_older_than_the_last_success() {
     harness.others_succeed("a");
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
-    harness.heard(vec![Trouble { since: HOUR, ..trouble(Some(Duration::ZERO), true) }]);
+    harness.heard(vec![SystemicFailure { since: HOUR, ..trouble(Some(Duration::ZERO), true) }]);
     harness.claimed([row("new", "a")]);
 
     assert_eq!(harness.flying(), ["new"]);
@@ -361,7 +368,7 @@ fn news_is_dated_by_when_it_happened_not_by_when_it_is_told() {
     harness.heard(vec![]);
     let told = harness.heard(vec![]);
 
-    assert!(matches!(&told[..], [TroubleNote::Failed { ago, .. }] if *ago >= seconds(5)), "{told:?}");
+    assert!(matches!(&told[..], [SystemicFailureNote::Failed { ago, .. }] if *ago >= seconds(5)), "{told:?}");
 }
 
 /// Found by the simulator: events at fault paused a way on which another relay had sent others in between.
@@ -373,7 +380,7 @@ fn events_that_fail_before_and_after_a_success_elsewhere_do_not_fail_alike() {
     harness.heard(vec![trouble(None, false)]);
     harness.pass(seconds(5));
 
-    harness.heard(vec![Trouble { succeeded: Some(seconds(1)), ..trouble(None, false) }]);
+    harness.heard(vec![SystemicFailure { succeeded: Some(seconds(1)), ..trouble(None, false) }]);
     fail(&mut harness, rows("after", 4, "a"), unroutable);
 
     assert_eq!(paused(&harness), 0);
@@ -392,6 +399,6 @@ fn a_pause_is_dated_by_its_beginning_however_long_it_lasts() {
     harness.publish_one(row("tries", "a"), unroutable());
     let told = harness.heard(vec![]);
 
-    let ago = |note: &TroubleNote| matches!(note, TroubleNote::Failed { ago, .. } if *ago >= seconds(5));
+    let ago = |note: &SystemicFailureNote| matches!(note, SystemicFailureNote::Failed { ago, .. } if *ago >= seconds(5));
     assert!(matches!(&told[..], [note] if ago(note)), "{told:?}");
 }

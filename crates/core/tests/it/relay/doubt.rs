@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::Lane;
 use consign_core::relay::{RelaySettings, Report};
 use consign_core::settle::Transition;
@@ -311,7 +311,7 @@ fn a_probe_whose_channel_dies_is_tried_alone_and_opens_the_breaker_again_when_it
 fn an_abandoned_publish_is_not_held_against_anybody() {
     let mut harness = Harness::with_defaults();
 
-    let to = harness.publish_one(old(row("e", "a")), Outcome::Unknown(Doubt::Abandoned));
+    let to = harness.publish_one(old(row("e", "a")), Outcome::Unknown(UnknownReason::Abandoned));
 
     assert!(!counted(&to));
 }

@@ -1,17 +1,22 @@
 //! Relays with different routes on one outbox.
 
 use consign_core::relay::Input;
-use consign_core::trouble::{Trouble, TroubleNote};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
 use crate::harness::{Harness, millis, row, seconds};
 
 /// An entry that was first written `since` seconds ago and lives for `left` more.
-fn entry(scope: &str, since: u64, left: u64) -> Trouble {
-    Trouble { scope: scope.into(), since: seconds(since), paused: Some(seconds(left)), ..Trouble::default() }
+fn entry(scope: &str, since: u64, left: u64) -> SystemicFailure {
+    SystemicFailure {
+        scope: scope.into(),
+        since: seconds(since),
+        paused: Some(seconds(left)),
+        ..SystemicFailure::default()
+    }
 }
 
-fn scopes(notes: &[TroubleNote]) -> Vec<&str> {
-    notes.iter().map(TroubleNote::scope).collect()
+fn scopes(notes: &[SystemicFailureNote]) -> Vec<&str> {
+    notes.iter().map(SystemicFailureNote::scope).collect()
 }
 
 /// A relay with a route for the event type `a` only, which reaches the shared table.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::relay::{RelaySettings, Report};
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::settle::Transition;
@@ -28,7 +28,7 @@ fn only_confirmed_leads_to_sent() {
         timed_out(),
         connection_lost(),
         channel_closed(),
-        Outcome::Unknown(Doubt::Abandoned),
+        Outcome::Unknown(UnknownReason::Abandoned),
     ];
     for outcome in others {
         let mut harness = Harness::with_defaults();

@@ -1,6 +1,6 @@
 //! What providers need of the engine: limits of their own, and pauses that they ask for.
 
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::relay::Input;
 use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::Transition;
@@ -33,7 +33,10 @@ fn a_request_has_its_whole_deadline_or_does_not_begin() {
 fn a_pause_that_was_asked_for_outlasts_the_answers_to_earlier_requests() {
     let mut harness = limited(0);
 
-    harness.land("e0", Outcome::Unknown(Doubt::Answered { status: 503, retry_after: Some(seconds(3600)) }));
+    harness.land(
+        "e0",
+        Outcome::Unknown(UnknownReason::Answered { status: 503, retry_after: Some(seconds(3600)) }),
+    );
     harness.land("e1", confirmed());
 
     assert!(matches!(harness.settle_all()[0].1, Transition::Release { delay, .. } if delay == seconds(3600)));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_core::effect::{Answer, Attempt, Conversation, LearntBy, Reply, SecondCopy, Terms, Verdict};
 use consign_core::lease::{ClaimRequest, PublishLimits};
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::OutboxStore;
 use consign_core::route::{DestinationName, Route};
 use consign_core::settle::{SettleBatch, Settled};
@@ -18,7 +18,7 @@ use super::HOUR;
 use crate::site::Site;
 
 pub const RECOGNISED: SecondCopy = SecondCopy::Recognised(Duration::from_hours(24));
-pub const NO_ANSWER: Reply = Reply::Open(Outcome::Unknown(Doubt::ConfirmTimedOut));
+pub const NO_ANSWER: Reply = Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut));
 
 pub fn confirmation(reference: &str) -> Answer {
     Answer {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use consign_conformance::waiting::promptly;
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::OutboxStore;
-use consign_core::trouble::TroubleNote;
+use consign_core::systemic::SystemicFailureNote;
 use consign_store::mysql::{Database, Options, PayloadColumn};
 
 use crate::mysql::server::{Bench, Server};
@@ -153,7 +153,7 @@ async fn an_event_in_trouble_is_seen_while_it_is_claimed_and_given_back(server: 
     bench.insert("a").await;
     let (outbox, done) = (bench.outbox(), AtomicBool::new(false));
     let (scope, reason) = ("main OrderPaid paid".into(), "312".into());
-    let failed = TroubleNote::Failed { scope, ago: Duration::ZERO, reason, pause: None };
+    let failed = SystemicFailureNote::Failed { scope, ago: Duration::ZERO, reason, pause: None };
     outbox.share_trouble(&[failed]).await.expect("the note is taken");
 
     let relay = async {

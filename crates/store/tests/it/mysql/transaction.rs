@@ -7,7 +7,7 @@ use consign_core::transaction::check::check;
 use consign_core::transaction::half::Question;
 use consign_core::transaction::marker::{Evidence, Fence, Marker, MarkerStore, Pause, Unconfirmed};
 use consign_core::transaction::message::{StoreName, TransactionKey, TransactionMessage};
-use consign_core::transaction::{Doubt, Spans, Verdict};
+use consign_core::transaction::{Spans, UnknownReason, Verdict};
 use consign_store::mysql::{PayloadColumn, TransactionMarkers};
 use consign_store::transaction::{LocalMarkers, MarkerKeeping, MessageCopy};
 use sqlx::raw_sql;
@@ -81,7 +81,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits(ser
 
     let verdict = answer(&markers, 1, HOUR).await;
     assert!(
-        matches!(verdict, Verdict::Unknown(Doubt::Store(StoreError::Contended(_)))),
+        matches!(verdict, Verdict::Unknown(UnknownReason::Store(StoreError::Contended(_)))),
         "the fence waits for the open transaction: {verdict:?}"
     );
 
@@ -118,7 +118,10 @@ async fn a_server_that_does_not_answer_is_unknown(server: Server) {
 
     let verdict = check(&away, &asked, &Spans::default()).await;
 
-    assert!(matches!(verdict, Verdict::Unknown(Doubt::Store(StoreError::Unavailable(_)))), "{verdict:?}");
+    assert!(
+        matches!(verdict, Verdict::Unknown(UnknownReason::Store(StoreError::Unavailable(_)))),
+        "{verdict:?}"
+    );
     assert_eq!(bench.number("SELECT COUNT(*) FROM consign_transaction").await, 0);
 }
 

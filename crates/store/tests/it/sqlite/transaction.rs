@@ -7,7 +7,7 @@ use consign_core::transaction::check::check;
 use consign_core::transaction::half::Question;
 use consign_core::transaction::marker::{Evidence, Marker, MarkerStore, Pause};
 use consign_core::transaction::message::{StoreName, TransactionKey, TransactionMessage};
-use consign_core::transaction::{Doubt, Spans, Verdict};
+use consign_core::transaction::{Spans, UnknownReason, Verdict};
 use consign_store::sqlite::TransactionMarkers;
 use consign_store::transaction::{LocalMarkers, MarkerKeeping, MessageCopy};
 
@@ -67,7 +67,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits_and
     let hasty = TransactionMarkers::new(file.hasty_database().await, name, MarkerKeeping::default());
     let verdict = check(&hasty, &question(&markers).await, &Spans::default()).await;
     assert!(
-        matches!(verdict, Verdict::Unknown(Doubt::Store(StoreError::Contended(_)))),
+        matches!(verdict, Verdict::Unknown(UnknownReason::Store(StoreError::Contended(_)))),
         "the fence waits for the open transaction: {verdict:?}"
     );
 

@@ -1,7 +1,7 @@
 //! What a relay and its brokers say to each other: messages on their way, outcomes, connections that end.
 
 use consign_core::lease::{Publish, PublishId};
-use consign_core::outcome::{Doubt, Outcome};
+use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::{Lane, Readiness};
 use consign_core::relay::Input;
 use consign_core::route::DestinationName;
@@ -191,14 +191,14 @@ impl World {
             Outcome::Declined { .. } | Outcome::Doubtful { .. } => unreachable!("only providers say that"),
             Outcome::Rejected { .. } => (Landed::Rejected, "gets a rejection"),
             Outcome::Refused { .. } => (Landed::Refused, "gets a refusal"),
-            Outcome::Unknown(Doubt::ConfirmTimedOut) if flight.company && silent => {
+            Outcome::Unknown(UnknownReason::ConfirmTimedOut) if flight.company && silent => {
                 (Landed::Blameless, "waits in vain")
             }
-            Outcome::Unknown(Doubt::ConnectionLost(_)) if flight.company => {
+            Outcome::Unknown(UnknownReason::ConnectionLost(_)) if flight.company => {
                 (Landed::Blameless, "loses its connection")
             }
-            Outcome::Unknown(Doubt::ConfirmTimedOut) => (Landed::Unknown, "waits in vain"),
-            Outcome::Unknown(Doubt::ChannelClosed(_)) if flight.lane == Lane::Window => {
+            Outcome::Unknown(UnknownReason::ConfirmTimedOut) => (Landed::Unknown, "waits in vain"),
+            Outcome::Unknown(UnknownReason::ChannelClosed(_)) if flight.lane == Lane::Window => {
                 (Landed::Shared, "loses its channel")
             }
             Outcome::Unknown(_) => (Landed::Unknown, "loses its channel"),

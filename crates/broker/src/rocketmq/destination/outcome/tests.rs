@@ -161,7 +161,9 @@ fn a_stored_but_unsafe_message_is_unknown_unless_its_status_is_accepted_by_name(
         let not_accepted = outcome(result(), &others);
         let accepted = outcome(result(), &[status]);
 
-        let Outcome::Unknown(Doubt::Inconclusive(why)) = not_accepted else { panic!("{not_accepted:?}") };
+        let Outcome::Unknown(UnknownReason::Inconclusive(why)) = not_accepted else {
+            panic!("{not_accepted:?}")
+        };
         assert!(why.contains(status.name()), "{why}");
         assert_eq!(accepted, Outcome::Confirmed(Proof::AcceptedAs { status: status.name() }));
     }
@@ -173,7 +175,7 @@ fn what_was_not_sent_is_refused_and_what_got_no_answer_is_unknown() {
     let unknown = CallError::Unknown { reason: "reset".to_owned() };
 
     assert_eq!(class(&strict(Err(not_sent))), Class::Refused);
-    assert_eq!(strict(Err(unknown)), Outcome::Unknown(Doubt::ConnectionLost("reset".to_owned())));
+    assert_eq!(strict(Err(unknown)), Outcome::Unknown(UnknownReason::ConnectionLost("reset".to_owned())));
 }
 
 /// The row's `last_error` is what an operator sees.

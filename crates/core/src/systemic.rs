@@ -6,6 +6,12 @@
 
 use std::time::Duration;
 
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::SystemicFailure as Trouble;
+#[doc(hidden)]
+pub use self::SystemicFailureNote as TroubleNote;
+
 /// The longest scope in characters; see [`scope`].
 const SCOPE_CHARS_MAX: usize = 512;
 
@@ -15,7 +21,7 @@ pub(crate) const HANDOVER_MARK: char = '~';
 
 /// What one process found out about a scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TroubleNote {
+pub enum SystemicFailureNote {
     /// Work fails there.
     Failed {
         /// Where.
@@ -35,7 +41,7 @@ pub enum TroubleNote {
         ago: Duration,
     },
     /// This process wants to try, to see whether the trouble is over. When the pause has run out, it is renewed for the others
-    /// and this call is told so: [`Trouble::probe`].
+    /// and this call is told so: [`SystemicFailure::probe`].
     Probe {
         /// Where.
         scope: String,
@@ -46,7 +52,7 @@ pub enum TroubleNote {
 
 /// Trouble as all processes know it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Trouble {
+pub struct SystemicFailure {
     /// Where.
     pub scope: String,
     /// How long ago it began. Trouble after a success is new.
@@ -57,11 +63,11 @@ pub struct Trouble {
     pub reason: String,
     /// How long ago work succeeded there for the last time since the trouble is known.
     pub succeeded: Option<Duration>,
-    /// True for the one process that is to try now, in the answer to its [`TroubleNote::Probe`].
+    /// True for the one process that is to try now, in the answer to its [`SystemicFailureNote::Probe`].
     pub probe: bool,
 }
 
-impl Trouble {
+impl SystemicFailure {
     /// True when work fails there, and nothing has succeeded since that began.
     pub fn is_open(&self) -> bool {
         !self.is_handover() && self.succeeded.is_none_or(|ago| ago > self.since)
@@ -72,7 +78,7 @@ impl Trouble {
     }
 }
 
-impl TroubleNote {
+impl SystemicFailureNote {
     /// Where.
     pub fn scope(&self) -> &str {
         match self {
