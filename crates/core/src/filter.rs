@@ -90,10 +90,7 @@ pub fn digest(version: u32, comparison: &Comparison) -> String {
         }
         Comparison::Fingerprint(fingerprint) => part(&mut hasher, b'f', fingerprint),
     }
-    hasher.finalize().iter().fold(String::with_capacity(64), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hex::encode(hasher.finalize())
 }
 
 fn value(hasher: &mut Sha256, value: &Value) {

@@ -80,13 +80,6 @@ pub struct StoredMarker {
 )]
 pub struct UnknownComparison(pub u32);
 
-fn hexadecimal(digest: &[u8]) -> String {
-    digest.iter().fold(String::with_capacity(64), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
 impl Default for Operation {
     /// An operation that compares nothing, for tests and as a base to fill in.
     fn default() -> Self {
@@ -144,7 +137,7 @@ impl Operation {
 impl Comparison {
     /// A fingerprint of a whole payload in canonical form: key order, spacing and the spelling of numbers do not count.
     pub fn fingerprint_of(payload: &Json) -> Self {
-        Self::Fingerprint(hexadecimal(&Sha256::digest(payload.canonical())))
+        Self::Fingerprint(hex::encode(Sha256::digest(payload.canonical())))
     }
 
     /// True when the stored marker stands for the same operation.

@@ -20,10 +20,7 @@ pub(crate) fn key(prefix: &str, operation: &Operation) -> String {
         hasher.update(part);
     }
     let readable: String = operation.consumer.chars().take(CONSUMER_CHARACTERS_MAX).collect();
-    hasher.finalize().iter().fold(format!("{prefix}:{readable}:"), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    format!("{prefix}:{readable}:{}", hex::encode(hasher.finalize()))
 }
 
 #[cfg(test)]

@@ -8,7 +8,6 @@ use md5::{Digest as _, Md5};
 use sha1::Sha1;
 
 use crate::generated::messages::{Digest, DigestType, Encoding, SystemProperties};
-use crate::identity::upper_hex;
 
 /// Largest body after decompression: a few bytes may claim to be very many.
 const BODY_BYTES_MAX: u64 = 128 << 20;
@@ -35,8 +34,8 @@ fn mismatch(body: &[u8], digest: &Digest) -> Option<String> {
         Ok(DigestType::Crc32) => {
             u32::from_str_radix(&digest.checksum, 16).is_ok_and(|sum| sum == crc32fast::hash(body))
         }
-        Ok(DigestType::Md5) => upper_hex(&Md5::digest(body)).eq_ignore_ascii_case(&digest.checksum),
-        Ok(DigestType::Sha1) => upper_hex(&Sha1::digest(body)).eq_ignore_ascii_case(&digest.checksum),
+        Ok(DigestType::Md5) => hex::encode_upper(Md5::digest(body)).eq_ignore_ascii_case(&digest.checksum),
+        Ok(DigestType::Sha1) => hex::encode_upper(Sha1::digest(body)).eq_ignore_ascii_case(&digest.checksum),
         Ok(DigestType::Unspecified) | Err(_) => true,
     };
     (!fits).then(|| "the body does not fit its digest".to_owned())

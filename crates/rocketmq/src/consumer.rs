@@ -16,7 +16,7 @@ use crate::generated::messages::{
     self, ClientType, FilterExpression, FilterType, MessageQueue, ReceiveMessageRequest, SubscriptionEntry,
 };
 use crate::group_settings::GroupSettings;
-use crate::identity::{Identity, resource, upper_hex};
+use crate::identity::{Identity, resource};
 use crate::message::duration;
 use crate::options::Options;
 use crate::readiness::Readiness;
@@ -323,7 +323,7 @@ impl<'a> Attempt<'a> {
             let mut random = [0; 16];
             getrandom::fill(&mut random)
                 .map_err(|error| CallError::not_sent(format!("no random numbers: {error}")))?;
-            upper_hex(&random)
+            hex::encode_upper(random)
         };
         Ok(Self { inner, lane, id, lost: true })
     }

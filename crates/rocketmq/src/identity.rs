@@ -31,7 +31,7 @@ impl Identity {
         let mut random = [0; 8];
         getrandom::fill(&mut random)
             .map_err(|error| StartError::Invalid(format!("the system gives no random numbers: {error}")))?;
-        let client_id = format!("consign@{}@{}", std::process::id(), upper_hex(&random));
+        let client_id = format!("consign@{}@{}", std::process::id(), hex::encode_upper(random));
         let mut fixed = MetadataMap::new();
         let text = |what: &str, value: &str| {
             value.parse::<AsciiMetadataValue>().map_err(|_| {
@@ -89,17 +89,9 @@ pub(crate) fn resource(name: &str) -> Resource {
 
 /// The value of the `authorization` header, as the `Signature` of apache/rocketmq-clients makes it.
 fn authorization(credentials: &Credentials, date: &str) -> String {
-    let signature = upper_hex(&hmac_sha1(credentials.secret_key.as_bytes(), date.as_bytes()));
+    let signature = hex::encode_upper(hmac_sha1(credentials.secret_key.as_bytes(), date.as_bytes()));
     let access_key = &credentials.access_key;
     format!("MQv2-HMAC-SHA1 Credential={access_key}, SignedHeaders=x-mq-date-time, Signature={signature}")
-}
-
-pub(crate) fn upper_hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        write!(text, "{byte:02X}").expect("a string takes everything");
-        text
-    })
 }
 
 /// The protocol signs the date, and wants to know when a message was born: two places that need a wall clock. Nothing is decided

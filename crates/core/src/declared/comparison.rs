@@ -192,11 +192,7 @@ pub(super) fn fingerprint(values: Vec<(&str, Value)>) -> String {
     let mut entries: Vec<(String, Json)> =
         values.into_iter().map(|(name, value)| (name.to_owned(), json(&value))).collect();
     entries.sort_by(|(left, _), (right, _)| left.cmp(right));
-    let digest = Sha256::digest(Json::Object(entries).canonical());
-    digest.iter().fold(String::with_capacity(64), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hex::encode(Sha256::digest(Json::Object(entries).canonical()))
 }
 
 fn json(value: &Value) -> Json {

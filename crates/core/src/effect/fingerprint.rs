@@ -43,14 +43,9 @@ impl Fingerprint {
             hasher.update((field.len() as u64).to_be_bytes());
             hasher.update(field);
         }
-        let digest =
-            hasher.finalize().iter().flat_map(|byte| [byte >> 4, byte & 0x0f]).map(hex_digit).collect();
+        let digest = hex::encode(hasher.finalize());
         Self { digest, created_at_micros: event.created_at_micros, harmless }
     }
-}
-
-fn hex_digit(nibble: u8) -> char {
-    char::from(b"0123456789abcdef"[usize::from(nibble)])
 }
 
 /// Why the records under an event's id allow neither a call nor a result. Nothing was sent.

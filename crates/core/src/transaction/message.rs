@@ -24,13 +24,8 @@ impl TransactionKey {
     /// of 2021, a number; 34 hexadecimal digits. It is unique when `producer` is random and `number` counts: the seconds
     /// are for tools alone, and let the keys of a producer ascend, so that markers are inserted beside each other.
     pub fn draw(producer: [u8; 8], seconds: u32, number: u32) -> Self {
-        use std::fmt::Write;
         let bytes = [1].into_iter().chain(producer).chain(seconds.to_be_bytes()).chain(number.to_be_bytes());
-        let text = bytes.fold(String::with_capacity(34), |mut text, byte| {
-            let _ = write!(text, "{byte:02X}");
-            text
-        });
-        Self(text.into())
+        Self(hex::encode_upper(bytes.collect::<Vec<u8>>()).into())
     }
 
     /// Takes a key as a broker or a store gives it.
@@ -185,11 +180,7 @@ impl TransactionMessage {
 
     /// SHA-256 of the payload, in hexadecimal digits: whether a copy is the same message.
     pub fn digest(&self) -> String {
-        use std::fmt::Write;
-        Sha256::digest(&self.payload).iter().fold(String::with_capacity(64), |mut text, byte| {
-            let _ = write!(text, "{byte:02x}");
-            text
-        })
+        hex::encode(Sha256::digest(&self.payload))
     }
 }
 

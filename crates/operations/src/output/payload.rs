@@ -44,7 +44,7 @@ impl<'a> Payload<'a> {
     pub fn json(self) -> Value {
         let (encoding, content) = match self.shown {
             Shown::Text(text) => ("utf-8", text.to_owned()),
-            Shown::Binary(bytes) => ("hex", hexadecimal(bytes)),
+            Shown::Binary(bytes) => ("hex", hex::encode(bytes)),
         };
         json!({ "encoding": encoding, "content": content, "bytes": self.bytes, "truncated": self.cut })
     }
@@ -58,20 +58,13 @@ impl<'a> Payload<'a> {
         match self.shown {
             Shown::Text("") => line("(empty)"),
             Shown::Text(text) => text.lines().for_each(line),
-            Shown::Binary(bytes) => bytes.chunks(32).for_each(|chunk| line(&hexadecimal(chunk))),
+            Shown::Binary(bytes) => bytes.chunks(32).for_each(|chunk| line(&hex::encode(chunk))),
         }
         if self.cut {
             let _ = writeln!(lines, "    ... cut: the payload has {} bytes", self.bytes);
         }
         lines
     }
-}
-
-fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }
 
 #[cfg(test)]

@@ -129,10 +129,7 @@ impl StoredMessage {
         };
         let port = u32::from(self.store_host.port()).to_be_bytes();
         let bytes = address.into_iter().chain(port).chain(self.log_offset.to_be_bytes());
-        bytes.fold(String::new(), |mut text, byte| {
-            write!(text, "{byte:02X}").expect("a text takes what is written to it");
-            text
-        })
+        hex::encode_upper(bytes.collect::<Vec<u8>>())
     }
 
     /// The topic that its producer named, when it is stored in a system topic.

@@ -141,10 +141,7 @@ impl Form {
             return Cell::Text(uuid.to_string());
         }
         match (String::from_utf8(bytes), self) {
-            (Err(error), _) => Cell::Hex(error.as_bytes().iter().fold(String::new(), |mut digits, byte| {
-                let _ = write!(digits, "{byte:02x}");
-                digits
-            })),
+            (Err(error), _) => Cell::Hex(hex::encode(error.as_bytes())),
             (Ok(text), Self::Number | Self::Bits | Self::Single | Self::Double) => Cell::Number(number(text)),
             (Ok(text), Self::Time | Self::Timestamp) => Cell::Text(time(text)),
             (Ok(text), Self::Text | Self::Printed) => Cell::Text(text),

@@ -284,12 +284,7 @@ fn group(event: &Event) -> String {
 
 /// A name for a group whose own the proxy refuses. Two groups of one name would only wait for each other.
 fn digest(group: &str) -> String {
-    let digest = Sha256::digest(group.as_bytes());
-    let mut name = "sha256:".to_owned();
-    for byte in digest.iter().take(20) {
-        write!(name, "{byte:02x}").expect("a string takes everything");
-    }
-    name
+    format!("sha256:{}", hex::encode(&Sha256::digest(group.as_bytes())[..20]))
 }
 
 fn date(micros: i64) -> Option<SystemTime> {
