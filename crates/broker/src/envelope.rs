@@ -71,33 +71,16 @@ fn computed(event: &Event, source: &str) -> Vec<(&'static str, String)> {
         put("cloudEvents:type", Some(event.event_type.clone()));
         put("cloudEvents:source", Some(source.to_owned()));
         put("cloudEvents:subject", event.aggregate.id.clone().filter(|id| !id.is_empty()));
-        put("cloudEvents:time", event.created_at_micros.map(rfc3339));
+        put("cloudEvents:time", event.created_at_micros.and_then(rfc3339));
     }
     computed
 }
 
-/// Microseconds since the Unix epoch as `2026-12-02T03:54:00.000001Z`.
-fn rfc3339(micros: i64) -> String {
-    const MICROS_PER_DAY: i64 = 86_400_000_000;
-    let (days, rest) = (micros.div_euclid(MICROS_PER_DAY), micros.rem_euclid(MICROS_PER_DAY));
-    let (year, month, day) = civil(days);
-    let (seconds, micros) = (rest / 1_000_000, rest % 1_000_000);
-    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{micros:06}Z")
-}
-
-/// Year, month and day of a day number counted from 1970-01-01, in the proleptic Gregorian calendar.
-///
-/// Years are counted from 1 March, so that the leap day is the last of its year; an era is 400 years.
-fn civil(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    (era * 400 + year_of_era + i64::from(month <= 2), month, day)
+/// Formats microseconds since the Unix epoch as `2026-12-02T03:54:00.000001Z`; `None` after the year 9999.
+fn rfc3339(micros: i64) -> Option<String> {
+    let epoch = jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+    let utc = epoch.checked_add(jiff::SignedDuration::from_micros(micros)).ok()?;
+    Some(format!("{utc:.6}Z"))
 }
 
 #[cfg(test)]
@@ -187,10 +170,11 @@ mod tests {
 
     #[test]
     fn dates_before_and_after_the_epoch_are_written_in_utc() {
-        assert_eq!(rfc3339(0), "1970-01-01T00:00:00.000000Z");
-        assert_eq!(rfc3339(-1), "1969-12-31T23:59:59.999999Z");
-        assert_eq!(rfc3339(951_782_400_000_000), "2000-02-29T00:00:00.000000Z");
-        assert_eq!(rfc3339(4_107_542_399_999_999), "2100-02-28T23:59:59.999999Z");
-        assert_eq!(rfc3339(4_107_542_400_000_000), "2100-03-01T00:00:00.000000Z");
+        assert_eq!(rfc3339(0).unwrap(), "1970-01-01T00:00:00.000000Z");
+        assert_eq!(rfc3339(-1).unwrap(), "1969-12-31T23:59:59.999999Z");
+        assert_eq!(rfc3339(951_782_400_000_000).unwrap(), "2000-02-29T00:00:00.000000Z");
+        assert_eq!(rfc3339(4_107_542_399_999_999).unwrap(), "2100-02-28T23:59:59.999999Z");
+        assert_eq!(rfc3339(4_107_542_400_000_000).unwrap(), "2100-03-01T00:00:00.000000Z");
+        assert_eq!(rfc3339(i64::MAX), None);
     }
 }

@@ -1,214 +1,143 @@
-//! Instants: RFC 3339 text and what its neighbours write, without a calendar library and without a float.
+//! Timestamps in messages and columns: RFC 3339, and the variants of it that common languages write.
 
 use std::fmt;
 use std::time::Duration;
 
-const MICROS_PER_SECOND: i64 = 1_000_000;
-const SECONDS_PER_DAY: i64 = 86_400;
+use jiff::SignedDuration;
+use jiff::civil::{self, Date, DateTime, Time};
+use jiff::fmt::strtime;
 
-/// An instant of the years 0000 to 9999 in UTC, to the microsecond: what lies behind it is cut.
+/// Civil times in UTC stand for instants here, because `jiff::Timestamp` ends before 9999-12-31, which
+/// applications use for "never".
+const YEAR_ZERO: DateTime = civil::datetime(0, 1, 1, 0, 0, 0, 0);
+const UNIX_EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+
+/// An instant in the years 0000 to 9999 UTC, truncated to microseconds.
 ///
-/// Shown as `YYYY-MM-DD HH:MM:SS.ffffff`, which MySQL's `DATETIME(6)` keeps as it is.
+/// Displayed as `YYYY-MM-DD HH:MM:SS.ffffff`, which MySQL's `DATETIME(6)` stores unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp {
     /// Microseconds since 0000-01-01 00:00:00 UTC.
     micros: i64,
 }
 
-/// Why text is not an instant; the parts of a sentence such as "is …".
+/// Why a text is not a timestamp. Each message completes a sentence such as "the value is …".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTimestamp {
-    /// The text has another form, or a part that does not exist, such as the 30th of February.
+    /// The text has another format, or names a date that does not exist, such as 30 February.
     #[error("text that is not a time of the form 2026-01-31T23:59:59.123456Z")]
     Malformed,
-    /// It ends with the day.
+    /// The text is only a date.
     #[error("a date without a time of day")]
     NoTime,
-    /// It says no offset, so nobody knows which instant is meant.
+    /// The text has no UTC offset, so the instant is ambiguous.
     #[error("a time without an offset")]
     NoOffset,
-    /// Second 60: databases have no such second.
+    /// The second is 60, which databases cannot store.
     #[error("a leap second")]
     LeapSecond,
-    /// In UTC it lies before the year 0000 or after the year 9999.
+    /// In UTC, the instant is before the year 0000 or after the year 9999.
     #[error("a time outside the years 0000 to 9999")]
     OutOfRange,
 }
 
 impl Timestamp {
-    /// Reads RFC 3339 text, and what .NET, Java, PHP, Python, Go, JavaScript and databases write instead: any number of
-    /// digits behind the second, or no seconds at all; an offset without its colon or its minutes, behind a space, or called
-    /// UTC; the zone's name behind it in brackets (RFC 9557). Digits beyond the microsecond are cut, never rounded, so that
-    /// copies with seven and nine digits are the same instant.
+    /// Parses RFC 3339 text and the variants that .NET, Java, PHP, Python, Go, JavaScript and databases write:
     ///
-    /// # Errors
-    /// The text has another form, no offset, or a leap second.
+    /// - no seconds, or any number of fractional digits;
+    /// - an offset without a colon or minutes, after a space, or written as `UTC`;
+    /// - a time zone name in brackets after the offset (RFC 9557).
+    ///
+    /// Digits beyond microseconds are truncated, never rounded, so that duplicates written with seven and with
+    /// nine digits are the same instant.
     pub fn parse(text: &str) -> Result<Self, InvalidTimestamp> {
-        let (local, rest) = Self::local(text)?;
-        Self::of(local - offset(rest)? * MICROS_PER_SECOND)
+        let (local, zone) = split_local(text)?;
+        Self::at_offset(local, offset(zone)?)
     }
 
-    /// Reads the text of a database's column, which is in UTC when it has no offset; `None` when it is no time.
+    /// Parses the text of a database column, which is in UTC unless it has an offset. Returns `None` if the text
+    /// is not a timestamp.
     pub fn parse_stored(text: &str) -> Option<Self> {
-        match Self::local(text) {
-            Ok((local, "")) => Self::of(local).ok(),
-            Ok(_) => Self::parse(text).ok(),
-            Err(_) => None,
-        }
+        let (local, zone) = split_local(text).ok()?;
+        let offset = if zone.is_empty() { SignedDuration::ZERO } else { offset(zone).ok()? };
+        Self::at_offset(local, offset).ok()
     }
 
-    /// How long after the beginning of 1970 it is; `None` for what lies before.
+    /// Returns the time since 1970-01-01 UTC, or `None` for an earlier instant.
     pub fn since_unix_epoch(self) -> Option<Duration> {
-        let epoch = days_before(1970) * SECONDS_PER_DAY * MICROS_PER_SECOND;
-        u64::try_from(self.micros - epoch).ok().map(Duration::from_micros)
+        self.utc().duration_since(UNIX_EPOCH).try_into().ok()
     }
 
-    /// True when a column that keeps `digits` digits of a second keeps this instant unrounded.
+    /// Whether a column with `digits` fractional digits stores this instant without rounding.
     pub fn fits(self, digits: u32) -> bool {
         self.cut(digits) == self
     }
 
-    /// This instant as a column keeps it that has `digits` digits of a second.
+    /// Truncates this instant to `digits` fractional digits.
     #[must_use]
     pub const fn cut(self, digits: u32) -> Self {
         Self { micros: self.micros - self.micros % 10_i64.pow(6_u32.saturating_sub(digits)) }
     }
 
-    fn of(micros: i64) -> Result<Self, InvalidTimestamp> {
-        let end = days_before(10_000) * SECONDS_PER_DAY * MICROS_PER_SECOND;
-        if (0..end).contains(&micros) { Ok(Self { micros }) } else { Err(InvalidTimestamp::OutOfRange) }
+    fn at_offset(local: DateTime, offset: SignedDuration) -> Result<Self, InvalidTimestamp> {
+        let utc = local.checked_sub(offset).ok().filter(|utc| *utc >= YEAR_ZERO);
+        let micros = utc.and_then(|utc| utc.duration_since(YEAR_ZERO).as_micros().try_into().ok());
+        Ok(Self { micros: micros.ok_or(InvalidTimestamp::OutOfRange)? })
     }
 
-    /// Reads `YYYY-MM-DDTHH:MM`, and seconds where there are any; the microseconds since the year 0000, and the text
-    /// behind them.
-    fn local(text: &str) -> Result<(i64, &str), InvalidTimestamp> {
-        let (days, rest) = day(text)?;
-        if rest.is_empty() {
-            return Err(InvalidTimestamp::NoTime);
-        }
-        let time = rest.strip_prefix(['T', 't', ' ']).and_then(|time| time.split_at_checked(5));
-        let (time, rest) = time.ok_or(InvalidTimestamp::Malformed)?;
-        let [hours @ .., b':', tens, ones] = time.as_bytes() else { return Err(InvalidTimestamp::Malformed) };
-        let (hour, minute) = (number(hours, 2)?, number(&[*tens, *ones], 2)?);
-        if hour > 23 || minute > 59 {
-            return Err(InvalidTimestamp::Malformed);
-        }
-        let (micros, rest) = rest.strip_prefix(':').map_or(Ok((0, rest)), seconds)?;
-        Ok(((days * SECONDS_PER_DAY + hour * 3600 + minute * 60) * MICROS_PER_SECOND + micros, rest))
+    fn utc(self) -> DateTime {
+        YEAR_ZERO + SignedDuration::from_micros(self.micros)
     }
 }
 
-/// The days since the year 0000 that `YYYY-MM-DD` stands for, and the text behind it.
-fn day(text: &str) -> Result<(i64, &str), InvalidTimestamp> {
-    let (date, rest) = text.split_at_checked(10).ok_or(InvalidTimestamp::Malformed)?;
-    let [year @ .., b'-', m1, m2, b'-', d1, d2] = date.as_bytes() else {
-        return Err(InvalidTimestamp::Malformed);
-    };
-    let (year, month, day) = (number(year, 4)?, number(&[*m1, *m2], 2)?, number(&[*d1, *d2], 2)?);
-    if !(1..=12).contains(&month) || !(1..=days_in(year, month)).contains(&day) {
-        return Err(InvalidTimestamp::Malformed);
+/// Parses the leading date and time of day, and returns them with the remaining text.
+///
+/// The checks of separators rule out the other ISO 8601 forms that `jiff` accepts, such as `20260131T23`.
+fn split_local(text: &str) -> Result<(DateTime, &str), InvalidTimestamp> {
+    use InvalidTimestamp::{LeapSecond, Malformed, NoTime};
+    let (date, rest) = text.split_at_checked(10).filter(|_| text.get(4..5) == Some("-")).ok_or(Malformed)?;
+    let date: Date = date.parse().map_err(|_| Malformed)?;
+    if rest.is_empty() {
+        return Err(NoTime);
     }
-    Ok((days_before(year) + (1..month).map(|month| days_in(year, month)).sum::<i64>() + day - 1, rest))
+    let rest = rest.strip_prefix(['T', 't', ' ']).filter(|rest| rest.get(2..3) == Some(":"));
+    let rest = rest.ok_or(Malformed)?;
+    let end = rest.find(|next| !matches!(next, '0'..='9' | ':' | '.' | ',')).unwrap_or(rest.len());
+    let (clock, excess) = rest[..end].split_at(end.min("HH:MM:SS.ffffff".len()));
+    let time: Time = clock.parse().map_err(|_| Malformed)?;
+    if !excess.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(Malformed);
+    }
+    // `jiff` would read second 60 as 59, which makes two instants equal.
+    if clock.get(6..8) == Some("60") {
+        return Err(LeapSecond);
+    }
+    Ok((date.to_datetime(time), &rest[end..]))
 }
 
-/// The microseconds of a second and of its fraction, when there is one, and the text behind them.
-fn seconds(text: &str) -> Result<(i64, &str), InvalidTimestamp> {
-    let (second, rest) = text.split_at_checked(2).ok_or(InvalidTimestamp::Malformed)?;
-    let micros = match number(second.as_bytes(), 2)? {
-        60 => return Err(InvalidTimestamp::LeapSecond),
-        second @ 0..60 => second * MICROS_PER_SECOND,
-        _ => return Err(InvalidTimestamp::Malformed),
-    };
-    let Some(fraction) = rest.strip_prefix(['.', ',']) else { return Ok((micros, rest)) };
-    let end = fraction.find(|next: char| !next.is_ascii_digit()).unwrap_or(fraction.len());
-    let (digits, rest) = fraction.split_at(end);
-    if digits.is_empty() {
-        return Err(InvalidTimestamp::Malformed);
-    }
-    let kept = digits.bytes().chain(std::iter::repeat(b'0')).take(6);
-    Ok((micros + kept.fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')), rest))
-}
-
-/// How many seconds the text behind a time says that it is ahead of UTC.
-fn offset(text: &str) -> Result<i64, InvalidTimestamp> {
-    // The name of the zone adds nothing about an instant whose offset is known.
+/// Parses the UTC offset that follows a time of day.
+fn offset(text: &str) -> Result<SignedDuration, InvalidTimestamp> {
+    // A time zone name adds nothing once the offset is known.
     let text = match text.strip_suffix(']') {
         Some(named) => named.split_once('[').ok_or(InvalidTimestamp::Malformed)?.0,
         None => text,
     };
-    let text = text.strip_prefix(' ').unwrap_or(text);
-    let (sign, digits) = match text.as_bytes() {
-        [] => return Err(InvalidTimestamp::NoOffset),
-        b"Z" | b"z" | b"UTC" | b"GMT" => return Ok(0),
-        [b'+', digits @ ..] => (1, digits),
-        [b'-', digits @ ..] => (-1, digits),
-        _ => return Err(InvalidTimestamp::Malformed),
-    };
-    let parts: Vec<&[u8]> = if digits.len() == 4 {
-        digits.chunks(2).collect()
-    } else {
-        digits.split(|byte| *byte == b':').collect()
-    };
-    // Zones of the nineteenth century have seconds.
-    let units = [(24, 3600), (60, 60), (60, 1)];
-    if parts.len() > units.len() {
-        return Err(InvalidTimestamp::Malformed);
+    match text.strip_prefix(' ').unwrap_or(text) {
+        "" => Err(InvalidTimestamp::NoOffset),
+        "Z" | "z" | "UTC" | "GMT" => Ok(SignedDuration::ZERO),
+        digits => ["%:::z", "%z"]
+            .into_iter()
+            .find_map(|format| strtime::parse(format, digits).ok()?.offset())
+            .map(|offset| SignedDuration::from_secs(offset.seconds().into()))
+            .filter(|offset| offset.abs() < SignedDuration::from_hours(24))
+            .ok_or(InvalidTimestamp::Malformed),
     }
-    let mut ahead = 0;
-    for (part, (end, unit)) in parts.into_iter().zip(units) {
-        let count = Some(number(part, 2)?).filter(|count| *count < end);
-        ahead += count.ok_or(InvalidTimestamp::Malformed)? * unit;
-    }
-    Ok(sign * ahead)
-}
-
-fn number(digits: &[u8], length: usize) -> Result<i64, InvalidTimestamp> {
-    if digits.len() != length || !digits.iter().all(u8::is_ascii_digit) {
-        return Err(InvalidTimestamp::Malformed);
-    }
-    Ok(digits.iter().fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')))
-}
-
-fn is_leap(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-}
-
-fn days_in(year: i64, month: i64) -> i64 {
-    match month {
-        2 if is_leap(year) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Days from the first of the year 0000, a leap year, to the first of `year`.
-fn days_before(year: i64) -> i64 {
-    let leap_years = if year == 0 { 0 } else { (year - 1) / 4 - (year - 1) / 100 + (year - 1) / 400 + 1 };
-    year * 365 + leap_years
 }
 
 impl fmt::Display for Timestamp {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seconds, micros) = (self.micros / MICROS_PER_SECOND, self.micros % MICROS_PER_SECOND);
-        let (mut days, second) = (seconds / SECONDS_PER_DAY, seconds % SECONDS_PER_DAY);
-        // A year has 365.2425 days on average; the estimate is never too late and at most one year early.
-        let mut year = days * 400 / 146_097;
-        if days_before(year) > days {
-            year -= 1;
-        }
-        if days_before(year + 1) <= days {
-            year += 1;
-        }
-        days -= days_before(year);
-        let mut month = 1;
-        while days >= days_in(year, month) {
-            days -= days_in(year, month);
-            month += 1;
-        }
-        let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-        let day = days + 1;
-        write!(formatter, "{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{micros:06}")
+        let utc = self.utc();
+        write!(formatter, "{} {:.6}", utc.date(), utc.time())
     }
 }
 
@@ -217,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_instant_is_so_long_after_the_unix_epoch() {
+    fn time_since_the_unix_epoch_is_none_before_1970() {
         let since = |text: &str| Timestamp::parse(text).unwrap().since_unix_epoch();
 
         assert_eq!(since("2024-02-29T12:34:56.789012Z"), Some(Duration::from_micros(1_709_210_096_789_012)));
@@ -271,6 +200,9 @@ mod tests {
             ("2026-01-31", NoTime),
             ("2026-02-29", Malformed),
             ("2026-01-31Z", Malformed),
+            ("20260131T235959Z", Malformed),
+            ("2026-01-31T23Z", Malformed),
+            ("2026-01-31T23:59:59.1234567.8Z", Malformed),
             ("2026-01-31T23:59", NoOffset),
             ("2026-01-31T23:59.5Z", Malformed),
             ("2026-01-31T23:59:59[Europe/Paris]", NoOffset),
@@ -306,24 +238,6 @@ mod tests {
             ("2026-01-31T23:59:5９Z", Malformed),
         ] {
             assert_eq!(Timestamp::parse(text), Err(problem), "{text}");
-        }
-    }
-
-    #[test]
-    fn every_day_of_a_leap_cycle_is_read_back() {
-        let mut before = Timestamp::parse("1899-12-31T12:34:56.789Z").unwrap();
-        for year in 1900..2301 {
-            for month in 1..=12 {
-                for day in 1..=days_in(year, month) {
-                    let text = format!("{year:04}-{month:02}-{day:02} 12:34:56.789000");
-
-                    let instant = Timestamp::parse_stored(&text).unwrap();
-
-                    assert_eq!(instant.to_string(), text);
-                    assert_eq!(instant.micros - before.micros, SECONDS_PER_DAY * MICROS_PER_SECOND, "{text}");
-                    before = instant;
-                }
-            }
         }
     }
 
