@@ -5,6 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use consign_socket::TlsOptions;
+use consign_socket::url::{self, Malformed, encode};
 
 const QUERY_KEYS: &str = "heartbeat, connection_timeout, frame_max, channel_max, cacertfile, certfile, keyfile, \
                           server_name_indication, connection_name";
@@ -121,7 +122,7 @@ impl ConnectOptions {
 
     fn write_redacted(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scheme = if self.tls.is_some() { "amqps" } else { "amqp" };
-        let (user, vhost) = (Encoded(&self.user), Encoded(&self.virtual_host));
+        let (user, vhost) = (encode(&self.user), encode(&self.virtual_host));
         if self.host.contains(':') {
             write!(formatter, "{scheme}://{user}:***@[{}]:{}/{vhost}", self.host, self.port)
         } else {
@@ -182,82 +183,32 @@ impl FromStr for ConnectOptions {
     type Err = UriError;
 
     fn from_str(uri: &str) -> Result<Self, UriError> {
-        let mut options = Self::default();
-        let rest = if let Some(rest) = strip_scheme(uri, "amqps://") {
-            options.tls = Some(TlsOptions::default());
-            options.port = 5671;
-            rest
-        } else {
-            strip_scheme(uri, "amqp://").ok_or(UriError::Scheme)?
+        let parts = url::parse(uri).map_err(|malformed| match malformed {
+            Malformed::Scheme => UriError::Scheme,
+            Malformed::Host => UriError::Host,
+            Malformed::Port => UriError::Port,
+            Malformed::Path => UriError::VirtualHost,
+            Malformed::Encoding("path") => UriError::Encoding("virtual host"),
+            Malformed::Encoding(part) => UriError::Encoding(part),
+        })?;
+        let mut options = match parts.scheme.as_str() {
+            "amqp" => Self::default(),
+            "amqps" => Self { tls: Some(TlsOptions::default()), port: 5671, ..Self::default() },
+            _ => return Err(UriError::Scheme),
         };
-        let (rest, query) = rest.split_once('?').map_or((rest, None), |(rest, query)| (rest, Some(query)));
-        let (authority, path) = rest.split_once('/').map_or((rest, None), |(rest, path)| (rest, Some(path)));
-        let address = match authority.rsplit_once('@') {
-            Some((credentials, address)) => {
-                let (user, password) = credentials
-                    .split_once(':')
-                    .map_or((credentials, None), |(user, word)| (user, Some(word)));
-                options.user = decode(user, "user")?;
-                options.password = decode(password.unwrap_or_default(), "password")?;
-                address
-            }
-            None => authority,
-        };
-        options.parse_address(address)?;
-        if let Some(path) = path {
-            // A raw `@` means that the password held a raw slash: this is a part of it, not a name.
-            if path.contains(['/', '@']) {
-                return Err(UriError::VirtualHost);
-            }
-            // `amqp://host/` names the empty virtual host by the letter of the specification; every
-            // other tool and its users mean the default one.
-            if !path.is_empty() {
-                options.virtual_host = decode(path, "virtual host")?;
-            }
+        let [(host, port)] = parts.addresses.try_into().map_err(|_| UriError::Host)?;
+        (options.host, options.port) = (host, port.unwrap_or(options.port));
+        if let Some(user) = parts.user {
+            (options.user, options.password) = (user, parts.password.unwrap_or_default());
         }
-        let plain = options.tls.is_none();
-        for pair in query.into_iter().flat_map(|query| query.split('&')).filter(|pair| !pair.is_empty()) {
-            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            options.set(key, decode(value, "query")?)?;
-            if plain && options.tls.is_some() {
-                // A TLS key on amqp:// is a mistake that must not end in a plain connection.
-                return Err(UriError::Scheme);
-            }
+        // By the specification `amqp://host/` names the empty virtual host, but other clients take the default one.
+        options.virtual_host = parts.path.unwrap_or(options.virtual_host);
+        for (key, value) in parts.query {
+            options.set(&key, value)?;
         }
-        Ok(options)
+        // A TLS key on amqp:// must fail, so that the connection is never silently unencrypted.
+        if options.tls.is_some() && parts.scheme == "amqp" { Err(UriError::Scheme) } else { Ok(options) }
     }
-}
-
-impl ConnectOptions {
-    fn parse_address(&mut self, address: &str) -> Result<(), UriError> {
-        let (host, port) = if let Some(rest) = address.strip_prefix('[') {
-            let (host, rest) = rest.split_once(']').ok_or(UriError::Host)?;
-            host.parse::<std::net::Ipv6Addr>().map_err(|_| UriError::Host)?;
-            match rest.strip_prefix(':') {
-                Some(port) => (host.to_owned(), Some(port)),
-                None if rest.is_empty() => (host.to_owned(), None),
-                None => return Err(UriError::Host),
-            }
-        } else {
-            let (host, port) =
-                address.split_once(':').map_or((address, None), |(host, port)| (host, Some(port)));
-            (decode(host, "host")?, port)
-        };
-        if !host.is_empty() {
-            self.host = host;
-        } else if port.is_some() || address.is_empty() {
-            return Err(UriError::Host);
-        }
-        if let Some(port) = port {
-            self.port = port.parse().ok().filter(|port| *port != 0).ok_or(UriError::Port)?;
-        }
-        Ok(())
-    }
-}
-
-fn strip_scheme<'a>(uri: &'a str, scheme: &str) -> Option<&'a str> {
-    let start = uri.get(..scheme.len())?;
-    start.eq_ignore_ascii_case(scheme).then(|| &uri[scheme.len()..])
 }
 
 fn number(key: &'static str, value: String, low: u32, high: u32) -> Result<u32, UriError> {
@@ -269,40 +220,6 @@ fn number(key: &'static str, value: String, low: u32, high: u32) -> Result<u32, 
             let value = if is_number { value } else { "(no number)".to_owned() };
             Err(UriError::Value { key, value, low, high })
         }
-    }
-}
-
-fn decode(text: &str, part: &'static str) -> Result<String, UriError> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&first, tail)) = rest.split_first() {
-        if first == b'%' {
-            let (digits, tail) = tail.split_at_checked(2).ok_or(UriError::Encoding(part))?;
-            let digit = |byte: u8| char::from(byte).to_digit(16).ok_or(UriError::Encoding(part));
-            let value = digit(digits[0])? * 16 + digit(digits[1])?;
-            bytes.push(u8::try_from(value).map_err(|_| UriError::Encoding(part))?);
-            rest = tail;
-        } else {
-            bytes.push(first);
-            rest = tail;
-        }
-    }
-    String::from_utf8(bytes).map_err(|_| UriError::Encoding(part))
-}
-
-/// Percent-encodes what is not plain.
-struct Encoded<'a>(&'a str);
-
-impl fmt::Display for Encoded<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for byte in self.0.bytes() {
-            if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                write!(formatter, "{}", char::from(byte))?;
-            } else {
-                write!(formatter, "%{byte:02X}")?;
-            }
-        }
-        Ok(())
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Write};
 
+use consign_socket::url::{self, Malformed, encode};
+
 use super::secret::Secret;
 
 /// A connection url in its parts, all of them decoded. `Debug` and `Display` show neither password nor query.
@@ -80,105 +82,58 @@ impl ConnectionUrl {
     }
 
     fn parse_parts(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, InvalidUrl> {
-        let read = |part: &str| read_part(part, variable);
-        let (scheme, rest) = text.split_once("://").ok_or(InvalidUrl::Scheme)?;
-        if scheme.is_empty() || !scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'+') {
-            return Err(InvalidUrl::Scheme);
-        }
-        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        // A raw `@` behind the host is that of a password with a raw slash or question mark: what seems to be the host and
-        // the port is a part of it, too.
-        let cut_short = !authority.contains('@') && query.contains('@');
-        if path.contains(['/', '@']) || cut_short {
+        // An `@` that appears only in the query ends a password with an unencoded `?`.
+        if text.split_once('?').is_some_and(|(before, query)| !before.contains('@') && query.contains('@')) {
             return Err(InvalidUrl::Path);
         }
-        let (user, password, address) = match authority.rsplit_once('@') {
-            None => (None, None, authority),
-            Some((credentials, address)) => match credentials.split_once(':') {
-                None => (Some(read(credentials)?), None, address),
-                Some((user, password)) => (Some(read(user)?), Some(Secret::new(read(password)?)), address),
-            },
-        };
-        let (host, port) = split_address(address)?;
-        let port = match port.map(read).transpose()? {
-            None => None,
-            Some(port) => Some(port.parse().ok().filter(|port| *port != 0).ok_or(InvalidUrl::Port)?),
-        };
-        let host = read(host)?;
-        if host.is_empty() || host.contains(['@', '/', '?', '#', ' ']) {
+        let parts = url::parse(&expand(text, variable)?).map_err(|malformed| match malformed {
+            Malformed::Scheme => InvalidUrl::Scheme,
+            Malformed::Host => InvalidUrl::Host,
+            Malformed::Port => InvalidUrl::Port,
+            Malformed::Path => InvalidUrl::Path,
+            Malformed::Encoding(_) => InvalidUrl::Encoding,
+        })?;
+        let [(host, port)] = parts.addresses.try_into().map_err(|_| InvalidUrl::Host)?;
+        if host.contains(['@', '/', '?', '#', ' ']) {
             return Err(InvalidUrl::Host);
         }
-        let query = query.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
-            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            Ok((read(key)?, read(value)?))
-        });
         Ok(Self {
-            scheme: scheme.to_ascii_lowercase(),
-            user: user.filter(|user| !user.is_empty()),
-            password,
+            scheme: parts.scheme,
+            user: parts.user.filter(|user| !user.is_empty()),
+            password: parts.password.map(Secret::new),
             host,
             port,
-            path: Some(read(path)?).filter(|path| !path.is_empty()),
-            query: query.collect::<Result<_, _>>()?,
+            path: parts.path,
+            query: parts.query,
         })
     }
 
     /// The whole url with its password, percent-encoded, for the client library that connects.
     pub fn expose(&self) -> String {
-        let mut text = format!("{}://", self.scheme);
-        if self.user.is_some() || self.password.is_some() {
-            encode(self.user.as_deref().unwrap_or(""), &mut text);
-            if let Some(password) = &self.password {
-                text.push(':');
-                encode(password.expose(), &mut text);
-            }
-            text.push('@');
-        }
-        self.write_address(&mut text);
-        if let Some(path) = &self.path {
-            text.push('/');
-            encode(path, &mut text);
-        }
+        let mut text = self.without_query(self.password.as_ref().map(|it| encode(it.expose()).to_string()));
         for (index, (key, value)) in self.query.iter().enumerate() {
-            text.push(if index == 0 { '?' } else { '&' });
-            encode(key, &mut text);
-            text.push('=');
-            encode(value, &mut text);
+            let _ = write!(text, "{}{}={}", if index == 0 { '?' } else { '&' }, encode(key), encode(value));
         }
         text
     }
 
-    fn write_address(&self, text: &mut String) {
-        if self.host.contains(':') {
-            let _ = write!(text, "[{}]", self.host);
-        } else {
-            text.push_str(&self.host);
-        }
-        if let Some(port) = self.port {
-            let _ = write!(text, ":{port}");
-        }
+    fn without_query(&self, password: Option<String>) -> String {
+        let user = encode(self.user.as_deref().unwrap_or(""));
+        let credentials = match password {
+            Some(password) => format!("{user}:{password}@"),
+            None if self.user.is_some() => format!("{user}@"),
+            None => String::new(),
+        };
+        let host = if self.host.contains(':') { &format!("[{}]", self.host) } else { &self.host };
+        let port = self.port.map(|port| format!(":{port}")).unwrap_or_default();
+        let path = self.path.as_ref().map(|path| format!("/{}", encode(path))).unwrap_or_default();
+        format!("{}://{credentials}{host}{port}{path}", self.scheme)
     }
 }
 
 impl fmt::Display for ConnectionUrl {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = format!("{}://", self.scheme);
-        if let Some(user) = &self.user {
-            encode(user, &mut text);
-        }
-        if self.password.is_some() {
-            text.push_str(":***");
-        }
-        if self.user.is_some() || self.password.is_some() {
-            text.push('@');
-        }
-        self.write_address(&mut text);
-        if let Some(path) = &self.path {
-            text.push('/');
-            encode(path, &mut text);
-        }
-        formatter.write_str(&text)
+        formatter.write_str(&self.without_query(self.password.as_ref().map(|_| "***".to_owned())))
     }
 }
 
@@ -205,53 +160,17 @@ fn is_variable_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-fn split_address(address: &str) -> Result<(&str, Option<&str>), InvalidUrl> {
-    let Some(rest) = address.strip_prefix('[') else {
-        return Ok(address.split_once(':').map_or((address, None), |(host, port)| (host, Some(port))));
-    };
-    let (host, rest) = rest.split_once(']').ok_or(InvalidUrl::Host)?;
-    host.parse::<std::net::Ipv6Addr>().map_err(|_| InvalidUrl::Host)?;
-    match rest.strip_prefix(':') {
-        Some(port) => Ok((host, Some(port))),
-        None if rest.is_empty() => Ok((host, None)),
-        None => Err(InvalidUrl::Host),
+/// Replaces each `${NAME}` by the variable's value, percent-encoded so that it cannot change the URL's structure.
+fn expand(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<String, InvalidUrl> {
+    let mut pieces = text.split("${");
+    let mut expanded = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let placeholder = piece.split_once('}').filter(|(name, _)| is_variable_name(name));
+        let (name, rest) = placeholder.ok_or(InvalidUrl::Placeholder)?;
+        let value = variable(name).ok_or_else(|| InvalidUrl::Unset(name.into()))?;
+        let _ = write!(expanded, "{}{rest}", encode(&value));
     }
-}
-
-/// Percent-decodes a part, and puts variables in as they are.
-fn read_part(part: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<String, InvalidUrl> {
-    let mut bytes = Vec::with_capacity(part.len());
-    let mut rest = part;
-    while let Some(first) = rest.bytes().next() {
-        if let Some(tail) = rest.strip_prefix("${") {
-            let (name, tail) = tail.split_once('}').ok_or(InvalidUrl::Placeholder)?;
-            if !is_variable_name(name) {
-                return Err(InvalidUrl::Placeholder);
-            }
-            bytes.extend(variable(name).ok_or_else(|| InvalidUrl::Unset(name.into()))?.into_bytes());
-            rest = tail;
-        } else if first == b'%' {
-            let digits = rest.get(1..3).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
-            let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-            bytes.push(byte.ok_or(InvalidUrl::Encoding)?);
-            rest = &rest[3..];
-        } else {
-            let length = rest.chars().next().map_or(1, char::len_utf8);
-            bytes.extend_from_slice(&rest.as_bytes()[..length]);
-            rest = &rest[length..];
-        }
-    }
-    String::from_utf8(bytes).map_err(|_| InvalidUrl::Encoding)
-}
-
-fn encode(text: &str, out: &mut String) {
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            let _ = write!(out, "%{byte:02X}");
-        }
-    }
+    Ok(expanded)
 }
 
 #[cfg(test)]
@@ -316,21 +235,17 @@ mod tests {
         }
     }
 
-    mod strangers {
-        use super::*;
+    /// X10: the user would be the host, `123` the port, and the rest a virtual host that errors and logs show.
+    #[test]
+    fn a_password_that_begins_like_a_port_is_not_taken_apart() {
+        for text in ["amqp://app:123/rest@mq", "amqp://app:123?rest@mq/v", "amqp://app:123/re?st=1@mq"] {
+            let refused = parse(text).unwrap_err();
 
-        /// X10: the user would be the host, `123` the port, and the rest a virtual host that errors and logs show.
-        #[test]
-        fn a_password_that_begins_like_a_port_is_not_taken_apart() {
-            for text in ["amqp://app:123/rest@mq", "amqp://app:123?rest@mq/v", "amqp://app:123/re?st=1@mq"] {
-                let refused = parse(text).unwrap_err();
-
-                assert_eq!(refused, InvalidUrl::Path, "{text}");
-                assert!(!refused.to_string().contains("123") && !refused.to_string().contains("rest"));
-            }
-            let written = parse("amqp://app:123%2Frest%3F@mq/v?heartbeat=10").unwrap();
-            assert_eq!(written.password.as_ref().map(Secret::expose), Some("123/rest?"));
+            assert_eq!(refused, InvalidUrl::Path, "{text}");
+            assert!(!refused.to_string().contains("123") && !refused.to_string().contains("rest"));
         }
+        let written = parse("amqp://app:123%2Frest%3F@mq/v?heartbeat=10").unwrap();
+        assert_eq!(written.password.as_ref().map(Secret::expose), Some("123/rest?"));
     }
 
     #[test]

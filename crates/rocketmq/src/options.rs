@@ -5,6 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use consign_socket::TlsOptions;
+use consign_socket::url::{self, Malformed, encode};
 
 use crate::credentials::Credentials;
 
@@ -146,7 +147,7 @@ impl fmt::Display for Options {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}://", if self.tls.is_some() { "rocketmqs" } else { "rocketmq" })?;
         if let Some(credentials) = &self.credentials {
-            write!(formatter, "{}:***@", Encoded(&credentials.access_key))?;
+            write!(formatter, "{}:***@", encode(&credentials.access_key))?;
         }
         for (index, address) in self.addresses.iter().enumerate() {
             write!(formatter, "{}{address}", if index == 0 { "" } else { "," })?;
@@ -164,67 +165,42 @@ impl fmt::Debug for Options {
 impl FromStr for Options {
     type Err = UrlError;
 
-    fn from_str(url: &str) -> Result<Self, UrlError> {
-        let mut options = Self::default();
-        let rest = if let Some(rest) = strip_scheme(url, "rocketmqs://") {
-            options.tls = Some(TlsOptions::default());
-            rest
-        } else {
-            strip_scheme(url, "rocketmq://").ok_or(UrlError::Scheme)?
+    fn from_str(text: &str) -> Result<Self, UrlError> {
+        let parts = url::parse(text).map_err(|malformed| match malformed {
+            Malformed::Scheme => UrlError::Scheme,
+            Malformed::Host => UrlError::Host,
+            Malformed::Port => UrlError::Port,
+            Malformed::Path | Malformed::Encoding("path") => UrlError::Path,
+            Malformed::Encoding("user") => UrlError::Encoding("access key"),
+            Malformed::Encoding("password") => UrlError::Encoding("secret key"),
+            Malformed::Encoding(part) => UrlError::Encoding(part),
+        })?;
+        let tls = match parts.scheme.as_str() {
+            "rocketmq" => None,
+            "rocketmqs" => Some(TlsOptions::default()),
+            _ => return Err(UrlError::Scheme),
         };
-        let (rest, query) = rest.split_once('?').map_or((rest, None), |(rest, query)| (rest, Some(query)));
-        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        // Anything behind a slash means that the secret held a raw one: this is a part of it.
-        if !path.is_empty() {
+        if parts.path.is_some() {
             return Err(UrlError::Path);
         }
-        let addresses = match authority.rsplit_once('@') {
-            Some((credentials, addresses)) => {
-                let (access, secret) = credentials.split_once(':').ok_or(UrlError::Credentials)?;
-                if access.is_empty() || secret.is_empty() {
-                    return Err(UrlError::Credentials);
-                }
-                options.credentials = Some(Credentials {
-                    access_key: decode(access, "access key")?,
-                    secret_key: decode(secret, "secret key")?,
-                });
-                addresses
+        let credentials = match (parts.user, parts.password) {
+            (None, _) => None,
+            (Some(access_key), Some(secret_key)) if !access_key.is_empty() && !secret_key.is_empty() => {
+                Some(Credentials { access_key, secret_key })
             }
-            None => authority,
+            (Some(_), _) => return Err(UrlError::Credentials),
         };
-        options.addresses = addresses.split(',').map(parse_address).collect::<Result<_, _>>()?;
-        for pair in query.into_iter().flat_map(|query| query.split('&')).filter(|pair| !pair.is_empty()) {
-            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            options.set(key, decode(value, "query")?)?;
+        let addresses = parts.addresses.into_iter().map(|(host, port)| {
+            let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:".contains(&byte));
+            is_name.then(|| Address::new(host, port.unwrap_or(PORT))).ok_or(UrlError::Host)
+        });
+        let addresses = addresses.collect::<Result<_, _>>()?;
+        let mut options = Self { addresses, credentials, tls, ..Self::default() };
+        for (key, value) in parts.query {
+            options.set(&key, value)?;
         }
         Ok(options)
     }
-}
-
-fn parse_address(text: &str) -> Result<Address, UrlError> {
-    let (host, port) = if let Some(rest) = text.strip_prefix('[') {
-        let (host, rest) = rest.split_once(']').ok_or(UrlError::Host)?;
-        host.parse::<std::net::Ipv6Addr>().map_err(|_| UrlError::Host)?;
-        match rest.strip_prefix(':') {
-            Some(port) => (host.to_owned(), Some(port)),
-            None if rest.is_empty() => (host.to_owned(), None),
-            None => return Err(UrlError::Host),
-        }
-    } else {
-        let (host, port) = text.split_once(':').map_or((text, None), |(host, port)| (host, Some(port)));
-        let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-        if host.is_empty() || !host.bytes().all(is_name) {
-            return Err(UrlError::Host);
-        }
-        (host.to_owned(), port)
-    };
-    let port = port.map_or(Ok(PORT), |port| port.parse().map_err(|_| UrlError::Port))?;
-    if port == 0 { Err(UrlError::Port) } else { Ok(Address { host, port }) }
-}
-
-fn strip_scheme<'a>(url: &'a str, scheme: &str) -> Option<&'a str> {
-    let start = url.get(..scheme.len())?;
-    start.eq_ignore_ascii_case(scheme).then(|| &url[scheme.len()..])
 }
 
 fn seconds(key: &'static str, value: String) -> Result<Duration, UrlError> {
@@ -235,40 +211,6 @@ fn seconds(key: &'static str, value: String) -> Result<Duration, UrlError> {
             let is_number = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
             Err(UrlError::Value { key, value: if is_number { value } else { "(no number)".to_owned() } })
         }
-    }
-}
-
-fn decode(text: &str, part: &'static str) -> Result<String, UrlError> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&first, tail)) = rest.split_first() {
-        rest = tail;
-        if first == b'%' {
-            let (digits, tail) = tail.split_at_checked(2).ok_or(UrlError::Encoding(part))?;
-            let digit = |byte: u8| char::from(byte).to_digit(16).ok_or(UrlError::Encoding(part));
-            let value = digit(digits[0])? * 16 + digit(digits[1])?;
-            bytes.push(u8::try_from(value).map_err(|_| UrlError::Encoding(part))?);
-            rest = tail;
-        } else {
-            bytes.push(first);
-        }
-    }
-    String::from_utf8(bytes).map_err(|_| UrlError::Encoding(part))
-}
-
-/// Percent-encodes what is not plain.
-struct Encoded<'a>(&'a str);
-
-impl fmt::Display for Encoded<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for byte in self.0.bytes() {
-            if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                write!(formatter, "{}", char::from(byte))?;
-            } else {
-                write!(formatter, "%{byte:02X}")?;
-            }
-        }
-        Ok(())
     }
 }
 

@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 mod tls;
+pub mod url;
 
 pub use tls::{Tls, TlsError, TlsOptions};
 pub use tokio_rustls::client::TlsStream;
