@@ -1,96 +1,74 @@
-//! Prometheus' text format, version 0.0.4.
+//! Formats a snapshot in the Prometheus text format, version 0.0.4, with the encoder of the `prometheus` crate.
 
 use std::fmt::{self, Display, Formatter};
+use std::time::Duration;
 
-use super::{BOUNDS, Labels, Metric, Snapshot, Value};
+use prometheus::TextEncoder;
+use prometheus::proto::{self, MetricFamily, MetricType};
+
+use super::{BOUNDS, Labels, Snapshot, Value};
 
 impl Display for Snapshot {
     fn fmt(&self, text: &mut Formatter<'_>) -> fmt::Result {
-        let mut last = None;
-        for ((metric, labels), value) in &self.0 {
-            let Metric { name, help } = metric;
-            if last.replace(metric) != Some(metric) {
-                writeln!(text, "# HELP {name} {help}\n# TYPE {name} {}", kind(value))?;
-            }
-            match value {
-                Value::Counter(number) => writeln!(text, "{name}{} {number}", Braces(labels, None))?,
-                Value::Gauge(number) => writeln!(text, "{name}{} {number}", Braces(labels, None))?,
-                Value::Histogram(buckets, sum) => {
-                    let mut count = 0;
-                    for (at, bucket) in buckets.iter().enumerate() {
-                        count += bucket;
-                        let bound = Bound(BOUNDS.get(at).copied());
-                        writeln!(text, "{name}_bucket{} {count}", Braces(labels, Some(bound)))?;
-                    }
-                    let labels = Braces(labels, None);
-                    writeln!(text, "{name}_sum{labels} {}\n{name}_count{labels} {count}", sum.as_secs_f64())?;
-                }
-            }
-        }
-        Ok(())
+        let all: Vec<_> = self.0.iter().collect();
+        let families = all.chunk_by(|((one, _), _), ((next, _), _)| one == next).map(|chunk| {
+            let ((metric, _), first) = chunk[0];
+            let mut family = MetricFamily::default();
+            family.set_name(metric.name.to_owned());
+            family.set_help(metric.help.to_owned());
+            family.set_field_type(match first {
+                Value::Counter(_) => MetricType::COUNTER,
+                Value::Gauge(_) => MetricType::GAUGE,
+                Value::Histogram(..) => MetricType::HISTOGRAM,
+            });
+            family.set_metric(chunk.iter().map(|((_, labels), value)| series(labels, value)).collect());
+            family
+        });
+        let encoded = TextEncoder::new().encode_to_string(&families.collect::<Vec<_>>());
+        text.write_str(&encoded.map_err(|_| fmt::Error)?)
     }
 }
 
-const fn kind(value: &Value) -> &'static str {
+#[expect(clippy::cast_precision_loss, reason = "Prometheus stores every sample as a float")]
+fn series(labels: &Labels, value: &Value) -> proto::Metric {
+    let labels = labels.iter().map(|(name, value)| {
+        let mut label = proto::LabelPair::default();
+        label.set_name((*name).to_owned());
+        label.set_value(value.clone());
+        label
+    });
+    let mut series = proto::Metric::from_label(labels.collect());
     match value {
-        Value::Counter(_) => "counter",
-        Value::Gauge(_) => "gauge",
-        Value::Histogram(..) => "histogram",
-    }
-}
-
-/// Labels as they stand behind a name, with a bucket's bound as the last one.
-struct Braces<'a>(&'a Labels, Option<Bound>);
-
-impl Display for Braces<'_> {
-    fn fmt(&self, text: &mut Formatter<'_>) -> fmt::Result {
-        let Self(labels, bound) = self;
-        let mut before = '{';
-        for (name, value) in *labels {
-            write!(text, "{before}{name}=\"{}\"", Escaped(value))?;
-            before = ',';
+        Value::Counter(total) => {
+            let mut counter = proto::Counter::default();
+            counter.set_value(*total as f64);
+            series.set_counter(counter);
         }
-        if let Some(bound) = bound {
-            write!(text, "{before}le=\"{bound}\"")?;
-            before = ',';
+        Value::Gauge(level) => {
+            let mut gauge = proto::Gauge::default();
+            gauge.set_value(*level);
+            series.set_gauge(gauge);
         }
-        if before == ',' { text.write_str("}") } else { Ok(()) }
-    }
-}
-
-/// A bucket's upper bound in seconds.
-struct Bound(Option<u64>);
-
-impl Display for Bound {
-    fn fmt(&self, text: &mut Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Some(micros) => write!(text, "{}", std::time::Duration::from_micros(micros).as_secs_f64()),
-            None => text.write_str("+Inf"),
+        Value::Histogram(counts, sum) => {
+            let buckets = BOUNDS.iter().enumerate().map(|(index, micros)| {
+                let mut bucket = proto::Bucket::default();
+                bucket.set_upper_bound(Duration::from_micros(*micros).as_secs_f64());
+                bucket.set_cumulative_count(counts[..=index].iter().sum());
+                bucket
+            });
+            let mut histogram = proto::Histogram::default();
+            histogram.set_bucket(buckets.collect());
+            histogram.set_sample_count(counts.iter().sum());
+            histogram.set_sample_sum(sum.as_secs_f64());
+            series.set_histogram(histogram);
         }
     }
-}
-
-struct Escaped<'a>(&'a str);
-
-impl Display for Escaped<'_> {
-    fn fmt(&self, text: &mut Formatter<'_>) -> fmt::Result {
-        for character in self.0.chars() {
-            match character {
-                '\\' => text.write_str("\\\\")?,
-                '"' => text.write_str("\\\"")?,
-                '\n' => text.write_str("\\n")?,
-                other => write!(text, "{other}")?,
-            }
-        }
-        Ok(())
-    }
+    series
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use super::super::Registry;
+    use super::super::{Metric, Registry};
     use super::*;
 
     const SEEN: Metric = Metric { name: "seen_total", help: "Things seen." };
