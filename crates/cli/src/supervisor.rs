@@ -1,84 +1,84 @@
-//! What systemd is told when it started this process with `Type=notify` or `notify-reload`.
+//! Notifies systemd when it started this process with `Type=notify` or `Type=notify-reload`.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
 use std::time::Duration;
 
 use consign::shutdown::Shutdown;
 use consign_dashboard::Dashboard;
-use rustix::time::{ClockId, clock_gettime};
+use sd_notify::NotifyState;
 use tokio::time::interval;
 
-/// How often it is told, unless the watchdog wants to hear more often.
-const EVERY: Duration = Duration::from_secs(1);
+const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
+/// Interval between status reports, unless the watchdog needs a shorter one.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+const START_EXTENSION_MICROS: u32 = 30_000_000;
 
-/// Whether anybody wants to be told.
+/// Whether systemd expects notifications from this process.
 pub fn listens() -> bool {
-    socket().is_some()
+    std::env::var_os(SOCKET_VARIABLE).is_some()
 }
 
-/// Tells how the process fares for as long as it runs. A start may take as long as the database is away, so that systemd is asked
-/// for patience. The watchdog hears nothing of a process that is stuck.
+/// Reports the health of the process for as long as it runs. Startup waits for the database, so each report
+/// before readiness extends systemd's start timeout. A stuck process stops feeding the watchdog.
 pub async fn tell_health(dashboard: Arc<Dashboard>, mut shutdown: Shutdown) {
-    let watchdog = std::env::var("WATCHDOG_USEC").ok().and_then(|micros| micros.parse().ok());
-    let every = watchdog.map_or(EVERY, |micros| EVERY.min(Duration::from_micros(micros) / 3));
+    let every = sd_notify::watchdog_enabled().map_or(REPORT_INTERVAL, |limit| REPORT_INTERVAL.min(limit / 3));
     let mut ticks = interval(every.max(Duration::from_millis(1)));
-    let (mut has_started, mut stops) = (false, false);
+    let (mut has_started, mut is_stopping) = (false, false);
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            () = shutdown.requested(), if !stops => {
-                stops = true;
-                tell("STOPPING=1");
+            () = shutdown.requested(), if !is_stopping => {
+                is_stopping = true;
+                notify(&[NotifyState::Stopping]);
             }
         }
         let unready = dashboard.health.unready();
         let status = if unready.is_empty() { "ready".to_owned() } else { unready.join("; ") };
-        let mut state = format!("STATUS={status}\n");
+        let mut states = vec![NotifyState::Status(&status)];
         if !has_started {
             has_started = dashboard.health.has_started();
-            state.push_str(if has_started { "READY=1\n" } else { "EXTEND_TIMEOUT_USEC=30000000\n" });
+            let extension = NotifyState::ExtendTimeoutUsec(START_EXTENSION_MICROS);
+            states.push(if has_started { NotifyState::Ready } else { extension });
         }
         if dashboard.health.stuck().is_empty() {
-            state.push_str("WATCHDOG=1\n");
+            states.push(NotifyState::Watchdog);
         }
-        tell(&state);
+        notify(&states);
     }
 }
 
-/// Tells that the config is read again; [`reloaded`] must follow.
+/// Reports that a config reload has started. [`reloaded`] must follow.
 pub fn reloading() {
-    let now = clock_gettime(ClockId::Monotonic);
-    tell(&format!("RELOADING=1\nMONOTONIC_USEC={}", now.tv_sec * 1_000_000 + now.tv_nsec / 1000));
+    if let Ok(now) = NotifyState::monotonic_usec_now() {
+        notify(&[NotifyState::Reloading, now]);
+    }
 }
 
-/// Tells that the config was read again, whatever came of it.
+/// Reports that the config reload has ended, whether or not it succeeded.
 pub fn reloaded() {
-    tell("READY=1");
+    notify(&[NotifyState::Ready]);
 }
 
-fn socket() -> Option<OsString> {
-    std::env::var_os("NOTIFY_SOCKET")
+/// Replaces `sd_notify::notify`, which blocks on a full socket and does not support abstract socket names.
+fn notify(states: &[NotifyState]) {
+    let Some(path) = std::env::var_os(SOCKET_VARIABLE) else { return };
+    let message = states.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
+    let sent = UnixDatagram::unbound().and_then(|socket| {
+        socket.set_nonblocking(true)?;
+        socket.send_to_addr(message.as_bytes(), &address(&path)?)
+    });
+    if let Err(error) = sent {
+        tracing::debug!(%error, "cannot notify systemd");
+    }
 }
 
-/// A name that begins with `@` is in Linux's abstract namespace (sd_notify(3), "Notes").
+/// A name that starts with `@` is in Linux's abstract namespace (sd_notify(3), "Notes").
 fn address(socket: &OsStr) -> std::io::Result<SocketAddr> {
     #[cfg(target_os = "linux")]
     if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {
         return <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name);
     }
     SocketAddr::from_pathname(socket)
-}
-
-/// Nothing depends on whether it is heard.
-fn tell(state: &str) {
-    let Some(path) = socket() else { return };
-    let told = UnixDatagram::unbound().and_then(|socket| {
-        socket.set_nonblocking(true)?;
-        socket.send_to_addr(state.as_bytes(), &address(&path)?)
-    });
-    if let Err(error) = told {
-        tracing::debug!(%error, "systemd does not listen");
-    }
 }
