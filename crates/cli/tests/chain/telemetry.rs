@@ -73,7 +73,8 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     names.sort();
     assert_eq!(names, ["process points-award", "process sms", "publish main"]);
     for span in spans() {
-        assert_eq!(span["links"], json!([{ "traceId": TRACE, "spanId": SPAN }]));
+        let links = span["links"].as_array().unwrap().iter().map(|link| [&link["traceId"], &link["spanId"]]);
+        assert_eq!(links.collect::<Vec<_>>(), [[TRACE, SPAN]]);
         assert!(span["traceId"] != TRACE && span["attributes"].to_string().contains("e-000001"), "{span}");
     }
     let published = spans().into_iter().find(|span| span["name"] == "publish main").unwrap();

@@ -1,47 +1,39 @@
-//! The requests of OTLP in its JSON encoding: ids in hexadecimal digits, numbers of 64 bits as texts, enums as numbers.
+//! Converts consign's spans and metrics to the types of the OpenTelemetry crates.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use consign::metrics::spans::{Span, Step};
-use consign::metrics::{BOUNDS, Snapshot, Value as Measure};
+use consign::metrics::{BOUNDS, Labels, Snapshot, Value};
 use consign_config::{Config, DestinationConfig};
-use serde_json::{Value, json};
+use opentelemetry::trace::{Link, SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceState};
+use opentelemetry::{InstrumentationScope, KeyValue};
+use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
+use opentelemetry_proto::tonic::metrics::v1::{self as otlp, metric::Data};
+use opentelemetry_proto::transform::common::tonic::Attributes;
+use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
 use uuid::Uuid;
 
 use crate::{VERSION, unix_time};
 
-const KIND_CLIENT: u8 = 3;
-const KIND_CONSUMER: u8 = 5;
-const STATUS_ERROR: u8 = 2;
-const CUMULATIVE: u8 = 2;
-
-pub fn resource(facts: &BTreeMap<String, String>) -> Value {
-    json!({ "attributes": attributes(facts.iter().map(|(key, value)| (key.as_str(), value.as_str()))) })
-}
-
-pub fn traces(resource: &Value, config: &Config, spans: &[Span]) -> Value {
-    let spans: Value = spans.iter().map(|it| span(config, it)).collect();
-    json!({ "resourceSpans": [{ "resource": resource, "scopeSpans": [{ "scope": scope(), "spans": spans }] }] })
-}
-
-/// A trace of its own with a link to the producer's. As a child it would join a trace that ended long ago, days for a replay.
-fn span(config: &Config, span: &Span) -> Value {
+/// Each span starts its own trace and links to the producer's span. As a child it would join a trace that may
+/// have ended days ago, for example after a replay.
+pub fn span(config: &Config, span: &Span) -> SpanData {
     let name = span.name.as_str();
     let (operation, operation_type, kind, consumer) = match span.step {
-        Step::Publish => ("publish", "send", KIND_CLIENT, None),
+        Step::Publish => ("publish", "send", SpanKind::Client, None),
         Step::Process => (
             "process",
             "process",
-            KIND_CONSUMER,
+            SpanKind::Consumer,
             config.consumers.iter().find(|it| it.consumer.name() == name),
         ),
     };
     let destination = consumer.map_or(name, |consumer| consumer.source.as_str());
     let broker =
         config.destinations.iter().find(|(known, _)| known.as_str() == destination).map(|(_, broker)| broker);
-    // The semantic conventions for RabbitMQ name a destination `{exchange}:{routing key}` and leave out empty parts. A delivery
-    // keeps only its queue.
+    // The semantic conventions for RabbitMQ name a destination `{exchange}:{routing key}` and leave out empty parts. For a
+    // delivery only the queue is known.
     let (address, routing_key) = match (broker, span.step) {
         (Some(DestinationConfig::RabbitMq(broker)), Step::Publish) => {
             let key = Some(span.address.as_str()).filter(|key| !key.is_empty());
@@ -57,7 +49,7 @@ fn span(config: &Config, span: &Span) -> Value {
         DestinationConfig::Embedded(_) => "embedded",
         DestinationConfig::Http(_) => "http",
     });
-    let facts = [
+    let attributes = [
         ("messaging.system", system),
         ("messaging.operation.name", Some(operation)),
         ("messaging.operation.type", Some(operation_type)),
@@ -66,62 +58,93 @@ fn span(config: &Config, span: &Span) -> Value {
         ("messaging.message.id", span.message_id.as_deref()),
         ("error.type", span.failure),
     ];
-    let link = span.context.map(|context| json!({ "traceId": format!("{:032x}", context.trace), "spanId": format!("{:016x}", context.span) }));
-    let (id, begun) = (Uuid::new_v4(), unix_time().saturating_sub(span.begun.elapsed()));
-    json!({
-        "traceId": id.simple().to_string(),
-        "spanId": format!("{:016x}", id.as_u64_pair().0),
-        "name": format!("{operation} {name}"),
-        "kind": kind,
-        "startTimeUnixNano": nanos(begun),
-        "endTimeUnixNano": nanos(begun + span.took),
-        "attributes": attributes(facts.into_iter().filter_map(|(key, value)| Some((key, value?)))),
-        "links": link.as_slice(),
-        "status": { "code": span.failure.map_or(0, |_| STATUS_ERROR) },
-    })
+    let attributes =
+        attributes.into_iter().filter_map(|(key, value)| Some(KeyValue::new(key, value?.to_owned())));
+    let context = |trace: u128, span: u64, is_sampled, is_remote| {
+        let flags = TraceFlags::default().with_sampled(is_sampled);
+        SpanContext::new(trace.into(), span.into(), flags, is_remote, TraceState::NONE)
+    };
+    let mut links = SpanLinks::default();
+    links
+        .links
+        .extend(span.context.map(|it| Link::with_context(context(it.trace, it.span, it.is_sampled, true))));
+    let id = Uuid::new_v4();
+    let start_time = UNIX_EPOCH + unix_time().saturating_sub(span.begun.elapsed());
+    SpanData {
+        span_context: context(id.as_u128(), id.as_u64_pair().0, true, false),
+        parent_span_id: SpanId::INVALID,
+        parent_span_is_remote: false,
+        span_kind: kind,
+        name: format!("{operation} {name}").into(),
+        start_time,
+        end_time: start_time + span.took,
+        attributes: attributes.collect(),
+        dropped_attributes_count: 0,
+        events: SpanEvents::default(),
+        links,
+        status: span.failure.map_or(Status::Unset, Status::error),
+        instrumentation_scope: scope(),
+    }
 }
 
-/// Under the names of `/metrics`, so that the alerts hold either way.
-pub fn metrics(resource: &Value, started: Duration, snapshot: &Snapshot) -> Value {
-    let (now, bounds) = (unix_time(), BOUNDS.map(|micros| Duration::from_micros(micros).as_secs_f64()));
-    let series: Vec<_> = snapshot.0.iter().collect();
-    let metrics = series.chunk_by(|((one, _), _), ((next, _), _)| one == next).map(|series| {
-        let points = series.iter().map(|((_, labels), measure)| {
-            let mut point = match measure {
-                Measure::Counter(total) => json!({ "asInt": total.to_string() }),
-                Measure::Gauge(level) => json!({ "asDouble": level }),
-                Measure::Histogram(buckets, sum) => json!({
-                    "count": buckets.iter().sum::<u64>().to_string(), "sum": sum.as_secs_f64(),
-                    "bucketCounts": buckets.map(|count| count.to_string()), "explicitBounds": bounds,
-                }),
-            };
-            point["attributes"] = attributes(labels.iter().map(|(key, value)| (*key, value.as_str())));
-            (point["startTimeUnixNano"], point["timeUnixNano"]) = (nanos(started), nanos(now));
-            point
-        });
-        let ((metric, _), first) = series[0];
-        let (kind, mut data) = match first {
-            Measure::Counter(_) => {
-                ("sum", json!({ "aggregationTemporality": CUMULATIVE, "isMonotonic": true }))
-            }
-            Measure::Gauge(_) => ("gauge", json!({})),
-            Measure::Histogram(..) => ("histogram", json!({ "aggregationTemporality": CUMULATIVE })),
-        };
-        data["dataPoints"] = points.collect();
-        json!({ "name": metric.name, "description": metric.help, kind: data })
+/// Metrics keep the names that they have at `/metrics`, so that the same alert rules work for both.
+pub fn metrics(resource: &Resource, started: Duration, snapshot: &Snapshot) -> ExportMetricsServiceRequest {
+    let times = [started, unix_time()].map(|time| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+    let all: Vec<_> = snapshot.0.iter().collect();
+    let metrics = all.chunk_by(|((one, _), _), ((next, _), _)| one == next).map(|chunk| {
+        let ((metric, _), _) = chunk[0];
+        otlp::Metric {
+            name: metric.name.to_owned(),
+            description: metric.help.to_owned(),
+            data: Some(data(chunk.iter().map(|((_, labels), value)| (labels, *value)), times)),
+            ..Default::default()
+        }
     });
-    let metrics: Value = metrics.collect();
-    json!({ "resourceMetrics": [{ "resource": resource, "scopeMetrics": [{ "scope": scope(), "metrics": metrics }] }] })
+    let scope = Some((scope(), None).into());
+    let scope_metrics = vec![otlp::ScopeMetrics { scope, metrics: metrics.collect(), ..Default::default() }];
+    let metrics =
+        otlp::ResourceMetrics { resource: Some(resource.into()), scope_metrics, ..Default::default() };
+    ExportMetricsServiceRequest { resource_metrics: vec![metrics] }
 }
 
-fn scope() -> Value {
-    json!({ "name": "consign", "version": VERSION })
+/// Converts all series of one metric, which are of one kind.
+fn data<'a>(series: impl Iterator<Item = (&'a Labels, &'a Value)>, [start, now]: [u64; 2]) -> Data {
+    let (mut counters, mut gauges, mut histograms) = (Vec::new(), Vec::new(), Vec::new());
+    for (labels, value) in series {
+        let attributes =
+            || Attributes::from(labels.iter().map(|(key, value)| KeyValue::new(*key, value.clone()))).0;
+        let number = |value| otlp::NumberDataPoint {
+            attributes: attributes(),
+            start_time_unix_nano: start,
+            time_unix_nano: now,
+            value: Some(value),
+            ..Default::default()
+        };
+        match value {
+            Value::Counter(total) => counters.push(number((*total).into())),
+            Value::Gauge(level) => gauges.push(number((*level).into())),
+            Value::Histogram(counts, sum) => histograms.push(otlp::HistogramDataPoint {
+                attributes: attributes(),
+                start_time_unix_nano: start,
+                time_unix_nano: now,
+                count: counts.iter().sum(),
+                sum: Some(sum.as_secs_f64()),
+                bucket_counts: counts.to_vec(),
+                explicit_bounds: BOUNDS.map(|micros| Duration::from_micros(micros).as_secs_f64()).to_vec(),
+                ..Default::default()
+            }),
+        }
+    }
+    let aggregation_temporality = otlp::AggregationTemporality::Cumulative.into();
+    if !counters.is_empty() {
+        Data::Sum(otlp::Sum { data_points: counters, aggregation_temporality, is_monotonic: true })
+    } else if !gauges.is_empty() {
+        Data::Gauge(otlp::Gauge { data_points: gauges })
+    } else {
+        Data::Histogram(otlp::Histogram { data_points: histograms, aggregation_temporality })
+    }
 }
 
-fn attributes<'a>(facts: impl Iterator<Item = (&'a str, &'a str)>) -> Value {
-    facts.map(|(key, value)| json!({ "key": key, "value": { "stringValue": value } })).collect()
-}
-
-fn nanos(time: Duration) -> Value {
-    time.as_nanos().to_string().into()
+fn scope() -> InstrumentationScope {
+    InstrumentationScope::builder("consign").with_version(VERSION).build()
 }

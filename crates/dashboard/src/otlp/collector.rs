@@ -1,0 +1,106 @@
+//! The HTTP client for one signal's collector.
+
+use std::fmt;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use consign_socket::{Tls, TlsOptions};
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::client::conn::http1::handshake;
+use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::{Request, Response};
+use hyper_util::rt::TokioIo;
+use opentelemetry_http::{HttpClient, HttpError};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
+
+use super::variables::{Signal, Target, Variables};
+use crate::lock;
+
+/// The default of OpenTelemetry's own exporters.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
+
+pub struct Collector {
+    target: Target,
+    tls: Option<Tls>,
+    last_warning: Mutex<Option<Instant>>,
+}
+
+impl Collector {
+    /// Returns `None` if the signal is not exported.
+    pub async fn new(variables: &Variables, signal: Signal) -> anyhow::Result<Option<Self>> {
+        let Some(target) = variables.target(signal)? else { return Ok(None) };
+        let trust = TlsOptions { ca_file: target.certificate.clone(), ..TlsOptions::default() };
+        let is_https = target.url.scheme_str() == Some("https");
+        let tls = if is_https { Some(Tls::load(&trust, None).await?) } else { None };
+        Ok(Some(Self { target, tls, last_warning: Mutex::default() }))
+    }
+
+    pub fn url(&self) -> String {
+        self.target.url.to_string()
+    }
+
+    /// Posts a JSON body. A failure is logged here, because `opentelemetry-otlp` would discard its cause.
+    pub async fn post(&self, body: Bytes) {
+        let posted = timeout(REQUEST_TIMEOUT, self.request(body)).await.context("the request timed out");
+        let mut last_warning = lock(&self.last_warning);
+        if let Err(error) = posted.flatten()
+            && last_warning.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL)
+        {
+            *last_warning = Some(Instant::now());
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "cannot export to the OpenTelemetry collector at {self:?}; event delivery is not affected"
+            );
+        }
+    }
+
+    async fn request(&self, body: Bytes) -> anyhow::Result<()> {
+        let Target { url, headers, .. } = &self.target;
+        let authority = url.authority().context("the endpoint has no host")?;
+        let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let mut request = Request::post(format!("{}{query}", url.path()))
+            .header(HOST, authority.as_str())
+            .header(CONTENT_TYPE, "application/json")
+            .body(Full::new(body))?;
+        request.headers_mut().extend(headers.clone());
+        let host = authority.host().trim_matches(['[', ']']);
+        let port = authority.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
+        let stream = consign_socket::connect(tokio::net::lookup_host((host, port)).await?).await?;
+        match &self.tls {
+            Some(tls) => send(tls.secure(host, stream).await?, request).await,
+            None => send(stream, request).await,
+        }
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpClient for Collector {
+    async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        self.post(request.into_body()).await;
+        Ok(Response::default())
+    }
+}
+
+/// Shows only host and port: the path, the query and the headers may hold a token.
+impl fmt::Debug for Collector {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.target.url.authority().map_or("", |authority| authority.as_str()))
+    }
+}
+
+async fn send(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    request: Request<Full<Bytes>>,
+) -> anyhow::Result<()> {
+    let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
+    let mut driver = JoinSet::new();
+    driver.spawn(connection);
+    let status = sender.send_request(request).await?.status();
+    ensure!(status.is_success(), "it answered {status}");
+    Ok(())
+}
