@@ -1,7 +1,6 @@
 //! The filter of repeats: a memory outside the database that spares write transactions for operations applied before.
 //! Whatever it says is a hint. The database decides: before a delivery counts as a repeat, its marker is read there.
 
-use std::fmt::Write;
 use std::future::Future;
 use std::time::Duration;
 

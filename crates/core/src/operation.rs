@@ -1,7 +1,6 @@
 //! Operations: what a delivery asks a consumer to do, and how a repeat is told from a conflict.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 use sha2::{Digest, Sha256};
 

@@ -1,7 +1,6 @@
 //! Messages as a broker stores them, in the bytes of its commit log.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, SystemTime};
 
