@@ -234,6 +234,8 @@ fn prepare(options: &Options, site: &Site, servers: &mut Servers, summary: &mut 
     thread::scope(|scope| {
         scope.spawn(|| {
             beside.time("services", || servers.raise(site));
+            // The tutorial's test runs this client.
+            beside.time("sqlite3", || services::host::program("sqlite3", &["sqlite3"]).map(drop));
             let ready = languages::ready(&mut servers.warnings);
             servers.variables.insert(languages::VARIABLE.into(), ready);
             if options.includes(Step::Browser) {

@@ -1,6 +1,5 @@
 //! Names in Redis.
 
-
 use consign_core::operation::Operation;
 use sha2::{Digest, Sha256};
 

@@ -225,7 +225,7 @@ async fn the_readmes_plain_sql_works_as_written_on_the_contracts_tables() {
     world.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0)").await;
 
     let everything = Child::start("run", &config, &[]);
-    for readme in ["README.md", "README.zh-CN.md", "examples/points/README.md"] {
+    for readme in ["docs/guides/producers.md", "examples/points/README.md"] {
         world.run("DELETE FROM outbox_event").await;
         world.run("DELETE FROM consumed_operation; DELETE FROM purchase_order").await;
         let before = world.number("SELECT points FROM points_account WHERE user_id = 7").await;

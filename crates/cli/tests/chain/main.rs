@@ -36,6 +36,7 @@ mod held;
 mod lab;
 mod languages;
 mod losses;
+mod manual;
 mod many_relays;
 mod metrics;
 mod migrate;

@@ -1,6 +1,5 @@
 //! Declared comparisons: which bindings tell a duplicate from a conflict, now and in earlier versions of a config.
 
-
 use sha2::{Digest, Sha256};
 
 use crate::declared::binding::{BindingSource, Bindings, Fields};

@@ -1,6 +1,5 @@
 //! The values of a user's table, read without loss: two values that differ in the database give different cells.
 
-
 use consign_core::json::Json;
 use serde::{Deserialize, Serialize};
 

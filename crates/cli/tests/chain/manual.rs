@@ -1,0 +1,103 @@
+//! Runs the code blocks of the README and the tutorial as a reader would, and checks the output that they show.
+//!
+//! A `toml` block is saved as `consign.toml`. `sh` and `sql` blocks run once. In a `console` block, each command
+//! after `$ ` is repeated until it prints the lines below it, in which `...` stands for any text.
+
+use std::path::Path;
+use std::process::{Command, Output};
+
+use crate::harness::{Broker, Child, World, url};
+use crate::post::SOON;
+
+const README: &str = include_str!("../../../../README.md");
+const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
+
+/// The language and the content of each fenced code block.
+fn blocks(page: &str) -> Vec<(&str, &str)> {
+    page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap()).collect()
+}
+
+/// Whether `output` contains the `expected` text, ignoring the widths of columns.
+fn shows(output: &str, expected: &str) -> bool {
+    let words = |text: &str| format!(" {} ", text.split_whitespace().collect::<Vec<_>>().join(" "));
+    let output = words(output);
+    let mut pieces = expected.split("...").filter(|piece| !piece.trim().is_empty()).map(words);
+    let rest =
+        pieces.try_fold(output.as_str(), |rest, piece| Some(&rest[rest.find(&piece)? + piece.len() - 1..]));
+    rest.is_some()
+}
+
+/// Follows a page in the world's folder, and returns the number of outputs that it checked.
+async fn follow(page: &str, world: &World, environment: &[(&str, &str)]) -> usize {
+    let folder = world.folder.path();
+    let programs = Path::new(env!("CARGO_BIN_EXE_consign")).parent().unwrap();
+    let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
+    let shell = |script: &str| -> Output {
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", script]).current_dir(folder).env("PATH", &path).envs(environment.iter().copied());
+        shell.output().unwrap()
+    };
+    let (mut running, mut checked) = (Vec::new(), 0);
+    for (language, code) in blocks(page) {
+        match language {
+            "toml" => std::fs::write(folder.join("consign.toml"), code).unwrap(),
+            "sql" => world.run(code).await,
+            "sh" => {
+                let before_run = code.strip_suffix("consign run\n");
+                let output = shell(before_run.unwrap_or(code));
+                assert!(output.status.success(), "{code} failed: {output:?}");
+                if before_run.is_some() {
+                    let mut program = Child::start("run", &folder.join("consign.toml"), environment);
+                    program.ready().await;
+                    running.push(program);
+                }
+            }
+            "console" => {
+                for session in format!("\n{code}").split("\n$ ").skip(1) {
+                    let (command, expected) = session.split_once('\n').unwrap();
+                    let prints = async || shows(&String::from_utf8_lossy(&shell(command).stdout), expected);
+                    world.eventually(SOON, &format!("`{command}` prints\n{expected}"), prints).await;
+                    checked += 1;
+                }
+            }
+            "text" => {}
+            other => panic!("cannot run a code block of the language {other:?}"),
+        }
+    }
+    checked
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_tutorial_prints_what_it_shows() {
+    let world = World::unmigrated().await;
+
+    let checked = follow(TUTORIAL, &world, &[("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0")]).await;
+
+    assert_eq!(checked, TUTORIAL.matches("\n$ ").count());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_readme_publishes_an_event_from_an_empty_database() {
+    let world = World::unmigrated().await;
+    world.run("DROP TABLE outbox_event").await;
+    // Tests share the broker, so the exchange and the queue need names of their own.
+    let page =
+        README.replace("shop-events", &world.name).replace("shop-billing", &format!("{}-points", world.name));
+    let (database, broker) = (world.store_url(), url(Broker::RabbitMq));
+
+    follow(&page, &world, &[("DATABASE_URL", &database), ("AMQP_URL", &broker)]).await;
+
+    assert_eq!(world.count("SENT").await, 1);
+}
+
+#[test]
+fn the_chinese_pages_have_the_same_code_blocks() {
+    assert_eq!(blocks(include_str!("../../../../README.zh-CN.md")), blocks(README));
+    assert_eq!(blocks(include_str!("../../../../docs/tutorial.zh-CN.md")), blocks(TUTORIAL));
+}
+
+#[test]
+fn sample_output_matches_whole_words_in_order() {
+    assert!(shows("name new\noutbox  1 0\n", "name ...\noutbox 1 ..."));
+    assert!(!shows("10 errors", "...\n0 errors") && !shows("7|1000", "7|100") && !shows("b a", "a ... b"));
+}
