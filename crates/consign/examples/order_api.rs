@@ -1,8 +1,9 @@
-//! An API that makes one order for one intent, however often a client sends it.
+//! An idempotent HTTP API: a client can retry a request any number of times, and only one order is created.
 //!
 //!     cargo run --release -p consign --example order_api
 //!
-//! It needs no server: its tables are in a SQLite file. `ORDER_API_FOLDER` and `ORDER_API_LISTEN` say where, and at which address.
+//! The data is in a SQLite file. Set `ORDER_API_FOLDER` and `ORDER_API_LISTEN` to change its folder and the
+//! listen address.
 
 use std::{env, error::Error, fs};
 
@@ -29,7 +30,7 @@ struct NewOrder {
     amount: i64,
 }
 
-/// Marker, order, event and answer commit together, or none of them does.
+/// Commits the idempotency key, the order, its event and the response in one transaction.
 async fn create_order(shop: Shop, call: Call, order: NewOrder) -> Result<Response, Box<dyn Error>> {
     let insert = sqlx::query("INSERT INTO purchase_order (caller, amount) VALUES (?, ?)")
         .bind(call.caller())
@@ -54,7 +55,7 @@ async fn orders(
     create_order(shop, call, order).await.unwrap_or_else(|error| respond::failed(&*error))
 }
 
-/// A real shop asks its authentication. This one believes a header.
+/// Identifies the caller. This example trusts a header; a real service would use its authentication.
 fn caller(request: &Parts) -> Option<String> {
     request.headers.get("x-user").map_or(Some("guest"), |name| name.to_str().ok()).map(str::to_owned)
 }

@@ -1,9 +1,9 @@
-//! A shop that gives points for each paid order, once, whatever is killed in between.
+//! A shop that awards points exactly once for each paid order, even if the process is killed.
 //!
 //!     cargo run --release -p consign --example shop
 //!
-//! It needs no server: its tables and its queue are SQLite files. With `AMQP_URL=amqp://guest:guest@localhost` its events go
-//! through RabbitMQ instead. A shop on MySQL differs in two types, `MySql` and `MySqlPool`.
+//! The tables and the queue are SQLite files. Set `AMQP_URL=amqp://guest:guest@localhost` to send the events
+//! through RabbitMQ instead. To use MySQL, change two types to `MySql` and `MySqlPool`.
 
 use std::time::Duration;
 use std::{env, error::Error, fs};
@@ -26,7 +26,7 @@ struct OrderPaid {
     amount: i64,
 }
 
-/// The order and its event, in one transaction: both come to be, or neither.
+/// Inserts the order and its event in one transaction.
 async fn pay(pool: &SqlitePool, consign: &Running<Sqlite>, paid: &OrderPaid) -> Result<(), Box<dyn Error>> {
     let mut tx = pool.begin().await?;
     let order = sqlx::query("INSERT INTO purchase_order VALUES (?, ?, ?)");
@@ -38,7 +38,7 @@ async fn pay(pool: &SqlitePool, consign: &Running<Sqlite>, paid: &OrderPaid) -> 
     Ok(())
 }
 
-/// Has an effect once for each order: consign remembers the order in the same transaction.
+/// Awards the points. consign records the order's key in the same transaction and skips duplicates.
 async fn award(tx: &mut Transaction<'_, Sqlite>, paid: &OrderPaid) -> Result<(), HandlerError> {
     let award = sqlx::query("INSERT INTO award VALUES (?, ?, ?)");
     award.bind(paid.order).bind(paid.user).bind(paid.amount).execute(&mut **tx).await?;
@@ -65,11 +65,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let count = |sql| sqlx::query_scalar::<_, i64>(sql).fetch_one(&pool);
     let next = count("SELECT COALESCE(MAX(id), 0) + 1 FROM purchase_order").await?;
-    println!("Paying orders {next} to {}. Kill me and start me again: nothing is lost.", next + 999);
+    println!("Paying orders {next} to {}. Kill and restart this program: no event is lost.", next + 999);
     for order in next..next + 1000 {
         pay(&pool, &consign, &OrderPaid { order, user: order % 5, amount: 100 }).await?;
     }
-    println!("Waiting for their points. What a killed shop had in hand comes within a minute.");
+    println!("Waiting for the points. Events that a killed process had claimed are retried within a minute.");
     while count(LOST).await? > 0 {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }

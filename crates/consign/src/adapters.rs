@@ -1,4 +1,4 @@
-//! The adapters a config can choose between: closed sets, dispatched without boxing. Each kind comes with its feature.
+//! Enums over the supported brokers, for choosing one at run time. Each variant requires its cargo feature.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ use consign_core::ports::{Destination, Lane, Readiness, Source};
 
 use crate::consumer::SharedSource;
 
-/// How long an embedded message belongs to a consumer, unless it is said otherwise.
+/// Default time for which a consumer leases a message from the embedded queue.
 #[cfg(feature = "embedded")]
 pub const EMBEDDED_LEASE: Duration = Duration::from_secs(10);
 
-/// The same call on the adapter at hand, whichever it is; further arms follow it.
+/// Runs `$call` on whichever broker adapter the enum holds. Extra match arms may follow.
 macro_rules! on_each {
     ($any:expr, $adapter:ident => $call:expr $(, $(#[$only:meta])? [$arm:pat] => $other:expr)*) => {
         match $any {
@@ -34,20 +34,20 @@ macro_rules! on_each {
     };
 }
 
-/// A destination of any kind.
+/// Any destination that a relay can publish to.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum AnyDestination {
-    /// An exchange of a RabbitMQ broker.
+    /// A RabbitMQ exchange.
     #[cfg(feature = "rabbitmq")]
     RabbitMq(Box<RabbitMqDestination>),
-    /// Topics of a RocketMQ cluster.
+    /// RocketMQ topics.
     #[cfg(feature = "rocketmq")]
     RocketMq(Box<RocketMqDestination>),
     /// Queues in a SQLite file.
     #[cfg(feature = "embedded")]
     Embedded(EmbeddedDestination),
-    /// A provider of effects, for the events of one outbox.
+    /// An HTTP endpoint that receives the events of one outbox.
     #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
     Http(crate::effects::Effects),
 }
@@ -66,39 +66,38 @@ impl Destination for AnyDestination {
     }
 }
 
-/// A source of any kind.
+/// Any source that a consumer can read from.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum AnySource {
-    /// A queue of a RabbitMQ broker.
+    /// A RabbitMQ queue.
     #[cfg(feature = "rabbitmq")]
     RabbitMq(Box<RabbitMqSource>),
-    /// A topic of a RocketMQ cluster, read as a member of a group.
+    /// A RocketMQ topic, read as a member of a consumer group.
     #[cfg(feature = "rocketmq")]
     RocketMq(Box<RocketMqSource>),
     /// A queue in a SQLite file.
     #[cfg(feature = "embedded")]
     Embedded(Box<EmbeddedSource>),
-    /// A consumer's part of a queue that others read, too.
+    /// One consumer's share of a queue that several consumers read.
     Shared(SharedSource<AnyReceipt>),
 }
 
-/// A receipt of any kind.
+/// The handle for acknowledging a delivery from an [`AnySource`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum AnyReceipt {
-    /// A delivery tag on its channel.
+    /// A RabbitMQ delivery tag and its channel.
     #[cfg(feature = "rabbitmq")]
     RabbitMq(RabbitMqReceipt),
-    /// A handle on an invisible message.
+    /// A RocketMQ receipt handle.
     #[cfg(feature = "rocketmq")]
     RocketMq(RocketMqReceipt),
-    /// A leased message row.
+    /// A leased row of the embedded queue.
     #[cfg(feature = "embedded")]
     Embedded(EmbeddedReceipt),
 }
 
-/// A delivery of one kind as one of any kind.
 fn any<R: Into<AnyReceipt>>(Delivery { message, receipt }: Delivery<R>) -> Delivery<AnyReceipt> {
     Delivery { message, receipt: receipt.into() }
 }

@@ -1,39 +1,39 @@
-//! The process's monotonic clock, as the engines see it.
+//! The monotonic clock that relays and consumers use for timers and deadlines.
 
 use std::time::Duration;
 
 use consign_core::time::Monotonic;
 use tokio::time::Instant;
 
-/// Readings count from the moment the clock was made. All parts of one process share one clock, so that a
-/// deadline computed by the relay means the same moment to a destination.
+/// Measures the time since its creation. Share one clock in a process, so that a deadline computed by the
+/// relay means the same moment to a destination.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessClock {
     origin: Instant,
 }
 
 impl ProcessClock {
-    /// A clock whose origin is now.
+    /// Starts a clock at zero.
     pub fn start() -> Self {
         Self { origin: Instant::now() }
     }
 
-    /// The clock's origin, for adapters that turn deadlines into instants.
+    /// Returns the instant at which the clock started. Adapters need it to convert deadlines.
     pub const fn origin(&self) -> Instant {
         self.origin
     }
 
-    /// The reading now.
+    /// Returns the current time.
     pub fn now(&self) -> Monotonic {
         Monotonic::new(self.origin.elapsed())
     }
 
-    /// The instant a reading stands for.
+    /// Converts a reading of this clock to an [`Instant`].
     pub fn instant(&self, moment: Monotonic) -> Instant {
         self.origin + moment.since_origin()
     }
 
-    /// Resolves at `moment`; a moment that never comes is a day away.
+    /// Sleeps until `moment`, or for a day if it is `None`.
     pub async fn sleep_until(&self, moment: Option<Monotonic>) {
         const NEVER: Duration = Duration::from_hours(24);
         match moment {

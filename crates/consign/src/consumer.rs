@@ -1,6 +1,6 @@
-//! Runs a source's deliveries through the inbox: validate, a transaction that many may share, commit, then ack.
+//! Runs a consumer: reads deliveries, processes them in batched transactions, commits, then acknowledges.
 //!
-//! What becomes of each is decided in [`consign_core::consumer`]; here are the tasks, the timers and the logs.
+//! [`consign_core::consumer`] makes the decisions. This module adds the tasks, timers and logging.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,18 +38,16 @@ pub use shared::{SharedQueue, SharedSource, UnhandledPolicy};
 #[doc(hidden)]
 pub use self::UnhandledPolicy as Strays;
 
-/// What a consumer makes of a message: the operation, and the business change to run with its marker.
+/// Converts a message into an operation (its business key and content) and the handler that applies it.
 pub trait Interpret<Tx>: Send + Sync {
-    /// The business change of one message.
+    /// The business change for one message.
     type Handler: Handler<Tx> + 'static;
 
-    /// The consumer's name, part of every marker's key.
+    /// Returns the consumer's name, which is part of the key of every deduplication record.
     fn name(&self) -> &str;
 
-    /// Reads a message.
-    ///
-    /// # Errors
-    /// The message can never be processed as it is; the text says why. It goes to the dead letters at once.
+    /// Parses a message. Returns the reason as an error if the message can never be processed; such a message
+    /// becomes a dead letter.
     fn interpret(&self, message: &Message) -> Result<(Operation, Self::Handler), String>;
 }
 
@@ -65,34 +63,34 @@ impl<Tx: InboxTransaction> Interpret<Tx> for DeclaredConsumer {
     }
 }
 
-/// What one delivery came to, for tracing and metrics.
+/// The result of one delivery, for tracing and metrics.
 #[derive(Clone, Copy, Debug)]
 pub struct Observation<'a> {
-    /// What was asked for.
+    /// The operation parsed from the message.
     pub operation: &'a Operation,
-    /// What it came to. An error may be followed by another attempt.
+    /// The result. A failed delivery may be retried.
     pub result: Result<Processed, &'a ProcessError>,
-    /// The message that asked.
+    /// The delivered message.
     pub message: &'a Message,
 }
 
-/// Sees what deliveries come to. Called between a commit and its acknowledgement: it must not block.
+/// Callbacks for monitoring a consumer. They run between commit and acknowledgement, and must not block.
 pub trait Observe: Send + Sync {
-    /// One delivery came to something.
+    /// Called after each attempt to process a delivery.
     fn processed(&self, observation: &Observation<'_>);
 
-    /// A batch of deliveries is done with after this long; `totals` are those of the consumer since its start.
+    /// Called after each batch, with its duration and the consumer's totals since it started.
     fn finished(&self, totals: &ConsumerTotals, took: Duration) {
         let _ = (totals, took);
     }
 
-    /// The consumer starts. `progress` tells at any later time whether it is stalled.
+    /// Called when the consumer starts. Keep `progress` to check later whether the consumer is stalled.
     fn started(&self, progress: Progress) {
         let _ = progress;
     }
 }
 
-/// Sees nothing.
+/// An observer that does nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoObserver;
 
@@ -100,30 +98,30 @@ impl Observe for NoObserver {
     fn processed(&self, _: &Observation<'_>) {}
 }
 
-/// How a consumer ended.
+/// The final state of a consumer that has stopped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConsumerEnd {
-    /// What it did.
+    /// Delivery counts since the start.
     pub totals: ConsumerTotals,
-    /// Why it stopped by itself; `None` when a drain was asked for.
+    /// Why the consumer stopped itself, or `None` after a requested shutdown.
     pub halted: Option<String>,
 }
 
-/// One consumer over one source.
+/// A consumer and its dependencies, ready to [`run`](Self::run) on one source.
 pub struct ConsumerRuntime<S, C, D, F> {
-    /// Markers and business tables.
+    /// The database with the deduplication records and the business tables.
     pub inbox: Arc<Inbox<S>>,
-    /// What the consumer does.
+    /// The application's message parser and handler.
     pub consumer: Arc<C>,
-    /// Where its failures go.
+    /// Where dead letters are sent.
     pub dead_letters: Arc<DeadLetters<D>>,
-    /// What spares transactions for repeats.
+    /// A cache that detects duplicates without a write transaction.
     pub filter: Arc<F>,
-    /// Who watches.
+    /// Monitoring callbacks.
     pub observer: Arc<dyn Observe>,
-    /// How it runs.
+    /// Concurrency, batching and retry settings.
     pub settings: ConsumerSettings,
-    /// The process's clock, shared with the destinations.
+    /// The process clock, shared with the destinations.
     pub clock: ProcessClock,
 }
 
@@ -134,10 +132,10 @@ where
     D: Destination + 'static,
     F: RepeatFilter + 'static,
 {
-    /// Runs until the drain that `shutdown` asks for is over: no new deliveries, those in hand finished and settled.
+    /// Consumes until `shutdown` is requested, then finishes and acknowledges the deliveries in progress.
     pub async fn run<Q: Source>(self, source: Q, shutdown: Shutdown) -> ConsumerEnd {
         let wake = Arc::<Wake>::default();
-        // This process may be the one that can do what others could not.
+        // Retry held messages now: this process may run a fixed release that can handle them.
         wake.release();
         let (halt, halted) = watch::channel(None);
         let (source_stopped, stopped) = crate::shutdown::shutdown();
@@ -179,23 +177,22 @@ where
 
 type Held<Q, S, H> = Lanes<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
-/// What a spawned task did, on which lane, and for how long.
+/// The result of a worker task: its worker queue, its report and its duration.
 type Finished = (Option<usize>, Report, Duration);
 
-/// A consumer at work.
 struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
     worker: Arc<Worker<S, D, F, Process>>,
     consumer: Arc<C>,
     store: Arc<S>,
     lanes: Held<Q, S, C::Handler>,
-    /// Spawned tasks: a unit of work must reach its COMMIT or ROLLBACK, and nothing aborts it.
+    /// Spawned tasks, so that no transaction is cancelled before its COMMIT or ROLLBACK.
     working: FuturesUnordered<JoinHandle<Finished>>,
     totals: ConsumerTotals,
-    /// Since when a free lane has waited for company for its deliveries.
+    /// When an idle worker began waiting for its partial batch to fill.
     partial_since: Option<Instant>,
-    /// Tells the workers.
+    /// Notifies the workers that the source has stopped.
     source_stopped: ShutdownTrigger,
-    /// True while no more deliveries are wanted.
+    /// True while the consumer must not take new deliveries.
     rest: watch::Receiver<bool>,
 }
 
@@ -215,24 +212,25 @@ where
         mut halted: watch::Receiver<Option<String>>,
     ) -> ConsumerEnd {
         let (mut stopping, mut ended) = (false, false);
-        let mut unbegun = Vec::new();
+        let mut unstarted = Vec::new();
         while !ended || !self.working.is_empty() || !self.lanes.idle() {
             let full = self.lanes.full() || *self.rest.borrow_and_update();
             let linger_until = self.linger_until();
-            // While the consumer pauses, it wants one delivery now and then.
-            let one_at = self.worker.wants_one_at().filter(|_| !stopping);
-            let one_at = one_at.map(|moment| self.worker.surroundings.clock.instant(moment));
+            // A paused consumer takes only an occasional delivery, as a probe.
+            let probe_at = self.worker.wants_one_at().filter(|_| !stopping);
+            let probe_at = probe_at.map(|moment| self.worker.surroundings.clock.instant(moment));
             let idle = self.working.is_empty() && self.lanes.idle();
-            let wanted = !full && one_at.is_none_or(|moment| idle && moment <= Instant::now());
-            let limit = if one_at.is_some() { 1 } else { self.worker.settings.batch };
-            // Not biased: some parked delivery may be due all the time, and wait for one that is still in the queue.
+            let wanted = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
+            let limit = if probe_at.is_some() { 1 } else { self.worker.settings.batch };
+            // Not biased: a parked delivery may be due again and again while it waits for a message that is
+            // still in the broker's queue.
             tokio::select! {
                 Some(finished) = self.working.next(), if !self.working.is_empty() => self.finished(finished),
                 delivery = source.next(), if !ended && (wanted || !full && source.holds_up_others()) => match delivery {
                     Some(delivery) => {
                         self.accept(delivery);
-                        // What has arrived already may share the transaction.
-                        while !ended && !self.lanes.full() && one_at.is_none() {
+                        // Add deliveries that have already arrived, so that they can share the transaction.
+                        while !ended && !self.lanes.full() && probe_at.is_none() {
                             match source.next().now_or_never() {
                                 Some(Some(delivery)) => self.accept(delivery),
                                 Some(None) => ended = true,
@@ -242,30 +240,31 @@ where
                     }
                     None => ended = true,
                 },
-                // What is leased already would be kept from others: a consumer that pauses parks it again.
+                // Take already leased deliveries even while paused, and park them again. Otherwise their
+                // leases would keep them from other processes.
                 (delivery, until) = parked.next(limit), if !stopping && (wanted || !full && parked.holds_some()) => {
                     self.accept_parked(delivery, until);
                 }
-                () = sleep_until(one_at.unwrap_or_else(Instant::now)), if idle && !wanted && one_at.is_some() => {}
+                () = sleep_until(probe_at.unwrap_or_else(Instant::now)), if idle && !wanted && probe_at.is_some() => {}
                 () = sleep_until(linger_until.unwrap_or_else(Instant::now)), if linger_until.is_some() => {}
                 Ok(()) = self.rest.changed() => {}
                 () = shutdown.requested(), if !stopping => {
                     stopping = true;
                     source.stop().await;
                     self.source_stopped.request();
-                    unbegun = self.lanes.drain();
+                    unstarted = self.lanes.drain();
                 }
-                () = asked_to_halt(&mut halted), if !stopping => {
+                () = halt_requested(&mut halted), if !stopping => {
                     stopping = true;
                     source.stop().await;
                     self.source_stopped.request();
-                    unbegun = self.lanes.drain();
+                    unstarted = self.lanes.drain();
                 }
             }
             self.dispatch(stopping);
         }
-        // What was not begun goes back behind the last acknowledgement: a burst of returns in front of it would hold it up.
-        for unit in unbegun {
+        // Return unstarted deliveries only now: a burst of returns would delay the last acknowledgement.
+        for unit in unstarted {
             self.worker.return_unprocessed(unit.delivery).await;
         }
         for (delivery, until) in parked.unwanted().await {
@@ -273,13 +272,13 @@ where
                 AnyReceipt::<Q::Receipt, S>::from_parked(Arc::clone(&self.store), delivery, until);
             self.worker.return_unprocessed(delivery).await;
         }
-        // The process may exit right after this: the last acknowledgements must be with the broker.
+        // The process may exit next, so wait until the broker has the last acknowledgements.
         source.close().await;
         let halted = halted.borrow().clone();
         ConsumerEnd { totals: self.totals, halted }
     }
 
-    /// When deliveries that could have company have waited long enough.
+    /// Returns when a partial batch must start, or `None` if there is no partial batch.
     fn linger_until(&mut self) -> Option<Instant> {
         if !self.lanes.partial() {
             self.partial_since = None;
@@ -315,7 +314,7 @@ where
         self.interpret(delivery, Some(wait));
     }
 
-    /// Reads a delivery and puts it into its lane, or aside when it gives no operation.
+    /// Parses a delivery and queues it for a worker, or rejects it if it cannot be parsed.
     fn interpret(&mut self, delivery: Delivery<AnyReceipt<Q::Receipt, S>>, wait: Option<Wait>) {
         let message = &delivery.message;
         let read = match &message.undecodable {
@@ -339,7 +338,7 @@ where
     }
 
     fn finished(&mut self, finished: Result<Finished, tokio::task::JoinError>) {
-        let (lane, report, took) = finished.expect("a broken invariant in a worker ends the process");
+        let (lane, report, took) = finished.expect("a consumer worker panicked");
         self.totals += report.totals;
         let ConsumerTotals { applied, duplicates, conflicts, stale, dead, .. } = report.totals;
         let completed = applied + duplicates + conflicts + stale + dead > 0;
@@ -351,7 +350,7 @@ where
     }
 }
 
-async fn asked_to_halt(halted: &mut watch::Receiver<Option<String>>) {
-    // An error means that no worker is left to ask.
+async fn halt_requested(halted: &mut watch::Receiver<Option<String>>) {
+    // An error means that all workers have ended.
     let _ = halted.wait_for(Option::is_some).await;
 }

@@ -1,31 +1,27 @@
-//! The databases of a service, as sqlx and as consign know them.
+//! Connects sqlx's database types with consign's store backends.
 
 use consign_core::inbox::HandlerError;
 use consign_core::ports::StoreError;
 use consign_store::{Backend, Transaction};
 use sqlx::Pool;
 
-/// A kind of database that consign works on: `sqlx::MySql`, also for MariaDB, and `sqlx::Sqlite`.
+/// A sqlx database that consign supports: `sqlx::MySql` (also for MariaDB) or `sqlx::Sqlite`.
 pub trait Supported: sqlx::Database + Sized {
-    /// The same for consign.
+    /// The corresponding consign backend.
     type Backend: Dialect<Sqlx = Self>;
 }
 
-/// A database of one dialect, whose transactions are sqlx's own inside.
+/// A consign backend whose transactions wrap sqlx transactions.
 pub trait Dialect: Backend {
-    /// The same for sqlx.
+    /// The corresponding sqlx database.
     type Sqlx: Supported<Backend = Self>;
 
-    /// The database that a service's pool is connected to, by connections of consign's own.
-    ///
-    /// # Errors
-    /// It cannot be opened.
+    /// Opens the database that `pool` is connected to, using separate connections.
     fn beside(pool: &Pool<Self::Sqlx>) -> impl Future<Output = Result<Self, StoreError>> + Send;
 
-    /// What is inside an inbox transaction, the marker too. It stays the inbox's to end.
+    /// Returns the sqlx transaction inside an inbox transaction. Do not commit it or roll it back.
     ///
-    /// # Errors
-    /// A step of it was dropped or failed: it can only be rolled back.
+    /// Fails if an earlier step was cancelled or failed, after which the transaction can only be rolled back.
     fn inner(
         tx: &mut Transaction<Self>,
     ) -> impl Future<Output = Result<&mut sqlx::Transaction<'static, Self::Sqlx>, StoreError>> + Send;
@@ -63,7 +59,8 @@ impl Dialect for consign_store::sqlite::Database {
     async fn beside(pool: &sqlx::SqlitePool) -> Result<Self, StoreError> {
         let file = pool.connect_options().get_filename().to_string_lossy().into_owned();
         if file.contains(":memory:") || file.contains("sqlx-in-memory") {
-            let text = "a database in memory belongs to its own connections: connect the pool to a file";
+            let text = "an in-memory SQLite database is not supported, because consign opens its own connections: \
+                 connect the pool to a file";
             return Err(StoreError::Schema(text.into()));
         }
         Self::beside(pool).await
@@ -76,13 +73,13 @@ impl Dialect for consign_store::sqlite::Database {
     }
 }
 
-/// A business change as a plain `async fn(tx, payload)`. Every such function is one when its future can move between threads,
-/// and so is an async closure that captures nothing.
+/// A message handler written as `async fn(tx, payload)`. Implemented for all such functions whose future is
+/// `Send`, and for async closures that capture nothing.
 pub trait Change<'a, Tx: 'a, T: 'a>: Send + Sync {
-    /// The change at work.
+    /// The handler's future.
     type Running: Future<Output = Result<(), HandlerError>> + Send + 'a;
 
-    /// Begins the change.
+    /// Calls the handler.
     fn begin(&self, tx: &'a mut Tx, payload: &'a T) -> Self::Running;
 }
 

@@ -1,9 +1,9 @@
-//! Randomness of the operating system.
+//! Random numbers for lease tokens and retry jitter.
 
 use consign_core::time::Draw;
 
-/// Draws every token and every jitter from the operating system, at the moment it is needed: a copied virtual
-/// machine or a forked process can never repeat a token.
+/// Reads every random value directly from the operating system, so that a cloned virtual machine or a forked
+/// process never repeats a lease token.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemDraw;
 
@@ -11,7 +11,7 @@ impl Draw for SystemDraw {
     fn bits(&mut self) -> [u8; 16] {
         let mut bits = [0; 16];
         getrandom::fill(&mut bits)
-            .expect("an operating system without randomness cannot lease anything safely");
+            .expect("the operating system provides no random numbers, which lease tokens require");
         bits
     }
 }

@@ -1,7 +1,7 @@
-//! Effects outside the database: a provider as a destination of a relay. `docs/guides/http-calls.md` tells how it behaves.
+//! Delivers events as HTTP calls, for example to a webhook or a payment API. See `docs/guides/http-calls.md`.
 //!
-//! The outbox's database needs [`Schema::with_effects`](consign_store::Schema::with_effects), and the relay's routes
-//! [`RouteTable::with_limits`](crate::relay::RouteTable::with_limits) with the limits of the [`Options`].
+//! Create the tables with [`Schema::with_effects`](consign_store::Schema::with_effects), and pass the limits
+//! of the [`Options`] to [`RouteTable::with_limits`](crate::relay::RouteTable::with_limits).
 
 use std::future::pending;
 use std::sync::Arc;
@@ -23,10 +23,10 @@ use crate::draw::SystemDraw;
 pub use consign_broker::http::*;
 pub use consign_core::effect::{SecondCopy, Verdict};
 
-/// An attempt reads a slow body until its deadline, and needs a moment to say so.
-const LAST_WORD: Duration = Duration::from_millis(250);
+/// Extra wait after the deadline: a call reads a slow body until its deadline, then needs time to report.
+const DEADLINE_GRACE: Duration = Duration::from_millis(250);
 
-/// The effects of one outbox at one provider.
+/// A relay destination that sends the events of one outbox to one HTTP provider.
 #[derive(Clone, Debug)]
 pub struct Effects {
     provider: Arc<Provider>,
@@ -35,12 +35,13 @@ pub struct Effects {
 }
 
 impl Effects {
-    /// `clock` is the relay's. Needs a tokio runtime.
+    /// Creates the destination. Pass the relay's `clock`. Requires a tokio runtime.
     pub fn new<D: Backend>(provider: Arc<Provider>, outbox: &Outbox<D>, clock: ProcessClock) -> Self {
         Self { provider, doubts: outbox.doubts(), clock }
     }
 
-    /// It outlives the publish: an answer that nobody waits for any more is kept all the same.
+    /// Makes the call. Runs as its own task, so that a response is recorded even after the relay stops
+    /// waiting.
     async fn attempt(self, attempt: Attempt, deadline: Instant, relay: oneshot::Sender<Outcome>) {
         let outcome = attempt.run(&mut self.provider.talk(&attempt.event, deadline), &self.doubts).await;
         if let Err(Outcome::Confirmed(Proof::Answered(ending)) | Outcome::Declined { ending, .. }) =
@@ -48,7 +49,7 @@ impl Effects {
             && let Err(error) = self.doubts.hear(Arc::clone(&ending)).await
         {
             let (event_id, reference) = (ending.event.id.as_str(), ending.answer.done_as());
-            tracing::warn!(event_id, reference, %error, "an answer came late and could not be recorded");
+            tracing::warn!(event_id, reference, %error, "cannot record an HTTP response that arrived after the deadline");
         }
     }
 }
@@ -66,14 +67,14 @@ impl Destination for Effects {
         let attempt = Attempt { event, destination: route.destination, terms: options.terms(), token };
         let (relay, mut outcome) = oneshot::channel();
         tokio::spawn(self.clone().attempt(attempt, deadline, relay));
-        if let Ok(outcome) = timeout_at(deadline + LAST_WORD, &mut outcome).await {
+        if let Ok(outcome) = timeout_at(deadline + DEADLINE_GRACE, &mut outcome).await {
             return outcome.unwrap_or(Outcome::Unknown(UnknownReason::Abandoned));
         }
         outcome.close();
         outcome.try_recv().unwrap_or(Outcome::Unknown(UnknownReason::ConfirmTimedOut))
     }
 
-    /// There is no connection to watch: the relay's circuit finds out.
+    /// Always ready: there is no connection to watch, and the relay's circuit breaker detects outages.
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
         match known {
             Readiness::Accepting => pending().await,

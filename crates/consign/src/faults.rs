@@ -1,5 +1,5 @@
-//! What is wrong with an outbox, told while its relay runs: rows that no relay takes, a missing index, a column that refuses a
-//! status. Nobody looks at `doctor` before something is missed.
+//! Logs problems with the outbox table while a relay runs, such as unclaimable rows, a missing index, or a
+//! column that rejects a status. Operators would otherwise not run `consign doctor` until an event is missed.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -11,48 +11,49 @@ use tokio::time::Instant;
 
 use crate::shutdown::Shutdown;
 
-/// How often the table is looked at.
-const LOOK_EVERY: Duration = Duration::from_mins(10);
-/// How often a fault is told that stays.
-const TELL_EVERY: Duration = Duration::from_hours(1);
+const CHECK_EVERY: Duration = Duration::from_mins(10);
+/// How often a persistent problem is logged again.
+const LOG_EVERY: Duration = Duration::from_hours(1);
 
-/// Tells each fault that `look` finds, and again every hour for as long as it is there, until a drain is asked for. `outbox` is its
-/// name in the log.
-pub async fn tell<F>(outbox: &str, look: impl Fn() -> F, mut stop: Shutdown)
+/// Runs `check` every ten minutes until shutdown. Logs each finding under the name `outbox`, and again every
+/// hour while it persists.
+pub async fn tell<F>(outbox: &str, check: impl Fn() -> F, mut stop: Shutdown)
 where
     F: Future<Output = Result<Vec<Finding>, StoreError>>,
 {
-    let mut told = BTreeMap::new();
+    let mut last_logged = BTreeMap::new();
     loop {
-        match look().await {
+        match check().await {
             Ok(faults) => {
-                for Finding { severity, subject, text, fix, .. } in due(&mut told, faults, Instant::now()) {
+                for Finding { severity, subject, text, fix, .. } in
+                    due(&mut last_logged, faults, Instant::now())
+                {
                     match severity {
                         Severity::Error => tracing::error!(outbox, subject, fix, "{text}"),
                         Severity::Warning | Severity::Fine => tracing::warn!(outbox, subject, fix, "{text}"),
                     }
                 }
             }
-            // The relay itself tells that its store is away.
-            Err(error) => tracing::debug!(outbox, %error, "nobody can look for faults of the outbox"),
+            // The relay already logs that the database is unavailable.
+            Err(error) => tracing::debug!(outbox, %error, "cannot check the outbox table for problems"),
         }
-        if tokio::time::timeout(LOOK_EVERY, stop.requested()).await.is_ok() {
+        if tokio::time::timeout(CHECK_EVERY, stop.requested()).await.is_ok() {
             return;
         }
     }
 }
 
-/// Those that are to be told now. One that is gone is forgotten, so that it is told at once when it comes back.
+/// Returns the findings to log now. A finding that disappears and comes back is logged again at once.
 fn due(
-    told: &mut BTreeMap<(&'static str, String), Instant>,
+    last_logged: &mut BTreeMap<(&'static str, String), Instant>,
     faults: Vec<Finding>,
     now: Instant,
 ) -> Vec<Finding> {
     let key = |fault: &Finding| (fault.code, fault.subject.clone());
-    told.retain(|known, at| {
-        now.duration_since(*at) < TELL_EVERY && faults.iter().any(|fault| key(fault) == *known)
+    last_logged.retain(|known, at| {
+        now.duration_since(*at) < LOG_EVERY && faults.iter().any(|fault| key(fault) == *known)
     });
-    let is_new = |fault: &Finding| match told.entry(key(fault)) {
+    let is_new = |fault: &Finding| match last_logged.entry(key(fault)) {
         Entry::Vacant(place) => {
             place.insert(now);
             true
@@ -67,16 +68,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_is_told_once_an_hour_and_at_once_when_it_comes_back() {
+    fn a_fault_is_logged_hourly_and_immediately_when_it_returns() {
         let fault = |rows: u32| vec![Finding::error("c", "outbox_event.status", format!("{rows} rows"), "")];
-        let (mut told, start) = (BTreeMap::new(), Instant::now());
-        let mut looks =
-            |minutes: u64, faults| due(&mut told, faults, start + Duration::from_mins(minutes)).len();
+        let (mut last_logged, start) = (BTreeMap::new(), Instant::now());
+        let mut logged =
+            |minutes: u64, faults| due(&mut last_logged, faults, start + Duration::from_mins(minutes)).len();
 
         assert_eq!(
-            [looks(0, fault(1)), looks(10, fault(2)), looks(50, fault(3)), looks(60, fault(4))],
+            [logged(0, fault(1)), logged(10, fault(2)), logged(50, fault(3)), logged(60, fault(4))],
             [1, 0, 0, 1]
         );
-        assert_eq!([looks(70, Vec::new()), looks(80, fault(1))], [0, 1]);
+        assert_eq!([logged(70, Vec::new()), logged(80, fault(1))], [0, 1]);
     }
 }

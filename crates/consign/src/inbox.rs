@@ -1,4 +1,5 @@
-//! Consumers in Rust: a key, a comparison and a handler, over typed payloads.
+//! Idempotent consumers written in Rust. Define a business key, optionally the values that duplicates must
+//! share, and a handler for the typed payload.
 //!
 //! ```no_run
 //! # #[cfg(feature = "mysql")]
@@ -15,12 +16,12 @@
 //!     amount: i64,
 //! }
 //!
-//! /// In the transaction that holds the marker of the order.
+//! /// Runs in the transaction that records the business key.
 //! async fn award(tx: &mut Transaction<'_, MySql>, paid: &OrderPaid) -> Result<(), HandlerError> {
 //!     let award = sqlx::query("UPDATE account SET points = points + ? WHERE user = ?");
 //!     match award.bind(paid.amount).bind(paid.user).execute(&mut **tx).await?.rows_affected() {
 //!         1 => Ok(()),
-//!         rows => Err(HandlerError::Refused(format!("{rows} accounts, not 1"))),
+//!         rows => Err(HandlerError::Refused(format!("expected 1 account, found {rows}"))),
 //!     }
 //! }
 //!
@@ -33,23 +34,32 @@
 //! # }
 //! ```
 //!
-//! A [service](crate::service) takes it, and so does a [`ConsumerRuntime`](crate::consumer::ConsumerRuntime). The handler may
-//! run more than once before one run commits: what it does outside its transaction is not undone. It can append events to an
+//! Pass the result to [`Consign::subscribe`](crate::Consign::subscribe) or to a
+//! [`ConsumerRuntime`](crate::consumer::ConsumerRuntime). The handler may run several times before one run
+//! commits, and anything that it does outside the transaction is not undone. It can append events to an
 //! outbox in the same database.
 //!
-//! **Errors.** Use `?` on every error. One of the database is judged as consign judges its own, also when an error of the
-//! application has it as its source: after a deadlock, a lock that was waited for in vain or a lost connection the delivery
-//! stays in hand and is tried again, and no attempt counts. Anything else refuses the delivery, and so do a row that is not
-//! there and a value that the database does not take. Turning an error into text for [`HandlerError::Refused`] hides which it was.
-//! Any other error that the database answers with, even one with the code of an outage, counts against the message once other
-//! messages of its type are applied afterwards.
+//! # Errors in handlers
 //!
-//! **More than a function.** [`Keyed::handle`] takes a closure that captures things, gets the whole message, and answers with a
-//! boxed future. There the transaction is consign's: [`inner`](consign_store::Transaction::inner) gives what is inside, and
-//! [`execute`](InboxTransaction::execute) runs a statement on any store.
+//! Propagate errors with `?`. consign recognises a database error even as the source of your own error type,
+//! but not after you convert it to text for [`HandlerError::Refused`].
 //!
-//! **A loop of your own**, with its own client of the broker and its own transactions, takes just the marker. Run it in a task
-//! that nothing aborts, since sqlx may put a connection back with its transaction open when a future is dropped:
+//! - After a deadlock, a lock timeout or a lost connection, the message is retried and no attempt is counted.
+//! - An application error, a missing row, or a value that the database rejects fails the message.
+//! - Any other database error, even one whose code suggests an outage, counts as a failed attempt once later
+//!   messages of the same type succeed.
+//!
+//! # Handlers that capture state
+//!
+//! [`Keyed::handle`] takes a closure that receives the whole message and returns a boxed future. It gets
+//! consign's transaction type: [`inner`](consign_store::Transaction::inner) returns the sqlx transaction, and
+//! [`execute`](InboxTransaction::execute) runs a statement on any database.
+//!
+//! # Using your own consumer loop
+//!
+//! With your own broker client and transactions, use the inbox only for deduplication. Run each transaction
+//! in a spawned task: if a future is dropped, sqlx may return its connection to the pool with the transaction
+//! open.
 //!
 //! ```no_run
 //! # #[cfg(feature = "mysql")]
@@ -64,10 +74,10 @@
 //! let operation = Operation {
 //!     consumer: "points".into(),
 //!     key: "order:42:paid".into(),
-//!     comparison: Comparison::Columns(Vec::new()), // whatever has this key is the same
+//!     comparison: Comparison::Columns(Vec::new()), // the key alone identifies a duplicate
 //!     ..Operation::default()
 //! };
-//! let unit = tokio::spawn(async move {
+//! let task = tokio::spawn(async move {
 //!     let mut tx = pool.begin().await?;
 //!     if inbox.apply(&mut tx, &operation, &message).await? == Processed::Applied {
 //!         sqlx::query("UPDATE account SET points = points + 5 WHERE user = 7").execute(&mut *tx).await?;
@@ -75,7 +85,7 @@
 //!     tx.commit().await?;
 //!     Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
 //! });
-//! unit.await??;
+//! task.await??;
 //! // Acknowledge the delivery now.
 //! # Ok(())
 //! # }
@@ -110,30 +120,30 @@ pub use consign_store::mysql::Inbox as MySqlInbox;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::Inbox as SqliteInbox;
 
-/// How long a handler may take unless [`Keyed::timeout`] says otherwise.
+/// The default of [`Keyed::timeout`].
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A message with its payload read.
+/// A message with its deserialized payload.
 #[derive(Clone, Debug)]
 pub struct Received<T> {
     /// The payload.
     pub payload: T,
-    /// The message id: the event id, when consign published it.
+    /// The message id. For a message that consign published, this is the event id.
     pub id: Option<String>,
-    /// The message type: the event's type.
+    /// The event type.
     pub message_type: Option<String>,
-    /// Headers with a text form.
+    /// The headers whose values can be represented as text.
     pub headers: Headers,
 }
 
-/// A comparison column and its value.
+/// Pairs a comparison column with its value, for [`Keyed::compare`].
 pub fn column(name: &str, value: impl Into<Value>) -> Compared {
     Compared { column: name.into(), value: value.into() }
 }
 
-/// Builds consumers over an inbox.
+/// Builds consumers with the transaction type of an inbox.
 pub trait BuildConsumer<S: InboxStore> {
-    /// A consumer of payloads of type `T`. Its name is part of every marker, so it never changes.
+    /// Starts building a consumer. See [`consumer`].
     fn consumer<T>(&self, name: &str) -> Unkeyed<S::Transaction, T>;
 }
 
@@ -150,7 +160,8 @@ impl<D: consign_store::Backend> BuildConsumer<Self> for consign_store::Inbox<D> 
     }
 }
 
-/// A consumer of payloads of type `T` in transactions of type `Tx`. Its name is part of every marker, so it never changes.
+/// Starts building a consumer with payload type `T` and transaction type `Tx`. Never rename a consumer: its
+/// name is part of every deduplication record.
 pub fn consumer<Tx, T>(name: &str) -> Unkeyed<Tx, T> {
     Unkeyed { name: name.into(), types: PhantomData }
 }
@@ -162,14 +173,14 @@ type GuardOf<T> = Box<dyn Fn(&Received<T>) -> Guard + Send + Sync>;
 type BoxedChange<Tx, T> =
     Box<dyn for<'a> Fn(&'a mut Tx, &'a Received<T>) -> BoxFuture<'a, Result<(), HandlerError>> + Send + Sync>;
 
-/// A consumer that lacks its key.
+/// A consumer builder that still needs its business key.
 #[derive(Debug)]
 pub struct Unkeyed<Tx, T> {
     name: String,
     types: Types<Tx, T>,
 }
 
-/// A consumer that lacks its handler.
+/// A consumer builder that still needs its handler.
 pub struct Keyed<Tx, T> {
     name: String,
     key: KeyOf<T>,
@@ -180,7 +191,8 @@ pub struct Keyed<Tx, T> {
 }
 
 impl<Tx, T> Unkeyed<Tx, T> {
-    /// The business key: the same for every copy and every re-wrapping of the fact.
+    /// Sets the business key, such as `order:42:paid`. All messages about the same business fact must have
+    /// the same key, even if their message ids differ.
     pub fn key(self, key: impl Fn(&Received<T>) -> String + Send + Sync + 'static) -> Keyed<Tx, T> {
         Keyed {
             name: self.name,
@@ -194,8 +206,9 @@ impl<Tx, T> Unkeyed<Tx, T> {
 }
 
 impl<Tx, T> Keyed<Tx, T> {
-    /// The columns of the marker table that must be equal for a repeat to be a duplicate. Without this, the whole
-    /// payload must be equal in canonical form, kept as a fingerprint.
+    /// Sets the values that two messages with the same key must share to be duplicates rather than a
+    /// conflict. They are stored in columns of the marker table. By default, a hash of the canonical payload
+    /// is compared.
     #[must_use]
     pub fn compare(
         mut self,
@@ -205,23 +218,23 @@ impl<Tx, T> Keyed<Tx, T> {
         self
     }
 
-    /// The guard against old versions.
+    /// Sets a version guard, which keeps outdated messages from being applied.
     #[must_use]
     pub fn guard(mut self, guard: impl Fn(&Received<T>) -> Guard + Send + Sync + 'static) -> Self {
         self.guard = Some(Box::new(guard));
         self
     }
 
-    /// How long the handler may take: beyond it the transaction is rolled back and the delivery refused. 30 s by
-    /// default.
+    /// Sets the handler's time limit (default 30 s). On timeout, the transaction rolls back and the message
+    /// fails.
     #[must_use]
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// The business change. It may run more than once before one run commits, and everything it does in `tx` is
-    /// rolled back when it fails, panics or takes too long.
+    /// Sets the handler. It may run several times before one run commits. Its changes in the transaction are
+    /// rolled back if it fails, panics or times out.
     pub fn handle<F>(self, change: F) -> HandledConsumer<Tx, T>
     where
         F: for<'a> Fn(&'a mut Tx, &'a Received<T>) -> BoxFuture<'a, Result<(), HandlerError>>
@@ -235,12 +248,11 @@ impl<Tx, T> Keyed<Tx, T> {
 
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 impl<D: Dialect, T: Sync + 'static> Keyed<consign_store::Transaction<D>, T> {
-    /// The business change as a plain `async fn` over sqlx's own transaction, such as
-    /// `async fn award(tx: &mut Transaction<'_, MySql>, paid: &OrderPaid) -> Result<(), HandlerError>`. The rest is as with
-    /// [`handle`](Self::handle).
+    /// Like [`handle`](Self::handle), but takes a plain function over a sqlx transaction, such as `async fn
+    /// award(tx: &mut Transaction<'_, MySql>, paid: &OrderPaid) -> Result<(), HandlerError>`.
     pub fn run<F>(self, change: F) -> HandledConsumer<consign_store::Transaction<D>, T>
     where
-        // The first bound lets closures leave out their types, the second one wants futures that move between threads.
+        // The first bound lets closures omit their types. The second requires a `Send` future.
         F: AsyncFn(&mut sqlx::Transaction<'static, D::Sqlx>, &T) -> Result<(), HandlerError>
             + for<'a> Change<'a, sqlx::Transaction<'static, D::Sqlx>, T>
             + 'static,
@@ -258,12 +270,12 @@ struct Parts<Tx, T> {
     change: BoxedChange<Tx, T>,
 }
 
-/// A consumer whose change is Rust code.
+/// A complete consumer with a Rust handler.
 pub struct HandledConsumer<Tx, T> {
     parts: Arc<Parts<Tx, T>>,
 }
 
-/// The change of one message.
+/// A handler bound to one parsed message.
 pub struct HandledChange<Tx, T> {
     parts: Arc<Parts<Tx, T>>,
     received: Received<T>,
@@ -283,12 +295,15 @@ where
     fn interpret(&self, message: &Message) -> Result<(Operation, Self::Handler), String> {
         let keyed = &self.parts.keyed;
         let payload = serde_json::from_slice(unmarked(&message.body))
-            // What it is and where it failed, and never what stood there.
+            // Report the JSON type and the position, but never the content, which may be sensitive.
             .map_err(|error| match Json::parse(&message.body) {
                 Err(invalid) => format!("the payload is {invalid}"),
                 Ok(json) => {
                     let (kind, line, column) = (json.kind(), error.line(), error.column());
-                    format!("the payload is {kind} and does not fit at line {line} column {column}")
+                    format!(
+                        "the payload is {kind} that does not match the expected type at line {line} column \
+                         {column}"
+                    )
                 }
             })?;
         let received = Received {
@@ -307,7 +322,8 @@ where
         let operation = Operation {
             consumer: keyed.name.clone(),
             key: (keyed.key)(&received),
-            event_id: event_id.map_err(|invalid| format!("the message id is no event id: {invalid}"))?,
+            event_id: event_id
+                .map_err(|invalid| format!("the message id is not a valid event id: {invalid}"))?,
             comparison,
             guard: keyed.guard.as_ref().map(|guard| guard(&received)),
             ..Operation::default()
@@ -323,7 +339,7 @@ where
 {
     async fn apply(&self, tx: &mut Tx, _: &Operation, _: &Message) -> Result<(), HandlerError> {
         let limit = self.parts.keyed.timeout;
-        // What a panic leaves half done is in the transaction, which is rolled back.
+        // Unwind safe: the handler's partial changes are in the transaction, which is rolled back.
         let change = AssertUnwindSafe((self.parts.change)(tx, &self.received)).catch_unwind();
         match tokio::time::timeout(limit, change).await {
             Ok(Ok(result)) => result,

@@ -1,77 +1,135 @@
-//! Reliable messaging inside a service: events that are sent if and only if a transaction commits, and consumers that apply
-//! each of them once.
+//! A transactional outbox and idempotent consumer for MySQL, MariaDB and SQLite.
+//!
+//! A service cannot atomically update its database and publish to a message broker. If it crashes between the
+//! two, it loses the message or announces a change that never committed. Two patterns solve this:
+//!
+//! - With a **transactional outbox**, the service inserts the event into a table, in the same transaction as
+//!   its business data. A background *relay* publishes the committed rows and retries until the broker
+//!   confirms them. No event is lost, but an event may be delivered more than once.
+//! - An **idempotent consumer** makes those duplicates harmless. It records a *business key*, such as
+//!   `order:42:paid`, in the same transaction as its own changes, and skips messages whose key is already
+//!   recorded. This deduplication record is called a *marker*.
+//!
+//! ```text
+//! your transaction ─► outbox table ─► relay ─► broker ─► consumer ─► marker and changes in one transaction
+//! ```
+//!
+//! To try it without a server, run `cargo run --release -p consign --example shop`.
+//!
+//! # Run a relay
+//!
+//! [`Consign`] starts the relay as a background task. Several instances of a service can run it at once.
+//!
+//! ```no_run
+//! # #[cfg(all(feature = "mysql", feature = "rabbitmq"))]
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! let pool = sqlx::MySqlPool::connect("mysql://shop:secret@localhost/shop").await?;
+//! let consign = consign::Consign::new(&pool)
+//!     .rabbitmq("amqp://guest:guest@localhost", "orders") // the routing key is the event type
+//!     .create_tables()
+//!     .declare_queues()
+//!     .start()
+//!     .await?;
+//!
+//! tokio::signal::ctrl_c().await?;
+//! consign.drain().await; // finishes the publishes that are in flight
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Append an event
+//!
+//! Pass your own transaction to the outbox. The event is published only if that transaction commits.
+//!
+//! ```no_run
+//! # #[cfg(all(feature = "mysql", feature = "rabbitmq"))]
+//! # async fn example(pool: sqlx::MySqlPool, consign: consign::Running<sqlx::MySql>) -> Result<(), Box<dyn std::error::Error>> {
+//! use consign::NewEvent;
+//!
+//! let mut tx = pool.begin().await?;
+//! sqlx::query("UPDATE purchase_order SET status = 'PAID' WHERE id = ?").bind(42).execute(&mut *tx).await?;
+//! // The event type, the id of the order that it is about (the "aggregate"), and the payload.
+//! let event = NewEvent::new("OrderPaid", 42, r#"{"order":42,"user":7,"amount":100}"#);
+//! consign.outbox().append(&mut tx, event).await?;
+//! tx.commit().await?;
+//! consign.wakeup().wake(); // optional: publish now instead of at the next poll
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Consume idempotently
+//!
+//! A consumer has a name, an event type, a function that returns the business key, and a handler. consign
+//! inserts the marker, runs the handler in the same transaction, commits, and only then acknowledges the
+//! message. The handler's changes are therefore committed at most once per key, for as long as the marker is
+//! kept. If the handler fails, its transaction is rolled back and the message is retried.
 //!
 //! ```no_run
 //! # #[cfg(all(feature = "mysql", feature = "rabbitmq"))]
 //! # mod example {
-//! use consign::{Consign, HandlerError, NewEvent};
-//! use sqlx::{MySql, MySqlPool, Transaction};
+//! use consign::{Consign, HandlerError};
+//! use sqlx::{MySql, Transaction};
 //!
-//! #[derive(serde::Serialize, serde::Deserialize)]
+//! #[derive(serde::Deserialize)]
 //! struct OrderPaid {
 //!     order: i64,
 //!     user: i64,
 //!     amount: i64,
 //! }
 //!
-//! /// Runs at most once for each order, in the transaction that remembers the order.
 //! async fn award(tx: &mut Transaction<'_, MySql>, paid: &OrderPaid) -> Result<(), HandlerError> {
-//!     let award = sqlx::query("UPDATE account SET points = points + ? WHERE user = ?");
-//!     award.bind(paid.amount).bind(paid.user).execute(&mut **tx).await?;
+//!     let update = sqlx::query("UPDATE account SET points = points + ? WHERE user = ?");
+//!     update.bind(paid.amount).bind(paid.user).execute(&mut **tx).await?;
 //!     Ok(())
 //! }
 //!
-//! #[tokio::main]
-//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//!     let pool = MySqlPool::connect("mysql://shop:secret@localhost/shop").await?;
-//!     let consign = Consign::new(&pool)
-//!         .rabbitmq("amqp://guest:guest@localhost", "orders")
-//!         .consumer("points", "OrderPaid", |paid: &OrderPaid| format!("order:{}:paid", paid.order), award)
-//!         .create_tables()
-//!         .declare_queues()
-//!         .start()
-//!         .await?;
-//!
-//!     // Wherever an order is paid: the order and its event, in one transaction.
-//!     let paid = OrderPaid { order: 42, user: 7, amount: 100 };
-//!     let mut tx = pool.begin().await?;
-//!     sqlx::query("UPDATE purchase_order SET status = 'PAID' WHERE id = ?").bind(42).execute(&mut *tx).await?;
-//!     consign.outbox().append(&mut tx, NewEvent::new("OrderPaid", 42, serde_json::to_vec(&paid)?)).await?;
-//!     tx.commit().await?;
-//!     consign.wakeup().wake();
-//!
-//!     tokio::signal::ctrl_c().await?;
-//!     consign.drain().await;
-//!     Ok(())
-//! }
+//! # async fn example(pool: sqlx::MySqlPool) -> Result<(), Box<dyn std::error::Error>> {
+//! let consign = Consign::new(&pool)
+//!     .rabbitmq("amqp://guest:guest@localhost", "orders")
+//!     .consumer("points", "OrderPaid", |paid: &OrderPaid| format!("order:{}:paid", paid.order), award)
+//!     .create_tables()
+//!     .declare_queues()
+//!     .start()
+//!     .await?;
+//! # Ok(())
+//! # }
 //! # }
 //! ```
 //!
-//! `examples/shop.rs` is such a service that runs without any server: `cargo run --release -p consign --example shop`. consign
-//! takes pools of sqlx 0.9, which it brings as [`sqlx`]; a service on another version writes the row of an event itself, as
-//! services in other languages do, and leaves the relay to the program `consign`.
+//! # Cargo features
 //!
-//! | Feature | brings |
+//! All of these are on by default. For fewer dependencies, set `default-features = false` and enable one
+//! database and one broker.
+//!
+//! | Feature | Enables |
 //! |---|---|
-//! | `mysql`, `sqlite` | a database: MySQL 8.0.17 and MariaDB 10.6 or later, SQLite |
-//! | `rabbitmq`, `rocketmq`, `embedded` | a broker; `embedded` is a queue in a SQLite file |
-//! | `http`, `api` | effects at providers; the tower layer of idempotent APIs |
+//! | `mysql` | MySQL 8.0.17 or later, and MariaDB 10.6 or later |
+//! | `sqlite` | SQLite |
+//! | `rabbitmq`, `rocketmq` | The RabbitMQ and RocketMQ brokers |
+//! | `embedded` | A queue in a SQLite file, instead of a broker |
+//! | `http` | Delivering events as HTTP calls |
+//! | `api` | The tower layer for idempotent HTTP APIs |
 //!
-//! All are on by default; `default-features = false` with the two that a service needs spares it the others' dependencies.
+//! consign uses sqlx 0.9 and re-exports it as [`sqlx`]. A service on another sqlx version can insert outbox
+//! rows with plain SQL and run the `consign` binary as its relay, as services in other languages do.
 //!
-//! - [`service`]: all of it with defaults, as above.
-//! - [`outbox`]: appending events. [`inbox`]: consumers in Rust, and markers for a loop of your own.
-//! - [`relay`]: claims outbox rows, publishes them, settles them. [`consumer`]: runs deliveries through the inbox.
-//!   [`adapters`]: the kinds of destination and source.
-//! - Beside a relay: [`partitions`] shares an ordered outbox with other relays, [`retention`] forgets old rows, [`faults`] tells
-//!   what is wrong with the table, [`opening`] waits for a store that is away, [`wakeup`] tells that something was committed,
-//!   [`reload`] brings new settings.
-//! - [`effects`]: calls to providers, never repeated on hope. [`once`]: requests to your own API, each run once.
-//! - [`metrics`]: what relays and consumers count and measure, for Prometheus or for a page of your own.
-//! - [`transaction`]: RocketMQ's messages that go out exactly when a local transaction commits, without an outbox.
-//! - [`clock`], [`draw`], [`shutdown`]: what the engines get from the process.
-//! - [`mysql`], [`sqlite`], [`embedded`], [`rabbitmq`], [`rocketmq`]: the stores and brokers themselves. [`consign_core`],
-//!   [`consign_store`] and [`consign_broker`] have the types that are named more rarely.
+//! # Modules
+//!
+//! | To | Use |
+//! |---|---|
+//! | Run a relay and consumers with defaults | [`service`] |
+//! | Append events, and wake the relay | [`outbox`], [`wakeup`] |
+//! | Write consumers, or deduplicate in your own consumer loop | [`inbox`] |
+//! | Make your HTTP API idempotent | [`idempotency`] |
+//! | Call webhooks and payment APIs | [`effects`] |
+//! | Send RocketMQ transactional messages, without an outbox | [`transaction`] |
+//! | Export metrics and traces | [`metrics`] |
+//! | Assemble a relay or consumer yourself | [`relay`], [`consumer`], [`adapters`], [`clock`], [`draw`] |
+//! | Run the background tasks of such a relay | [`partitions`], [`retention`], [`faults`] |
+//! | Handle startup, reloading and shutdown | [`opening`], [`reload`], [`shutdown`] |
+//! | Use a database or broker directly | [`mysql`], [`sqlite`], [`embedded`], [`rabbitmq`], [`rocketmq`] |
+//!
+//! Less common types are in the re-exported crates [`consign_core`], [`consign_store`] and [`consign_broker`].
 
 #![warn(missing_docs)]
 

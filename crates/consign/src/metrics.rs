@@ -1,8 +1,8 @@
-//! What a process counts and measures while it runs, and the text in which Prometheus reads it.
+//! Metrics for relays and consumers, and their Prometheus text format.
 //!
-//! Whoever counts holds its instruments, which are atomics, so that counting waits for nobody. A [`Registry`] knows them all and
-//! gives a [`Snapshot`] whenever somebody asks. [`catalog`] has every metric with its meaning; [`measured`] counts what a relay
-//! asks of its store and its destinations, and [`consumed`] what consumers do.
+//! Counters, gauges and histograms are atomics, so recording never blocks. A [`Registry`] holds them and
+//! produces a [`Snapshot`] on request. [`catalog`] lists all metrics, [`measured`] instruments a relay, and
+//! [`consumed`] instruments a consumer.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +15,7 @@ pub mod measured;
 pub mod spans;
 mod text;
 
-/// The upper bounds of a histogram's buckets, in microseconds; a last bucket has none.
+/// Upper bounds of the histogram buckets, in microseconds. One more bucket is unbounded.
 pub const BOUNDS: [u64; 19] = [
     1_000,
     2_500,
@@ -38,32 +38,32 @@ pub const BOUNDS: [u64; 19] = [
     300_000_000,
 ];
 
-/// A metric's name and its meaning in a sentence.
+/// The name and help text of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Metric {
-    /// Its name, with its unit.
+    /// The name, including the unit.
     pub name: &'static str,
-    /// What it says.
+    /// A one-sentence description.
     pub help: &'static str,
 }
 
-/// A number that only grows.
+/// A value that only increases.
 #[derive(Debug, Default)]
 pub struct Counter(AtomicU64);
 
 impl Counter {
-    /// Counts so many more.
+    /// Increases the counter.
     pub fn add(&self, more: u64) {
         self.0.fetch_add(more, Ordering::Relaxed);
     }
 
-    /// Takes over a total that somebody else counts.
+    /// Sets the counter to a total that is maintained elsewhere.
     pub fn set(&self, total: u64) {
         self.0.store(total, Ordering::Relaxed);
     }
 }
 
-/// A number that goes up and down, and that may be unknown; at first it is.
+/// A value that can rise and fall. It is unknown until first set.
 #[derive(Debug)]
 pub struct Gauge(AtomicU64);
 
@@ -74,12 +74,12 @@ impl Default for Gauge {
 }
 
 impl Gauge {
-    /// Says what the number is now; `None` when nobody knows.
+    /// Sets the value. `None` makes it unknown.
     pub fn set(&self, now: Option<f64>) {
         self.0.store(now.unwrap_or(f64::NAN).to_bits(), Ordering::Relaxed);
     }
 
-    /// Changes the number by so much; one that was unknown begins at 0.
+    /// Adds `by` to the value. An unknown value counts as 0.
     pub fn change(&self, by: f64) {
         let changed = |bits| {
             let now = f64::from_bits(bits);
@@ -88,13 +88,13 @@ impl Gauge {
         let _ = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, changed);
     }
 
-    /// The number, when it is known.
+    /// Returns the value, if it is known.
     pub fn get(&self) -> Option<f64> {
         Some(f64::from_bits(self.0.load(Ordering::Relaxed))).filter(|number| !number.is_nan())
     }
 }
 
-/// How often something took how long.
+/// A distribution of durations.
 #[derive(Debug, Default)]
 pub struct Histogram {
     buckets: [AtomicU64; BOUNDS.len() + 1],
@@ -102,22 +102,22 @@ pub struct Histogram {
 }
 
 impl Histogram {
-    /// Adds one span.
-    pub fn observe(&self, span: Duration) {
-        let micros = u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
+    /// Records one duration.
+    pub fn observe(&self, duration: Duration) {
+        let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         self.buckets[BOUNDS.partition_point(|bound| *bound < micros)].fetch_add(1, Ordering::Relaxed);
         self.micros.fetch_add(micros, Ordering::Relaxed);
     }
 }
 
-/// Names and values that tell the series of a metric apart: from the config, or from a closed list.
+/// The label names and values of a series. Values come from the config or from a fixed list.
 pub type Labels = Vec<(&'static str, String)>;
 
-/// All numbers of a process. Each series exists once, however often it is asked for.
+/// All metrics of a process. Requesting a series twice returns the same instrument.
 #[derive(Debug, Default)]
 pub struct Registry {
     instruments: Mutex<BTreeMap<(Metric, Labels), Instrument>>,
-    /// Single steps, which are told where they are counted.
+    /// Trace spans, which are recorded at the same points as the metrics.
     pub spans: spans::Spans,
 }
 
@@ -128,18 +128,18 @@ enum Instrument {
     Histogram(Arc<Histogram>),
 }
 
-/// All numbers at one moment, by metric and labels.
+/// The values of all series at one moment, by metric and labels.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Snapshot(pub BTreeMap<(Metric, Labels), Value>);
 
-/// What a series says.
+/// The value of one series.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// So many since the process started.
+    /// The count since the process started.
     Counter(u64),
-    /// So many now.
+    /// The current value.
     Gauge(f64),
-    /// How many spans ended in each bucket, and their sum.
+    /// The number of observations in each bucket, and the sum of their durations.
     Histogram([u64; BOUNDS.len() + 1], Duration),
 }
 
@@ -147,15 +147,14 @@ macro_rules! instruments {
     ($($(#[$doc:meta])* $function:ident = $kind:ident;)*) => {
         $($(#[$doc])*
         ///
-        /// # Panics
-        /// The series is of another kind.
+        /// Panics if the series already exists as another kind of instrument.
         pub fn $function(&self, metric: Metric, labels: &[(&'static str, &str)]) -> Arc<$kind> {
             let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
             let mut all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);
             let made = || Instrument::$kind(Arc::default());
             match all.entry((metric, labels)).or_insert_with(made) {
                 Instrument::$kind(instrument) => Arc::clone(instrument),
-                other => panic!("{} is {other:?}", metric.name),
+                other => panic!("metric {} is already registered as {other:?}", metric.name),
             }
         })*
     };
@@ -163,15 +162,15 @@ macro_rules! instruments {
 
 impl Registry {
     instruments! {
-        /// The counter of a series.
+        /// Returns the counter of a series, creating it if needed.
         counter = Counter;
-        /// The gauge of a series.
+        /// Returns the gauge of a series, creating it if needed.
         gauge = Gauge;
-        /// The histogram of a series.
+        /// Returns the histogram of a series, creating it if needed.
         histogram = Histogram;
     }
 
-    /// What all instruments say now. Gauges whose number is unknown are not in it.
+    /// Returns the current values. Gauges with an unknown value are omitted.
     pub fn snapshot(&self) -> Snapshot {
         let all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);
         let read = |number: &AtomicU64| number.load(Ordering::Relaxed);

@@ -1,4 +1,5 @@
-//! Idempotent APIs: a client that got no answer sends its request again, and gets the first answer instead of a second order.
+//! Idempotent HTTP APIs: a client that retries with the same idempotency key gets the stored response, and
+//! the request is not executed again.
 //!
 //! ```no_run
 //! # #[cfg(feature = "mysql")]
@@ -18,8 +19,9 @@
 //! # }
 //! ```
 //!
-//! That needs no HTTP. For a service on tower, [`OnceLayer`] makes the call and [`respond`] the responses, as in
-//! `examples/order_api.rs`. A handler calls nothing outside its database: that is an event in the same transaction.
+//! This works with any transport. In a tower service, [`IdempotencyLayer`] builds the [`Call`] and
+//! [`respond`] builds the responses; see `examples/order_api.rs`. A handler must change only its database. To
+//! call another system, append an event to the outbox in the same transaction.
 
 #[cfg(feature = "api")]
 mod layer;
@@ -37,7 +39,8 @@ pub use consign_store::once::{Begun, Forgotten, Once, OnceSettings, Run};
 #[cfg(feature = "api")]
 pub use layer::{OnceLayer, OnceService};
 
-/// Drops old answers and markers in small steps, until a drain is asked for. Any number of processes may do so at once.
+/// Deletes expired responses and idempotency keys in small batches, until shutdown. Any number of processes
+/// may run this at the same time.
 pub async fn forget<D: Backend>(once: Once<D>, mut shutdown: Shutdown) {
     loop {
         let began = Instant::now();
@@ -47,7 +50,7 @@ pub async fn forget<D: Backend>(once: Once<D>, mut shutdown: Shutdown) {
             }
             Ok(_) => WALK_EVERY,
             Err(error) => {
-                tracing::warn!(%error, "a purge of answers stopped; the next one goes on");
+                tracing::warn!(%error, "cannot purge stored API responses; retrying in a minute");
                 WALK_EVERY
             }
         };

@@ -1,4 +1,4 @@
-//! Opening what a process needs that is to run for long: a store that is away is waited for.
+//! Waits at startup for a database or broker that is not available yet.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -10,18 +10,17 @@ use tokio::time::{Instant, sleep};
 
 use crate::shutdown::Shutdown;
 
-/// The pause after the first try; each one is twice as long as the one before.
+/// Initial retry delay. It doubles after each failure.
 const PAUSE: Duration = Duration::from_millis(250);
-/// The longest pause: so long does a relay stand idle at most once its store is back.
+/// Maximum retry delay, and so the longest idle time after the database recovers.
 const PAUSE_MAX: Duration = Duration::from_secs(4);
-/// How often an outage is told.
-const TELL_EVERY: Duration = Duration::from_mins(1);
+/// Minimum interval between log lines about the outage.
+const LOG_EVERY: Duration = Duration::from_mins(1);
 
-/// Tries to open a store, or a broker, until it is there: it and its users are often started by the same hand, and it may be the
-/// slower one. `None` when `stop` came first. No try is dropped half-way, since it may be changing the schema.
+/// Retries `open` with backoff until it succeeds, since a database or broker often starts later than its
+/// clients. `what` names it in the log. An attempt is never cancelled, because it may be changing the schema.
 ///
-/// # Errors
-/// The first failure that `is_away` does not take for an outage: time does not heal it.
+/// Returns `None` if `stop` is requested first, or the first error for which `is_away` returns false.
 pub async fn patiently<T, E, F>(
     what: &str,
     mut stop: Shutdown,
@@ -33,23 +32,23 @@ where
     F: Future<Output = Result<T, E>>,
 {
     let mut pause = PAUSE;
-    let mut told: Option<Instant> = None;
+    let mut last_logged: Option<Instant> = None;
     loop {
         let error = match open().await {
             Ok(opened) => {
-                if told.is_some() {
-                    tracing::info!("the {what} is there");
+                if last_logged.is_some() {
+                    tracing::info!("the {what} is available");
                 }
                 return Ok(Some(opened));
             }
             Err(error) if is_away(&error) => error,
             Err(error) => return Err(error),
         };
-        if told.is_none_or(|told| told.elapsed() >= TELL_EVERY) {
-            told = Some(Instant::now());
+        if last_logged.is_none_or(|last_logged| last_logged.elapsed() >= LOG_EVERY) {
+            last_logged = Some(Instant::now());
             tracing::warn!(
                 error = format!("{error:#}"),
-                "waiting for the {what}, nothing runs before it answers"
+                "waiting for the {what} to become available before starting"
             );
         }
         tokio::select! {
@@ -60,7 +59,7 @@ where
     }
 }
 
-/// Whether an error, or one among its sources, says that the store is away or held by others: both pass.
+/// Returns true if the error or one of its sources is transient: the database is unavailable or locked.
 pub fn is_away(error: &(dyn Error + 'static)) -> bool {
     let mut causes = successors(Some(error), |&error| error.source());
     let cause = causes.find_map(|cause| cause.downcast_ref());
@@ -72,7 +71,7 @@ mod tests {
     use super::*;
     use crate::shutdown::shutdown;
 
-    /// A store that fails like this, so many times.
+    /// Returns an `open` function that fails with `error` until call number `times`.
     fn failing(
         mut times: u32,
         error: StoreError,
@@ -85,26 +84,27 @@ mod tests {
         }
     }
 
-    fn away(error: &StoreError) -> bool {
+    fn is_transient(error: &StoreError) -> bool {
         is_away(error)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_store_that_is_away_is_waited_for() {
+    async fn an_unavailable_store_is_retried_until_it_opens() {
         let (_trigger, stop) = shutdown();
 
         let opened =
-            patiently("store", stop, away, failing(30, StoreError::Unavailable("refused".into()))).await;
+            patiently("store", stop, is_transient, failing(30, StoreError::Unavailable("refused".into())))
+                .await;
 
         assert_eq!(opened, Ok(Some(30)));
     }
 
     #[tokio::test]
-    async fn what_time_does_not_heal_ends_the_waiting() {
+    async fn a_permanent_error_ends_the_waiting() {
         let (_trigger, stop) = shutdown();
         let error = StoreError::Schema("there is no table outbox_event".into());
 
-        let opened = patiently("store", stop, away, failing(30, error.clone())).await;
+        let opened = patiently("store", stop, is_transient, failing(30, error.clone())).await;
 
         assert_eq!(opened, Err(error));
     }
@@ -115,14 +115,14 @@ mod tests {
         let waiting = tokio::spawn(patiently(
             "store",
             stop,
-            away,
+            is_transient,
             failing(u32::MAX, StoreError::Contended("held".into())),
         ));
-        sleep(TELL_EVERY).await;
+        sleep(LOG_EVERY).await;
         assert!(!waiting.is_finished());
 
         trigger.request();
 
-        assert_eq!(waiting.await.expect("it does not panic"), Ok(None));
+        assert_eq!(waiting.await.expect("the task does not panic"), Ok(None));
     }
 }

@@ -1,4 +1,4 @@
-//! What a service imports to append events inside its own transaction.
+//! Appends events to the outbox inside your own transaction.
 //!
 //! ```no_run
 //! # async fn example(pool: sqlx::MySqlPool, outbox: consign::outbox::MySqlOutbox) -> Result<(), Box<dyn std::error::Error>> {

@@ -1,4 +1,5 @@
-//! Keeping a relay's share of an ordered outbox: a look at all partitions every so often, until the relay is told to drain.
+//! Shares an ordered outbox between relays. Aggregates are divided into partitions, and each relay leases
+//! some.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,39 +17,33 @@ pub use consign_store::order::Holdings;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub use outbox::RelayOutbox;
 
-/// Into how many partitions the aggregates of an outbox fall, unless it is said otherwise: the same number for all its relays.
+/// Default number of partitions. All relays of an outbox must use the same number.
 pub const PARTITIONS: u16 = 64;
-/// How long a relay keeps its partitions without a word, unless it is said otherwise.
+/// Default time for which a relay keeps its partitions without renewing them.
 pub const LEASE: Duration = Duration::from_secs(10);
 
-/// Looks no rarer than this, so that relays that come and go are noticed within two looks.
-const LOOK_EVERY_MAX: Duration = Duration::from_secs(1);
+/// Maximum renewal interval. A relay that joins or leaves is noticed within two renewals.
+const RENEW_EVERY_MAX: Duration = Duration::from_secs(1);
 
-/// An outbox whose relays may have to share.
+/// An outbox that relays share through leases.
 pub trait Partitioned: Send + Sync {
-    /// Renews what this process holds, and takes or gives up partitions to have its share; `None` when there is
-    /// nothing to share.
-    ///
-    /// # Errors
-    /// The store failed. What is held stays so until its lease ends.
+    /// Renews this process's leases, and acquires or releases partitions to reach its fair share. Returns
+    /// `None` if the outbox is not partitioned. After an error, existing leases stay valid until they expire.
     fn hold(&self, lease: Duration) -> impl Future<Output = Result<Option<Holdings>, StoreError>> + Send;
 
-    /// Gives up what it holds.
-    ///
-    /// # Errors
-    /// The store failed: the leases end by themselves.
+    /// Releases all leases of this process. After an error, they expire on their own.
     fn release(&self) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// Makes the next claim look at the tables again, which people may have migrated.
+    /// Makes the next claim inspect the table schema again, for example after a migration.
     fn look_again(&self);
 }
 
-/// Keeps the partitions of `outbox` for a `lease` at a time; gives them up when the drain begins, since rows under way hold
-/// their aggregates up by themselves and all others need not wait for them.
+/// Renews the relay's partition leases until shutdown. Releases them as soon as shutdown begins: in-flight
+/// rows already block their own aggregates, and other aggregates need not wait.
 ///
-/// A relay none of whose `destinations` accepts anything for a whole lease leaves its share to those that reach theirs, and
-/// takes part again when one accepts. A look that fails costs nothing by itself: the partitions stay until their lease
-/// ends, and without them the relay claims nothing.
+/// If none of the `destinations` is available for a whole `lease`, the partitions are left to other relays
+/// until one recovers. A failed renewal is safe: the relay keeps its partitions until their lease expires,
+/// and claims nothing afterwards.
 pub async fn keep<O: Partitioned, D: Destination>(
     outbox: String,
     store: Arc<O>,
@@ -56,7 +51,7 @@ pub async fn keep<O: Partitioned, D: Destination>(
     lease: Duration,
     mut shutdown: Shutdown,
 ) {
-    let every = (lease / 3).min(LOOK_EVERY_MAX);
+    let every = (lease / 3).min(RENEW_EVERY_MAX);
     let mut accepted = Instant::now();
     let mut takes_part = true;
     loop {
@@ -73,14 +68,14 @@ pub async fn keep<O: Partitioned, D: Destination>(
                     taken = holdings.taken,
                     gone = holdings.gone,
                     relays = holdings.relays,
-                    "partitions changed hands"
+                    "partitions were rebalanced"
                 ),
                 Ok(Some(_)) => {}
-                Err(error) => tracing::warn!(outbox, %error, "partitions could not be renewed, trying again"),
+                Err(error) => tracing::warn!(outbox, %error, "cannot renew partition leases; retrying"),
             }
         } else if takes_part {
             takes_part = false;
-            tracing::warn!(outbox, "no destination accepts anything: partitions are left to other relays");
+            tracing::warn!(outbox, "all destinations are down; releasing partitions to other relays");
             release(&outbox, &*store).await;
         }
         tokio::select! {
@@ -91,14 +86,14 @@ pub async fn keep<O: Partitioned, D: Destination>(
     release(&outbox, &*store).await;
 }
 
-/// What differs from accepting is told at once; while nothing does, there is no answer.
+/// `readiness_after` resolves immediately only if the destination is not accepting events.
 fn accepts(destination: &impl Destination) -> bool {
     destination.readiness_after(&Readiness::Accepting).now_or_never().is_none()
 }
 
 async fn release(outbox: &str, store: &impl Partitioned) {
     if let Err(error) = store.release().await {
-        tracing::warn!(outbox, %error, "partitions were not given up, their leases end by themselves");
+        tracing::warn!(outbox, %error, "cannot release partitions; other relays take over when the leases expire");
     }
 }
 
@@ -114,7 +109,7 @@ mod tests {
     use super::*;
     use crate::shutdown::shutdown;
 
-    /// Whether the relay has its share.
+    /// Records whether the relay holds its partitions.
     #[derive(Default)]
     struct Share(AtomicBool);
 
@@ -136,7 +131,7 @@ mod tests {
         }
 
         fn look_again(&self) {
-            unreachable!("whoever keeps partitions changes no tables")
+            unreachable!("renewing partitions never reloads the schema")
         }
     }
 
@@ -154,7 +149,7 @@ mod tests {
 
     impl Destination for Broker {
         async fn publish(&self, _lane: Lane, _publish: Publish) -> Outcome {
-            unreachable!("whoever keeps partitions publishes nothing")
+            unreachable!("renewing partitions never publishes")
         }
 
         async fn readiness_after(&self, known: &Readiness) -> Readiness {
@@ -165,30 +160,30 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_relay_that_reaches_no_broker_leaves_its_share_to_others_until_it_does() {
-        let away = || Readiness::Unavailable("no route to host".into());
+        let unavailable = || Readiness::Unavailable("no route to host".into());
         let (share, near, far) = (Arc::new(Share::default()), Broker::new(), Broker::new());
         let (trigger, shutdown) = shutdown();
         let destinations = vec![Arc::clone(&near), Arc::clone(&far)];
         let keeper = tokio::spawn(keep("outbox".into(), Arc::clone(&share), destinations, LEASE, shutdown));
 
-        near.is(away());
+        near.is(unavailable());
         sleep(LEASE * 3).await;
-        assert!(share.is_held(), "the other one accepts");
+        assert!(share.is_held(), "the second broker is still available");
 
-        far.is(away());
+        far.is(unavailable());
         sleep(LEASE / 2).await;
-        assert!(share.is_held(), "brokers restart");
+        assert!(share.is_held(), "a short outage must not release partitions");
         sleep(LEASE).await;
         assert!(!share.is_held());
         sleep(LEASE * 3).await;
         assert!(!share.is_held());
 
         near.is(Readiness::Accepting);
-        sleep(LOOK_EVERY_MAX * 2).await;
+        sleep(RENEW_EVERY_MAX * 2).await;
         assert!(share.is_held());
 
         trigger.request();
-        keeper.await.expect("it ends when the drain begins");
+        keeper.await.expect("the task ends on shutdown");
         assert!(!share.is_held());
     }
 }

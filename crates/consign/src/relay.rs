@@ -1,4 +1,7 @@
-//! Drives the relay engine: runs its commands and feeds it what happened. It decides nothing itself.
+//! Runs a relay: claims due outbox rows, publishes them, and records the results.
+//!
+//! [`consign_core::relay`] makes the decisions. This module executes its commands and reports back the
+//! results.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -26,31 +29,31 @@ pub use consign_core::relay::{DeadHead, Order, RelaySettings, Totals};
 pub use consign_core::retry::RetryPolicy;
 pub use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 
-/// How long after its deadline a publish is still waited for. Destinations answer by the deadline; what one of them forgets
-/// must not take a place in the window until the relay restarts.
+/// How long to wait for a publish after its deadline. Destinations should answer by the deadline; this limit
+/// keeps a lost publish from occupying an in-flight slot until the relay restarts.
 const OVERDUE: Duration = Duration::from_secs(1);
-/// How long a destination may be on its way to its first connection before that is told as an outage.
+/// How long the first connection to a destination may take before an outage is logged.
 const CONNECTING: Duration = Duration::from_secs(1);
-/// At most this many finished publishes are fed to the engine before its commands run again.
+/// Maximum number of publish results passed to the engine before its commands run again.
 const INPUTS_PER_TURN: usize = 256;
 
-/// One relay over one outbox.
+/// A relay for one outbox and its dependencies, ready to [`run`](Self::run).
 pub struct RelayRuntime<S, D> {
     /// The outbox's name, for logs.
     pub name: String,
-    /// The store.
+    /// The outbox table.
     pub store: Arc<S>,
     /// The destinations by name.
     pub destinations: BTreeMap<DestinationName, Arc<D>>,
-    /// The routes.
+    /// The rules that choose a destination for each event.
     pub routes: RouteTable,
-    /// The engine's settings.
+    /// Batching, lease, retry and ordering settings.
     pub settings: RelaySettings,
-    /// The process's clock, shared with the destinations.
+    /// The process clock, shared with the destinations.
     pub clock: ProcessClock,
-    /// Wakes this relay; `Wakeup::default()` when nobody will.
+    /// Triggers a claim before the next poll. Use `Wakeup::default()` to rely on polling.
     pub wakeup: Wakeup,
-    /// Brings new settings and routes; `Reload::default()` when nobody will.
+    /// Delivers new settings and routes. Use `Reload::default()` if they never change.
     pub reload: Reload,
 }
 
@@ -61,15 +64,15 @@ where
     S: OutboxStore + 'static,
     D: Destination + 'static,
 {
-    /// Runs until the drain that `shutdown` asks for is over; returns the totals since start.
+    /// Publishes events until `shutdown` is requested and in-flight work is finished. Returns the totals.
     ///
-    /// Dropping the future loses at most time: the store runs its units of work to their ends, and rows that are still
-    /// leased come back by a sweep.
+    /// Dropping the future loses no events: open transactions run to completion, and claimed rows are
+    /// recovered when their lease expires.
     pub async fn run(mut self, mut shutdown: Shutdown) -> Totals {
         let mut relay = Relay::new(self.settings.clone(), self.routes.clone(), SystemDraw, self.clock.now());
-        // Units of database work, and the watch on each destination.
+        // Database operations, and one readiness watch per destination.
         let mut work: FuturesUnordered<Work> = FuturesUnordered::new();
-        let mut flights = FuturesUnordered::new();
+        let mut in_flight = FuturesUnordered::new();
         for (name, destination) in &self.destinations {
             work.push(first_readiness(name.clone(), Arc::clone(destination)));
         }
@@ -88,7 +91,7 @@ where
                         let destination = Arc::clone(&self.destinations[&publish.route.destination]);
                         failpoint::pass("publish.before_first_byte");
                         let overdue = self.clock.instant(publish.deadline) + OVERDUE;
-                        flights.push(async move {
+                        in_flight.push(async move {
                             let answered = timeout_at(overdue, destination.publish(lane, publish)).await;
                             (id, answered.unwrap_or(Outcome::Unknown(UnknownReason::ConfirmTimedOut)))
                         });
@@ -110,11 +113,11 @@ where
             }
             let timer = relay.next_timer();
             tokio::select! {
-                Some((id, outcome)) = flights.next(), if !flights.is_empty() => {
+                Some((id, outcome)) = in_flight.next(), if !in_flight.is_empty() => {
                     failpoint::pass("publish.after_outcome");
                     relay.handle(self.clock.now(), Input::Outcome(id, outcome));
                     for _ in 1..INPUTS_PER_TURN {
-                        let Some(Some((id, outcome))) = flights.next().now_or_never() else { break };
+                        let Some(Some((id, outcome))) = in_flight.next().now_or_never() else { break };
                         relay.handle(self.clock.now(), Input::Outcome(id, outcome));
                     }
                 }
@@ -126,7 +129,7 @@ where
                     }
                     relay.handle(self.clock.now(), input);
                 }
-                // What was committed while a claim looked is not in it: the wake-up waits for the claim after it.
+                // A running claim may miss the new commit, so the wake-up is saved for the next claim.
                 () = self.wakeup.woken(), if !claiming && !draining => {
                     relay.handle(self.clock.now(), Input::Wakeup);
                 }
@@ -142,7 +145,7 @@ where
         }
     }
 
-    /// The relay begins to stand by for another one that has the `missing` route, or ends that.
+    /// Enters standby in favour of a relay that has the `missing` route, or leaves standby if it is `None`.
     fn stand_by(&self, missing: Option<&str>) {
         self.store.stand_by(missing.is_some());
         let outbox = self.name.as_str();
@@ -153,7 +156,7 @@ where
         }
     }
 
-    /// One unit of database work; its future answers with what the engine must know.
+    /// Runs a database command and returns its result as an input for the engine.
     fn database(&self, command: Command) -> Work {
         let store = Arc::clone(&self.store);
         match command {
@@ -192,7 +195,7 @@ where
             }),
             Command::ShareTrouble(notes) => Box::pin(async move {
                 match store.share_trouble(&notes).await {
-                    Ok(troubles) => Input::Trouble(troubles),
+                    Ok(failures) => Input::Trouble(failures),
                     Err(error) => Input::TroubleUnshared(error),
                 }
             }),
@@ -206,7 +209,8 @@ where
         let outbox = self.name.as_str();
         match report {
             Report::NoRoute(id, why) => {
-                tracing::error!(outbox, event_id = %id, why, "event has no route and waits; others of its type are not logged for a minute");
+                tracing::error!(outbox, event_id = %id, why, "no route matches this event, so it stays in the outbox; add a route to the config. \
+                     Other events of this type are not logged for a minute");
             }
             Report::Unroutable(id, destination, why) => {
                 tracing::error!(
@@ -220,7 +224,7 @@ where
                 );
             }
             Report::Dead(id, why) => {
-                tracing::error!(outbox, event_id = %id, why = without_body(why), "event went DEAD");
+                tracing::error!(outbox, event_id = %id, why = without_body(why), "event was marked DEAD and will not be retried; see `consign dead`");
             }
             Report::Accused(id, destination, why) => tracing::error!(
                 outbox,
@@ -234,54 +238,63 @@ where
                 outbox,
                 way = route_name(way),
                 why = without_body(why),
-                "events of many aggregates fail alike, so all of them wait while one at a time is tried: mend the \
-                 destination or the route, they go on by themselves; see `consign status`"
+                "route paused because events of many aggregates are failing; one event at a time is retried, \
+                 and publishing resumes automatically once you fix the destination or the route; see \
+                 `consign status`"
             ),
             Report::Unreadable(id, why) => tracing::error!(
                 outbox,
                 event_id = %id,
                 why,
-                "many events cannot be read and none was sent since, so they wait: look at the columns in the config; \
-                 others are not logged for a minute"
+                "many events cannot be read and none has been sent since, so they stay in the outbox; check \
+                 the column mapping in the config. Other unreadable events are not logged for a minute"
             ),
-            Report::Resumed(way) => tracing::info!(outbox, way = route_name(way), "events are sent again"),
+            Report::Resumed(way) => tracing::info!(
+                outbox,
+                way = route_name(way),
+                "route resumed: its events are being published again"
+            ),
             Report::CircuitOpened(destination, why) => {
                 let why = without_body(why);
                 let advice = circuit_advice(why);
-                tracing::warn!(outbox, %destination, why, "circuit opened: events wait until a probe succeeds{advice}");
+                tracing::warn!(outbox, %destination, why, "circuit opened for this destination after repeated failures: events wait until a probe \
+                     succeeds{advice}");
             }
             Report::Available(destination) => {
                 tracing::info!(outbox, %destination, "destination is available");
             }
             Report::Unavailable(destination, why) => {
-                tracing::warn!(outbox, %destination, why, "destination is unavailable, claims pause");
+                tracing::warn!(outbox, %destination, why, "destination is unavailable; its events wait in the outbox");
             }
             Report::Fenced(id) => tracing::warn!(
                 outbox,
                 event_id = %id,
-                "settle was fenced: the lease had passed to another relay"
+                "publish result was not recorded because this relay no longer holds the event's lease; the \
+                 event may be published twice"
             ),
             Report::Quarantined(destination, why) => tracing::warn!(
                 outbox,
                 %destination,
                 why,
-                "channel died: its messages are published one at a time"
+                "the broker closed the channel; its messages are retried one at a time to find the cause"
             ),
             Report::Unsettled(id, status, error) => tracing::error!(
                 outbox,
                 event_id = %id,
                 status,
                 %error,
-                "the store refuses to give this event its status, the others go on; see `consign doctor`"
+                "the database rejected the status update for this event; other events are not affected; run \
+                 `consign doctor`"
             ),
             Report::Store(what, error) => {
-                tracing::warn!(outbox, unit = what, %error, "store failed, trying again");
+                tracing::warn!(outbox, unit = what, %error, "database operation failed; retrying");
             }
         }
     }
 }
 
-/// An open circuit is the only sign of wrong credentials: a firewall gives the same answers to single events.
+/// Suggests checking credentials only once the circuit opens: a firewall can return the same statuses for
+/// individual events.
 fn circuit_advice(why: &str) -> &'static str {
     if [401, 403, 407].iter().any(|status| why == answer_reason(*status, "", &[])) {
         "; if no event succeeds, correct `auth` or `auth_file` and send SIGHUP"
@@ -290,7 +303,7 @@ fn circuit_advice(why: &str) -> &'static str {
     }
 }
 
-/// Every outlet starts as unavailable, so the first answer is whatever differs from that.
+/// Waits for a destination's initial readiness. The engine treats it as unavailable until then.
 fn first_readiness<D: Destination + 'static>(name: DestinationName, destination: Arc<D>) -> Work {
     Box::pin(async move {
         let until = Instant::now() + CONNECTING;

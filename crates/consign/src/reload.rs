@@ -1,4 +1,4 @@
-//! Giving running relays new settings and routes.
+//! Passes new settings and routes to running relays.
 
 use std::future;
 
@@ -6,38 +6,38 @@ use consign_core::relay::RelaySettings;
 use consign_core::route::RouteTable;
 use tokio::sync::watch;
 
-/// What may change while a relay runs.
+/// The configuration that can change while a relay runs.
 #[derive(Clone, Debug)]
 pub struct Changes {
-    /// The engine's settings; their order stays what it was.
+    /// The new settings. The ordering mode cannot change.
     pub settings: RelaySettings,
-    /// The routes, over the same destinations as before.
+    /// The new routes. They must use the same destinations as before.
     pub routes: RouteTable,
 }
 
-/// The side that gives.
+/// The sending half of [`reload`].
 #[derive(Debug)]
 pub struct ReloadTrigger(watch::Sender<Option<Changes>>);
 
-/// The side that takes; cheap to clone. The default gets nothing, ever.
+/// The receiving half of [`reload`]. Cheap to clone. The default value never receives anything.
 #[derive(Clone, Debug, Default)]
 pub struct Reload(Option<watch::Receiver<Option<Changes>>>);
 
-/// A connected pair.
+/// Creates a channel for configuration changes.
 pub fn reload() -> (ReloadTrigger, Reload) {
     let (sender, receiver) = watch::channel(None);
     (ReloadTrigger(sender), Reload(Some(receiver)))
 }
 
 impl ReloadTrigger {
-    /// Gives everybody the changes; those not taken yet are replaced.
+    /// Sends the changes to all receivers, replacing any changes that they have not received yet.
     pub fn give(&self, changes: Changes) {
         self.0.send_replace(Some(changes));
     }
 }
 
 impl Reload {
-    /// Resolves with the latest changes not taken yet; never, once nobody can give any. Dropping the future loses none.
+    /// Waits for the latest changes. Never resolves after the trigger is dropped. Cancel safe.
     pub async fn taken(&mut self) -> Changes {
         if let Some(receiver) = &mut self.0 {
             while receiver.changed().await.is_ok() {

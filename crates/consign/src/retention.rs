@@ -1,4 +1,4 @@
-//! Forgetting in the background, while relays run: sent rows and attempts that are older than they are kept.
+//! Deletes sent events and publish attempts in the background once their retention period has passed.
 
 use std::time::Duration;
 
@@ -9,53 +9,54 @@ use crate::shutdown::Shutdown;
 
 pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
-/// How often a walk begins.
+/// Interval between purge passes.
 pub(crate) const WALK_EVERY: Duration = Duration::from_mins(1);
-/// The most rows of a step.
+/// Maximum number of rows deleted in one batch.
 pub const STEP_ROWS_MAX: u32 = 1_000;
-/// The shortest pause between two steps.
+/// Minimum pause between batches.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
-/// A pause is so many times as long as the step before it, so that forgetting takes a fifth of one connection at most.
+/// Ratio of a pause to the preceding batch, so that purging uses at most a fifth of one connection's time.
 const PAUSE_FACTOR: u32 = 4;
 
-/// How long attempts are kept, unless it is said otherwise.
+/// Default retention period of publish attempts.
 pub const ATTEMPTS_KEPT: Duration = Duration::from_hours(7 * 24);
 
-/// How long what is kept.
+/// Retention periods for an outbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spans {
-    /// Sent rows; `None` for ever.
+    /// How long sent events are kept. `None` keeps them forever.
     pub sent: Option<Duration>,
-    /// Attempts; `None` when another outbox of this database forgets them.
+    /// How long publish attempts are kept. Use `None` if another outbox in the same database purges them.
     pub attempts: Option<Duration>,
 }
 
 impl Default for Spans {
-    /// Sent rows for ever, attempts for a week.
+    /// Keeps sent events forever and attempts for a week.
     fn default() -> Self {
         Self { sent: None, attempts: Some(ATTEMPTS_KEPT) }
     }
 }
 
-/// What is forgotten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Matter {
+enum RowKind {
     Sent,
     Attempts,
 }
 
-/// Forgets until a drain is asked for, which ends it after the step at hand. A step that failed is told, and tried again in
-/// the next walk: nothing depends on it. `outbox` is its name in the log.
+/// Purges expired rows every minute, and stops after the current batch on shutdown. Errors are logged under
+/// the name `outbox`, and the next pass retries.
 pub async fn forget<S: Retention>(outbox: &str, store: &S, spans: Spans, mut shutdown: Shutdown) {
-    let matters = [(Matter::Sent, spans.sent), (Matter::Attempts, spans.attempts)];
+    let kinds = [(RowKind::Sent, spans.sent), (RowKind::Attempts, spans.attempts)];
     loop {
-        for (matter, span) in matters {
-            let Some(span) = span else { continue };
-            match walk(store, matter, span, &mut shutdown).await {
+        for (matter, period) in kinds {
+            let Some(period) = period else { continue };
+            match purge_pass(store, matter, period, &mut shutdown).await {
                 Ok(0) => {}
-                Ok(rows) => tracing::info!(outbox, ?matter, rows, "purged what is older than its retention"),
+                Ok(rows) => {
+                    tracing::info!(outbox, ?matter, rows, "purged rows older than their retention period")
+                }
                 Err(error) => {
-                    tracing::warn!(outbox, ?matter, %error, "a purge stopped; the next one goes on");
+                    tracing::warn!(outbox, ?matter, %error, "purge failed; retrying in a minute");
                 }
             }
         }
@@ -65,21 +66,21 @@ pub async fn forget<S: Retention>(outbox: &str, store: &S, spans: Spans, mut shu
     }
 }
 
-/// One walk from the oldest on; gives the number of rows that went.
-async fn walk<S: Retention>(
+/// Purges all expired rows, oldest first, and returns their number.
+async fn purge_pass<S: Retention>(
     store: &S,
-    matter: Matter,
-    span: Duration,
+    matter: RowKind,
+    period: Duration,
     shutdown: &mut Shutdown,
 ) -> Result<u64, StoreError> {
-    let before = store.before(span).await?;
+    let before = store.before(period).await?;
     let mut size = StepSize::new(STEP_ROWS_MAX);
     let mut after: Option<SentPosition> = None;
     let mut purged = 0;
     loop {
         let step = match matter {
-            Matter::Sent => store.purge_sent(&before, after.as_ref(), size.rows()).await,
-            Matter::Attempts => store.purge_attempts(&before, size.rows()).await,
+            RowKind::Sent => store.purge_sent(&before, after.as_ref(), size.rows()).await,
+            RowKind::Attempts => store.purge_attempts(&before, size.rows()).await,
         };
         let took = match step {
             Ok(step) => {
@@ -92,7 +93,7 @@ async fn walk<S: Retention>(
                 after = last;
                 took
             }
-            // Somebody holds a row: fewer at once, after a longer pause.
+            // A row is locked: retry with a smaller batch after a longer pause.
             Err(StoreError::Contended(_)) => {
                 size.shrink();
                 StepSize::TARGET
@@ -105,12 +106,12 @@ async fn walk<S: Retention>(
     }
 }
 
-/// The pause after a step that took so long.
+/// Returns how long to pause after a batch that ran for `took`.
 pub fn pause_after(took: Duration) -> Duration {
     (took * PAUSE_FACTOR).max(PAUSE_MIN)
 }
 
-/// Whether a drain is asked for before the pause is over.
+/// Sleeps for `pause`. Returns true early if shutdown is requested.
 pub(crate) async fn asked_within(shutdown: &mut Shutdown, pause: Duration) -> bool {
     tokio::time::timeout(pause, shutdown.requested()).await.is_ok()
 }
@@ -122,12 +123,12 @@ mod tests {
     use super::*;
     use crate::shutdown::{ShutdownTrigger, shutdown};
 
-    /// A table of so many old rows, which keeps the sizes of its steps; some steps meet a lock.
+    /// A fake table of expired rows that records batch sizes and periodically reports a lock conflict.
     struct Table {
         left: Mutex<u64>,
         steps: Mutex<Vec<u32>>,
         contended_every: usize,
-        /// Asks for a drain in this step.
+        /// Requests shutdown during the batch with this number.
         drain: Option<(usize, ShutdownTrigger)>,
     }
 
@@ -165,7 +166,7 @@ mod tests {
             _: Option<&SentPosition>,
             _: u32,
         ) -> Result<PurgeStep, StoreError> {
-            unreachable!("the background job looks and deletes at once")
+            unreachable!("the background purge never does a dry run")
         }
 
         async fn purge_sent(
@@ -183,11 +184,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_walk_goes_to_the_end_and_takes_fewer_rows_after_a_lock() {
+    async fn a_pass_purges_all_rows_and_shrinks_the_batch_after_a_lock() {
         let table = Table::of(5_000, 5);
         let (_trigger, mut stop) = shutdown();
 
-        let purged = walk(&table, Matter::Sent, Duration::ZERO, &mut stop).await;
+        let purged = purge_pass(&table, RowKind::Sent, Duration::ZERO, &mut stop).await;
 
         assert_eq!(purged, Ok(5_000));
         let steps = table.steps.lock().unwrap().clone();
@@ -195,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_drain_ends_it_between_two_steps() {
+    async fn shutdown_stops_the_purge_between_batches() {
         const STEPS: usize = 10;
         let (trigger, stop) = shutdown();
         let table = Table { drain: Some((STEPS, trigger)), ..Table::of(u64::MAX, usize::MAX) };
@@ -203,10 +204,6 @@ mod tests {
 
         forget("outbox", &table, spans, stop).await;
 
-        assert_eq!(
-            table.steps.lock().unwrap().len(),
-            STEPS,
-            "none after the one in which it was asked to end"
-        );
+        assert_eq!(table.steps.lock().unwrap().len(), STEPS, "no batch may run after shutdown is requested");
     }
 }

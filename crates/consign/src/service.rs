@@ -1,7 +1,7 @@
-//! The whole of consign inside a service: an outbox, its relay, and consumers, over the service's own database.
+//! Runs an outbox, its relay and your consumers inside your service, on the service's own database.
 //!
-//! [`Consign`] has a default for everything but the database, the broker and what consumers do. What it does not offer is
-//! there one level below: [`RelayRuntime`] and [`ConsumerRuntime`], which it runs itself.
+//! [`Consign`] needs only a database, a broker and your handlers. For more control, use [`RelayRuntime`] and
+//! [`ConsumerRuntime`] directly.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ pub use subscription::Subscription;
 use subscription::{Subscriptions, check, sources};
 use tables::Tables;
 
-/// Builds what a service runs of consign: name a broker, add consumers, [`start`](Self::start).
+/// Builds a relay and its consumers: choose a broker, add consumers, then call [`start`](Self::start).
 #[must_use = "nothing runs before `start`"]
 pub struct Consign<DB: Supported> {
     pool: Pool<DB>,
@@ -57,14 +57,15 @@ pub struct Consign<DB: Supported> {
     consumers: Vec<((String, Subscription), Start<DB>)>,
 }
 
-/// What an inbox of this database gives its handlers.
+/// The transaction type that handlers receive.
 type Tx<DB> = consign_store::Transaction<<DB as Supported>::Backend>;
 
-/// A consumer that waits for its source.
-type Start<DB> = Box<dyn FnOnce(Ground<DB>, AnySource) -> BoxFuture<'static, ConsumerEnd> + Send + Sync>;
+/// Starts a consumer once its source is open.
+type Start<DB> =
+    Box<dyn FnOnce(ConsumerContext<DB>, AnySource) -> BoxFuture<'static, ConsumerEnd> + Send + Sync>;
 
-/// What all consumers share.
-struct Ground<DB: Supported> {
+/// State shared by all consumers.
+struct ConsumerContext<DB: Supported> {
     inbox: Arc<Inbox<consign_store::Inbox<DB::Backend>>>,
     clock: ProcessClock,
     shutdown: Shutdown,
@@ -74,21 +75,22 @@ struct Ground<DB: Supported> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The database cannot be used as it is.
+    /// The database cannot be used.
     #[error(transparent)]
     Store(StoreError),
     /// A table is missing, or lacks a column.
-    #[error("{0}; or let `Consign::create_tables` make what is missing")]
+    #[error("{0}; alternatively, call `Consign::create_tables` to create what is missing")]
     Tables(StoreError),
-    /// No broker was named.
-    #[error("events have nowhere to go: name a broker, as with `Consign::rabbitmq`")]
+    /// No broker was configured.
+    #[error("no broker is configured: call `Consign::rabbitmq` or `Consign::embedded`")]
     NoBroker,
-    /// Two consumers would take each other's markers for their own.
-    #[error("two consumers are called {0:?}: give each a name of its own")]
+    /// Two consumers have the same name, so they would share deduplication records.
+    #[error("two consumers are named {0:?}: give each a unique name")]
     SameName(String),
-    /// A queue delivers an event to one consumer only.
+    /// Two consumers read one event type from one queue, which delivers each message to only one of them.
     #[error(
-        "two consumers take {event_type:?} from the queue {queue:?}, which delivers it once: give each a queue of its own"
+        "two consumers read {event_type:?} from queue {queue:?}, so only one would get each message: give \
+         each its own queue"
     )]
     SameEvents {
         /// The queue.
@@ -96,11 +98,11 @@ pub enum StartError {
         /// The event type.
         event_type: String,
     },
-    /// The broker's url cannot be read.
+    /// The broker URL is invalid.
     #[cfg(feature = "rabbitmq")]
     #[error(transparent)]
     BrokerUrl(consign_broker::rabbitmq::UriError),
-    /// The broker has something else under a name, or refuses it.
+    /// The broker rejected an exchange or queue, or already has one of that name with other settings.
     #[cfg(feature = "rabbitmq")]
     #[error(transparent)]
     Topology(consign_broker::rabbitmq::TopologyError),
@@ -111,9 +113,10 @@ pub enum StartError {
 }
 
 impl<DB: Supported> Consign<DB> {
-    /// consign beside a pool: it opens connections of its own to the same database, so that neither waits for the other's.
+    /// Creates a builder for the database of `pool`. consign opens its own connections, so it never competes
+    /// with the service for the pool.
     pub fn new(pool: &Pool<DB>) -> Self {
-        let named = |table| Identifier::table(table).expect("the contract's names are valid");
+        let named = |table| Identifier::table(table).expect("the default table names are valid");
         Self {
             pool: pool.clone(),
             name: "relay".into(),
@@ -130,60 +133,60 @@ impl<DB: Supported> Consign<DB> {
         }
     }
 
-    /// The service's name, for records of attempts and as the source in each message.
+    /// Sets the service name, which is recorded with publish attempts and sent as the source of each message.
     pub fn name(self, name: impl Into<String>) -> Self {
         Self { name: name.into(), ..self }
     }
 
-    /// Makes the tables that are missing, and adds missing columns as nullable ones, before anything runs. Without this, a
-    /// missing table is an error of [`start`](Self::start).
+    /// Creates missing tables at startup, and adds missing columns as nullable. Without this,
+    /// [`start`](Self::start) fails if a table is missing.
     pub fn create_tables(mut self) -> Self {
         self.tables.creates = true;
         self
     }
 
-    /// Another outbox table than `outbox_event`, or other names of its columns.
+    /// Sets the table and column names of the outbox. The default table is `outbox_event`.
     pub fn outbox_table(mut self, mapping: OutboxMapping) -> Self {
         self.tables.outbox = mapping;
         self
     }
 
-    /// Another table of markers than `consumed_operation`, or other names of its columns.
+    /// Sets the table and column names for deduplication records. The default table is `consumed_operation`.
     pub fn marker_table(mut self, mapping: MarkerMapping) -> Self {
         self.tables.markers = mapping;
         self
     }
 
-    /// Publishes every event to a topic exchange, its type as the routing key, and reads the consumers' queues there.
+    /// Uses RabbitMQ. Events are published to the topic exchange `exchange`, with their type as the routing
+    /// key.
     #[cfg(feature = "rabbitmq")]
     pub fn rabbitmq(self, url: &str, exchange: impl Into<String>) -> Self {
         Self { broker: Some(Broker::RabbitMq(url.parse().map(Box::new), exchange.into())), ..self }
     }
 
-    /// Publishes every event to a queue file, which any number of processes share, and reads the consumers' queues there. It is
-    /// made when it is missing.
+    /// Uses a queue in a SQLite file, which is created if needed. Any number of processes can share the file.
     #[cfg(feature = "embedded")]
     pub fn embedded(self, file: impl Into<std::path::PathBuf>) -> Self {
         Self { broker: Some(Broker::Embedded(file.into())), ..self }
     }
 
-    /// Declares the exchange and the consumers' queues, bound by their event types, before anything runs.
+    /// Declares the exchange and the consumers' queues at startup, and binds each queue to its event types.
     pub fn declare_queues(self) -> Self {
         Self { declares: true, ..self }
     }
 
-    /// Other settings for the relay, such as [`RelaySettings::ordered`].
+    /// Replaces the default relay settings, for example with [`RelaySettings::ordered`].
     pub fn relay_settings(self, settings: RelaySettings) -> Self {
         Self { relay: settings, ..self }
     }
 
-    /// How long sent rows and attempts are kept.
+    /// Sets how long sent events and publish attempts are kept.
     pub fn keep(self, spans: Spans) -> Self {
         Self { spans, ..self }
     }
 
-    /// Adds a consumer of one event type, whose queue has its name. `key` gives the business key: the same for every copy of
-    /// the fact. `handler` makes the change, at most once for each key.
+    /// Adds a consumer that reads `event_type` from the queue `name`. `key` returns the business key, which
+    /// must be the same for all duplicates. The changes of `handler` are committed at most once per key.
     pub fn consumer<T, F>(
         self,
         name: &str,
@@ -201,33 +204,34 @@ impl<DB: Supported> Consign<DB> {
         self.subscribe(Subscription::new(name, event_type), keyed.run(handler))
     }
 
-    /// Adds a consumer with settings of its own; [`inbox::consumer`](crate::inbox::consumer) builds one.
+    /// Adds a consumer with custom settings. Build it with [`inbox::consumer`](crate::inbox::consumer).
     pub fn subscribe<C>(mut self, subscription: Subscription, consumer: C) -> Self
     where
         C: Interpret<Tx<DB>> + 'static,
     {
         let (name, settings) = (consumer.name().to_owned(), subscription.settings.clone());
-        let start = move |ground: Ground<DB>, source: AnySource| {
+        let start = move |context: ConsumerContext<DB>, source: AnySource| {
             let runtime = ConsumerRuntime {
-                inbox: ground.inbox,
+                inbox: context.inbox,
                 consumer: Arc::new(consumer),
                 dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
                 filter: Arc::new(NoFilter),
                 observer: Arc::new(NoObserver),
                 settings,
-                clock: ground.clock,
+                clock: context.clock,
             };
-            runtime.run(source, ground.shutdown).boxed()
+            runtime.run(source, context.shutdown).boxed()
         };
         self.consumers.push(((name, subscription), Box::new(start)));
         self
     }
 
-    /// Starts everything in tasks of its own. Waits for a database that is away, and for a broker that is when queues are to
-    /// be declared there; otherwise a broker may come later, and events wait in the outbox.
+    /// Starts the relay and the consumers as background tasks. Waits for an unavailable database. Waits for
+    /// the broker only if queues must be declared; otherwise events stay in the outbox until the broker is
+    /// available.
     ///
-    /// # Errors
-    /// What time does not heal: a missing table, a url that is none, a queue that is another one.
+    /// Fails on errors that a retry cannot fix, such as a missing table, an invalid URL or a conflicting
+    /// queue.
     pub async fn start(self) -> Result<Running<DB>, StartError> {
         let Self { pool, name, tables, broker, declares, relay, spans, consumers } = self;
         let broker = broker.ok_or(StartError::NoBroker)?;
@@ -238,8 +242,9 @@ impl<DB: Supported> Consign<DB> {
         let consumes = !subscriptions.is_empty();
         let is_away = |error: &StartError| matches!(error, StartError::Store(error) if is_away(error));
         let open = || tables.open(&pool, &name, &relay, consumes);
-        let (outbox, inbox) = patiently("store", shutdown.clone(), is_away, open).await?.expect(UNASKED);
-        let broker = broker.open(&subscriptions, declares, shutdown.clone()).await?.expect(UNASKED);
+        let (outbox, inbox) =
+            patiently("store", shutdown.clone(), is_away, open).await?.expect(NO_SHUTDOWN_YET);
+        let broker = broker.open(&subscriptions, declares, shutdown.clone()).await?.expect(NO_SHUTDOWN_YET);
 
         let mut parts = JoinSet::new();
         let (wakeup, table) = (Wakeup::default(), outbox.table().clone());
@@ -252,9 +257,9 @@ impl<DB: Supported> Consign<DB> {
             shutdown.clone(),
         );
         parts.spawn(keeping.map(|()| Ended::Beside));
-        let (forgetful, stop, outbox_name) = (table.clone(), shutdown.clone(), name.clone());
+        let (purged_table, stop, outbox_name) = (table.clone(), shutdown.clone(), name.clone());
         parts.spawn(async move {
-            forget(&outbox_name, &forgetful, spans, stop).await;
+            forget(&outbox_name, &purged_table, spans, stop).await;
             Ended::Beside
         });
         let (watched, stop, outbox_name) = (outbox.clone(), shutdown.clone(), name.clone());
@@ -278,20 +283,20 @@ impl<DB: Supported> Consign<DB> {
             let sources = sources(&subscriptions, &broker, &inbox, clock, &shutdown, &mut parts);
             let inbox = Arc::new(Inbox::new(inbox));
             for (((consumer, _), start), source) in subscriptions.into_iter().zip(starts).zip(sources) {
-                let ground = Ground { inbox: Arc::clone(&inbox), clock, shutdown: shutdown.clone() };
-                parts.spawn(start(ground, source).map(|end| Ended::Consumer(consumer, end)));
+                let context =
+                    ConsumerContext { inbox: Arc::clone(&inbox), clock, shutdown: shutdown.clone() };
+                parts.spawn(start(context, source).map(|end| Ended::Consumer(consumer, end)));
             }
         }
         Ok(Running::new(table, wakeup, trigger, parts))
     }
 }
 
-/// Why nobody can have asked for a drain while a service starts.
-const UNASKED: &str = "who could ask for a drain comes into being at the end";
+const NO_SHUTDOWN_YET: &str = "shutdown cannot be requested before `start` returns";
 
-/// Every event to one destination, under its type.
+/// Routes every event to `destination`, with its event type as the route key.
 fn by_type(destination: DestinationName) -> RouteTable {
-    let key = Template::parse("{event_type}").expect("a constant template");
+    let key = Template::parse("{event_type}").expect("the constant template is valid");
     let rule = Rule { event_type: "*".into(), destination: destination.clone(), key, retry: None };
     RouteTable::new(vec![rule], vec![destination])
 }

@@ -1,32 +1,32 @@
-//! Asking the parts of a process to drain.
+//! A signal that requests graceful shutdown of relays, consumers and background tasks.
 
 use tokio::sync::watch;
 
-/// The side that asks.
+/// The sending half of [`shutdown`].
 #[derive(Debug)]
 pub struct ShutdownTrigger(watch::Sender<bool>);
 
-/// The side that is asked; cheap to clone.
+/// The receiving half of [`shutdown`]. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Shutdown(watch::Receiver<bool>);
 
-/// A connected pair. Dropping the trigger asks too.
+/// Creates a shutdown signal. Dropping the trigger also requests shutdown.
 pub fn shutdown() -> (ShutdownTrigger, Shutdown) {
     let (sender, receiver) = watch::channel(false);
     (ShutdownTrigger(sender), Shutdown(receiver))
 }
 
 impl ShutdownTrigger {
-    /// Asks everybody to drain.
+    /// Requests shutdown of all receivers.
     pub fn request(&self) {
         self.0.send_replace(true);
     }
 }
 
 impl Shutdown {
-    /// Resolves once a drain is asked for.
+    /// Waits until shutdown is requested.
     pub async fn requested(&mut self) {
-        // An error means that the trigger is gone, which asks as well.
-        let _ = self.0.wait_for(|asked| *asked).await;
+        // An error means that the trigger was dropped, which also counts as a request.
+        let _ = self.0.wait_for(|requested| *requested).await;
     }
 }

@@ -1,21 +1,25 @@
-//! Transaction messages: consumers get a message exactly when a local transaction of the caller commits.
+//! RocketMQ transactional messages: consumers receive a message only if your local transaction commits.
+//!
+//! The producer first sends a *half message*, which the broker hides from consumers. It then inserts a
+//! *marker* row in the local transaction, commits, and reports the result to the broker.
 //!
 //! ```no_run
 //! # use consign::transaction::{BeginError, CommitFailed, HalfMessages, LocalMarkers, TransactionMessage, TransactionProducer};
 //! # async fn example<M, H>(pool: sqlx::MySqlPool, producer: TransactionProducer<M, H>) -> Result<(), Box<dyn std::error::Error>>
 //! # where M: LocalMarkers<Database = sqlx::MySql> + 'static, H: HalfMessages + 'static {
 //! let message = TransactionMessage::new("orders", "OrderPaid", r#"{"orderId":42,"userId":7,"amount":100}"#);
-//! let prepared = producer.begin(message).await?;          // the broker holds it back
+//! let prepared = producer.begin(message).await?;          // sends the half message
 //! let mut tx = pool.begin().await?;
-//! let marked = prepared.mark(&mut tx).await?;             // the marker, in the same transaction
+//! let marked = prepared.mark(&mut tx).await?;             // inserts the marker
 //! sqlx::query("UPDATE purchase_order SET status = 'PAID' WHERE id = ?").bind(42).execute(&mut *tx).await?;
-//! marked.commit(tx).await?;                               // commits, then tells the broker
+//! marked.commit(tx).await?;                               // commits, then notifies the broker
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! A producer needs the markers' database and a proxy. Somebody must answer the broker's questions for it: `consign run` or
-//! `consign relay` with `[transaction]`, or the service itself, as below.
+//! If that report is lost, the broker sends a *check-back*, which [`service`] answers from the markers. The
+//! service also resends lost messages and purges old markers. At least one process with access to the
+//! database must run it: `consign run` or `consign relay` with `[transaction]`, or your own program:
 //!
 //! ```no_run
 //! use std::sync::Arc;
@@ -32,11 +36,11 @@
 //! let markers = MySqlMarkers::new(database, StoreName::new("orders-db")?, MarkerKeeping::default());
 //! let proxy: RocketMqOptions = "rocketmq://access:secret@mq:8081".parse()?;
 //!
-//! // It declares no topic, and so is asked nothing.
+//! // A connection that declares no topic receives no check-backs.
 //! let halves = RocketMqHalves::start(&proxy, [], None).await?;
 //! let producer = TransactionProducer::new(markers.clone(), Arc::new(halves), Spans::default());
 //!
-//! // Whoever declares a topic is asked about every half message in it, and must answer.
+//! // A connection that declares a topic must answer the check-backs for all its half messages.
 //! let halves = Arc::new(RocketMqHalves::start(&proxy, ["orders".to_owned()], None).await?);
 //! let brokers = RocketMqAdmin::new(RocketMqAdminOptions::new("name-server:9876")?);
 //! let service = TransactionService {
@@ -45,9 +49,9 @@
 //!     ledger: Some(RocketMqLedger::new(brokers)),
 //!     settings: ServiceSettings::default(),
 //! };
-//! let (trigger, asked) = shutdown();
-//! let answering = tokio::spawn(service.run(asked));
-//! // … until the process ends:
+//! let (trigger, stop) = shutdown();
+//! let answering = tokio::spawn(service.run(stop));
+//! // On shutdown:
 //! trigger.request();
 //! answering.await?;
 //! halves.close().await;
@@ -55,9 +59,6 @@
 //! # Ok(())
 //! # }
 //! ```
-//!
-//! - [`producer`](TransactionProducer): the caller's side. [`service`]: answers check-backs, finds and repairs what the
-//!   broker lost or gave up on, forgets old markers. Any instance that sees the database can run it, and one must.
 
 mod dates;
 mod producer;

@@ -1,12 +1,12 @@
-//! Wake-ups: a producer tells the relay that it committed, so that nobody waits for the next poll.
+//! Lets a producer notify the relay after a commit, so that events are published without waiting for a poll.
 //!
 //! ```text
 //! producer: COMMIT ─► Notifier ─(one datagram)─► listen ─► Wakeup ─► RelayRuntime: claims now
 //! same process: COMMIT ───────────────────────────────────► Wakeup ─┘
 //! ```
 //!
-//! Wake after the commit, never before it: a claim that comes too early finds nothing. A lost wake-up costs latency, never
-//! an event, because the relay polls as well. A wake-up can cause one claim and nothing else.
+//! Notify after the commit, never before: an earlier claim finds nothing. The relay also polls, so a lost
+//! wake-up only adds latency. A wake-up does nothing but trigger one claim.
 //!
 //! ```no_run
 //! # async fn example(pool: sqlx::MySqlPool, outbox: consign::outbox::MySqlOutbox) -> Result<(), Box<dyn std::error::Error>> {
@@ -34,17 +34,17 @@ pub use address::{Address, InvalidAddress};
 pub use listener::{ListenError, listen};
 pub use notifier::Notifier;
 
-/// Wakes one relay of this process. Clones wake the same one; any number of wakes before it looks count as one.
+/// Wakes a relay in this process. Clones wake the same relay, and pending wake-ups are merged into one.
 #[derive(Clone, Debug, Default)]
 pub struct Wakeup(Arc<Notify>);
 
 impl Wakeup {
-    /// Says that something was committed. Never waits; costs an atomic operation.
+    /// Signals that events were committed. Never blocks, and costs one atomic operation.
     pub fn wake(&self) {
         self.0.notify_one();
     }
 
-    /// Resolves once somebody woke; at once when that was before. Dropping the future forgets no wake.
+    /// Waits for a wake-up, or returns at once if one is pending. Cancel safe.
     pub async fn woken(&self) {
         self.0.notified().await;
     }

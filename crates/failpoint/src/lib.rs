@@ -1,19 +1,19 @@
-//! Named crash points, compiled in only with the feature `enabled`.
+//! Named crash points for tests. They have no effect without the feature `enabled`.
 //!
-//! `CONSIGN_FAILPOINTS=settle.after_commit=abort@3` ends the process, without unwinding, the third time the point is
-//! passed. Several are separated by commas; without `@n` the first pass counts.
+//! `CONSIGN_FAILPOINTS=settle.after_commit=abort@3` aborts the process the third time that it reaches that
+//! point. Separate several points with commas. Without `@n`, the process aborts the first time.
 
-/// The points of `consign reconcile`, in the order of its phases.
+/// The crash points of `consign reconcile`, in execution order.
 pub const RECONCILE_POINTS: [&str; 4] =
     ["reconcile.mid_walk", "reconcile.after_walk", "reconcile.after_compare", "reconcile.after_second_look"];
 
-/// The points around a request to a provider, between `publish.before_first_byte` and `publish.after_outcome`.
+/// The crash points of an HTTP call, between `publish.before_first_byte` and `publish.after_outcome`.
 pub const EFFECT_POINTS: [&str; 3] = ["effect.before_doubt", "effect.after_doubt", "effect.after_head"];
 
-/// The points of a request to an idempotent API.
+/// The crash points of a request to an idempotent API.
 pub const ONCE_POINTS: [&str; 3] = ["once.after_marker", "once.before_commit", "once.after_commit"];
 
-/// The points of relays and consumers, in the order of a row's life and of a delivery's life.
+/// The crash points of relays and consumers, in execution order.
 pub const POINTS: [&str; 15] = [
     "claim.before_begin",
     "claim.after_select",
@@ -32,12 +32,12 @@ pub const POINTS: [&str; 15] = [
     "consume.after_ack",
 ];
 
-/// Passes the point `name`.
+/// Does nothing, because the feature `enabled` is off.
 #[cfg(not(feature = "enabled"))]
 #[inline]
 pub fn pass(_name: &str) {}
 
-/// Passes the point `name`; ends the process when the environment says so.
+/// Aborts the process if `CONSIGN_FAILPOINTS` selects this pass of the crash point `name`.
 #[cfg(feature = "enabled")]
 pub fn pass(name: &str) {
     enabled::pass(name);
@@ -60,10 +60,11 @@ mod enabled {
     });
 
     fn read(text: &str) -> Point {
-        let (name, action) = text.split_once('=').expect("a failpoint is written name=abort or name=abort@n");
+        let (name, action) =
+            text.split_once('=').expect("CONSIGN_FAILPOINTS entries must be name=abort or name=abort@n");
         let (action, nth) = action.split_once('@').unwrap_or((action, "1"));
         assert_eq!(action, "abort", "the only failpoint action is abort");
-        let nth = nth.parse().expect("the number after @ says which pass counts");
+        let nth = nth.parse().expect("in CONSIGN_FAILPOINTS, @ must be followed by a number");
         Point { name: name.into(), nth, passes: AtomicU64::new(0) }
     }
 
@@ -84,14 +85,14 @@ mod tests {
 
     use super::*;
 
-    /// Adds the names of the points that the sources in a folder pass.
+    /// Collects the names passed to `failpoint::pass` in all Rust files under `folder`.
     fn collect(folder: &Path, names: &mut BTreeSet<String>) {
         for entry in fs::read_dir(folder).expect("the folder can be read").flatten() {
             let path = entry.path();
             if path.is_dir() {
                 collect(&path, names);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
-                let text = fs::read_to_string(&path).expect("a source is text");
+                let text = fs::read_to_string(&path).expect("the source file is UTF-8");
                 let passes = text.split("failpoint::pass(\"").skip(1);
                 names.extend(passes.filter_map(|rest| rest.split_once('"')).map(|(name, _)| name.to_owned()));
             }

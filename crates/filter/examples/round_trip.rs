@@ -1,6 +1,7 @@
-//! Measures how long hints and memory take, by size of the batch.
+//! Measures the latency of filter lookups and writes for several batch sizes.
 //!
-//! `cargo run --release -p consign-filter --example round_trip -- redis://localhost/ 2000` (url, round trips per line).
+//! `cargo run --release -p consign-filter --example round_trip -- redis://localhost/ 2000` (URL, round trips
+//! per size).
 
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ use consign_filter::{FilterOptions, RedisFilter};
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = std::env::args().skip(1);
-    let url = arguments.next().ok_or("the first argument is a redis url")?;
+    let url = arguments.next().ok_or("pass a Redis URL as the first argument")?;
     let rounds: usize = arguments.next().map_or(Ok(2_000), |text| text.parse())?;
     let filter = RedisFilter::new(FilterOptions {
         prefix: "consign-round-trip".into(),
@@ -24,19 +25,19 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let operations: Vec<Operation> = (0..size).map(operation).collect();
         let operations: Vec<&Operation> = operations.iter().collect();
         let rounds = rounds.min(200_000 / size);
-        let (mut remembering, mut asking) = (Vec::new(), Vec::new());
+        let (mut writes, mut lookups) = (Vec::new(), Vec::new());
         for _ in 0..rounds {
             let begun = Instant::now();
             filter.remember(&operations).await;
-            remembering.push(begun.elapsed());
+            writes.push(begun.elapsed());
             let begun = Instant::now();
             let hints = filter.hints(&operations).await;
-            asking.push(begun.elapsed());
+            lookups.push(begun.elapsed());
             if hints.iter().any(|hint| *hint != Hint::Repeat) {
-                return Err(format!("an operation was forgotten: {:?}", filter.totals()).into());
+                return Err(format!("a stored operation was not found: {:?}", filter.totals()).into());
             }
         }
-        println!("{size:>5} operations: hints {}, remember {}", spread(asking), spread(remembering));
+        println!("{size:>5} operations: hints {}, remember {}", spread(lookups), spread(writes));
     }
     println!("{:?}", filter.totals());
     Ok(())
@@ -54,8 +55,8 @@ fn operation(order: usize) -> Operation {
     }
 }
 
-/// The median and the slowest of a hundred.
-fn spread(mut spans: Vec<Duration>) -> String {
-    spans.sort_unstable();
-    format!("p50 {:?} p99 {:?}", spans[spans.len() / 2], spans[spans.len() * 99 / 100])
+/// Formats the median and the 99th percentile.
+fn spread(mut durations: Vec<Duration>) -> String {
+    durations.sort_unstable();
+    format!("p50 {:?} p99 {:?}", durations[durations.len() / 2], durations[durations.len() * 99 / 100])
 }

@@ -1,21 +1,19 @@
-//! When the server is asked, and when it is left alone.
+//! The circuit breaker that stops requests to Redis while it is failing.
 
 use std::time::Duration;
 
 use consign_core::time::Monotonic;
 
-/// So many failures in a row open the circuit.
+/// Number of consecutive failures that opens the circuit.
 const FAILURES_TO_OPEN: u32 = 3;
-/// The first pause of an open circuit; every failed probe doubles it.
+/// How long the circuit first stays open. Each failed probe doubles the time.
 const PAUSE_BASE: Duration = Duration::from_secs(5);
-/// No pause is longer.
 const PAUSE_CAP: Duration = Duration::from_mins(1);
 
-/// Closed: everybody asks. Open: nobody does until the pause is over, and then one probe.
+/// A closed circuit admits every request. An open circuit admits none until its pause ends, then one probe.
 #[derive(Debug)]
 pub(crate) struct Circuit {
     state: State,
-    /// The length of the next pause.
     pause: Duration,
 }
 
@@ -27,17 +25,17 @@ enum State {
     Open {
         until: Monotonic,
     },
-    /// One probe is under way; it was due at that moment.
+    /// A probe is in flight. `due` is when the pause ended.
     Probing {
         due: Monotonic,
     },
 }
 
-/// The right to ask once.
+/// Permission to send one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pass {
     Ordinary,
-    /// The one question that decides whether the circuit closes.
+    /// The single request that decides whether the circuit closes.
     Probe,
 }
 
@@ -46,7 +44,7 @@ impl Circuit {
         Self { state: State::Closed { failures: 0 }, pause: PAUSE_BASE }
     }
 
-    /// `None`: do not ask.
+    /// Returns permission for one request, or `None` if the circuit is open.
     pub(crate) fn admit(&mut self, now: Monotonic) -> Option<Pass> {
         match self.state {
             State::Closed { .. } => Some(Pass::Ordinary),
@@ -58,9 +56,8 @@ impl Circuit {
         }
     }
 
-    /// The server answered. True when that closed the circuit.
-    ///
-    /// Only the probe closes an open circuit: an older question's answer says little about now.
+    /// Records a success and returns true if it closed the circuit. Only the probe can close the circuit,
+    /// because a late response to an older request says little about the server's current state.
     pub(crate) fn answered(&mut self, pass: Pass) -> bool {
         match (self.state, pass) {
             (State::Closed { .. }, _) => self.state = State::Closed { failures: 0 },
@@ -73,7 +70,7 @@ impl Circuit {
         false
     }
 
-    /// The server failed. The pause, when that opened the circuit.
+    /// Records a failure. Returns the length of the pause if the failure opened the circuit.
     pub(crate) fn failed(&mut self, now: Monotonic, pass: Pass) -> Option<Duration> {
         match (self.state, pass) {
             (State::Closed { failures }, _) if failures + 1 < FAILURES_TO_OPEN => {
@@ -90,8 +87,8 @@ impl Circuit {
         }
     }
 
-    /// The question was dropped before its answer; if it was the probe, another one may go.
-    pub(crate) fn withdrawn(&mut self, pass: Pass) {
+    /// Records a cancelled request. If it was the probe, another probe is allowed.
+    pub(crate) fn cancelled(&mut self, pass: Pass) {
         if let (State::Probing { due }, Pass::Probe) = (self.state, pass) {
             self.state = State::Open { until: due };
         }
@@ -106,7 +103,7 @@ mod tests {
         Monotonic::new(Duration::from_secs(seconds))
     }
 
-    /// A circuit that three failures opened at second 100.
+    /// Returns a circuit that opened at second 100.
     fn open() -> Circuit {
         let mut circuit = Circuit::new();
         for failure in 1..=FAILURES_TO_OPEN {
@@ -118,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn two_failures_leave_it_closed_and_the_third_opens_it() {
+    fn the_third_consecutive_failure_opens_the_circuit() {
         let mut circuit = open();
 
         assert_eq!(circuit.admit(at(100)), None);
@@ -126,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_in_between_starts_the_count_anew() {
+    fn a_success_resets_the_failure_count() {
         let mut circuit = Circuit::new();
         for _ in 0..5 {
             assert_eq!(circuit.failed(at(1), Pass::Ordinary), None);
@@ -147,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn answered_probe_closes_it_and_the_next_pause_is_the_shortest_again() {
+    fn successful_probe_closes_the_circuit_and_resets_the_pause() {
         let mut circuit = open();
         let probe = circuit.admit(at(105)).unwrap();
         circuit.failed(at(105), probe);
@@ -177,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn late_ends_of_older_questions_change_nothing() {
+    fn late_results_of_older_requests_change_nothing() {
         let mut circuit = open();
         assert!(!circuit.answered(Pass::Ordinary));
         assert_eq!(circuit.failed(at(104), Pass::Ordinary), None);
@@ -191,13 +188,13 @@ mod tests {
     }
 
     #[test]
-    fn withdrawn_probe_makes_room_for_another_one() {
+    fn cancelled_probe_allows_another_probe() {
         let mut circuit = open();
         let probe = circuit.admit(at(105)).unwrap();
 
-        circuit.withdrawn(Pass::Ordinary);
+        circuit.cancelled(Pass::Ordinary);
         assert_eq!(circuit.admit(at(105)), None);
-        circuit.withdrawn(probe);
+        circuit.cancelled(probe);
 
         assert_eq!(circuit.admit(at(105)), Some(Pass::Probe));
     }

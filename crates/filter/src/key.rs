@@ -1,18 +1,18 @@
-//! Names in Redis.
+//! Builds Redis keys.
 
 use std::fmt::Write;
 
 use consign_core::operation::Operation;
 use sha2::{Digest, Sha256};
 
-/// So much of the consumer's name is written out, for people; the digest holds all of it.
+/// Maximum length of the consumer name shown in a key for operators. The digest covers the whole name.
 const CONSUMER_CHARACTERS_MAX: usize = 64;
 
-/// The key of an operation: `PREFIX:CONSUMER:DIGEST`.
+/// Returns the Redis key of an operation: `PREFIX:CONSUMER:DIGEST`.
 ///
-/// The digest covers consumer and business key with their lengths, so that keys differ whenever one of them does, in a
-/// single byte or in where one ends and the other begins; and it has no colon, so that the prefix cannot be mistaken
-/// either. Business keys may be personal data: they are not written out.
+/// The digest covers the consumer name and the business key, each with its length, so different pairs never
+/// produce the same input. It contains no colon, which keeps the prefix unambiguous. The business key is only
+/// hashed, because it may be personal data.
 pub(crate) fn key(prefix: &str, operation: &Operation) -> String {
     let mut hasher = Sha256::new();
     for part in [&operation.consumer, &operation.key] {
@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn form_of_the_key_is_the_one_that_servers_hold() {
+    fn key_format_is_stable() {
         assert_eq!(
             named("consign", "points", "order-1"),
             "consign:points:073519bd19a74612a69fb9d532d73454c08ce7e5f209be2f56c28f9ac4032b81"

@@ -1,7 +1,7 @@
-//! The connection: made when first needed, shared by everybody, thrown away at the first doubt.
+//! The shared Redis connection. It is opened on first use and replaced whenever it may be broken.
 //!
-//! The client library's own manager is not used: it keeps a connection that only times out (redis-rs/redis-rs#1032), so
-//! that one that is half open stays for minutes. The circuit bounds how often a slow server is connected to anew.
+//! The redis crate's connection manager is not used, because it keeps a half-open connection for minutes
+//! (redis-rs/redis-rs#1032). The circuit breaker limits how often a slow server is reconnected.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -12,14 +12,14 @@ use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Client, FromRedisValue, Pipeline, RedisError};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// How long resolving, connecting, TLS and logging in may take together, in the background.
+/// Time limit for DNS, TCP, TLS and authentication together. Connecting runs in the background.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
-/// Why a round trip failed. What the server wrote is left out: some servers echo the commands, passwords included.
+/// Why a request failed. Omits the server's error text, because some servers echo commands with passwords.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
-    #[error("no answer in time")]
-    Late,
+    #[error("the request timed out")]
+    TimedOut,
     #[error("the server refuses connections")]
     ConnectionRefused,
     #[error("the server answered with the error {0}")]
@@ -29,12 +29,12 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// Whether the connection cannot be relied on any more.
+    /// Returns true if the connection must be replaced.
     fn spoils_connection(&self) -> bool {
         match self {
-            // It may be half open, which no later question would notice either.
-            Self::Late | Self::ConnectionRefused | Self::Broken(_) => true,
-            // The server was the master when the connection was made; its name may lead elsewhere now.
+            // The connection may be half open, which later requests would not detect either.
+            Self::TimedOut | Self::ConnectionRefused | Self::Broken(_) => true,
+            // The server is no longer the primary. Its host name may now resolve to the new one.
             Self::Refused(code) => matches!(code.as_str(), "READONLY" | "MASTERDOWN"),
         }
     }
@@ -43,25 +43,25 @@ impl Failure {
 impl From<RedisError> for Failure {
     fn from(error: RedisError) -> Self {
         if error.is_timeout() {
-            return Self::Late;
+            return Self::TimedOut;
         }
         if error.is_connection_refusal() {
             return Self::ConnectionRefused;
         }
         let category = error.category().to_owned();
-        let Some(refusals) = error.into_server_errors() else { return Self::Broken(category) };
-        let code = refusals.first().map(|(_, refusal)| refusal.code()).filter(|code| is_plain(code));
-        Self::Refused(code.unwrap_or("(of no name)").to_owned())
+        let Some(errors) = error.into_server_errors() else { return Self::Broken(category) };
+        let code = errors.first().map(|(_, error)| error.code()).filter(|code| is_plain(code));
+        Self::Refused(code.unwrap_or("(unknown code)").to_owned())
     }
 }
 
-/// Whether it looks like one of the words that servers begin their errors with.
+/// Returns true if `code` looks like a Redis error code, such as `READONLY`, and is therefore safe to log.
 fn is_plain(code: &str) -> bool {
     const BYTES_MAX: usize = 20;
     code.len() <= BYTES_MAX && code.bytes().all(|byte| byte.is_ascii_uppercase())
 }
 
-/// A connection that is being made or has been made; every waiting caller has a copy.
+/// A pending or finished connection attempt, shared by all callers.
 type Attempt = Shared<BoxFuture<'static, Result<MultiplexedConnection, Failure>>>;
 
 #[derive(Debug)]
@@ -71,23 +71,22 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// Makes no connection yet.
     pub(crate) fn new(client: Client) -> Self {
         Self { client, attempt: Mutex::new(None) }
     }
 
-    /// Sends the commands at once and reads their answers, all before `deadline`.
+    /// Sends the commands as one pipeline and reads the replies, or fails at `deadline`.
     pub(crate) async fn exchange<T: FromRedisValue>(
         &self,
         commands: &Pipeline,
         deadline: Instant,
     ) -> Result<T, Failure> {
         let attempt = self.attempt();
-        // Who is late here gives up, but the attempt goes on: a slow handshake must not start anew with every call.
-        let connected = timeout_at(deadline, attempt.clone()).await.map_err(|_| Failure::Late)?;
+        // The attempt continues after a timeout, so that a slow handshake is not restarted by every call.
+        let connected = timeout_at(deadline, attempt.clone()).await.map_err(|_| Failure::TimedOut)?;
         let mut connection = connected.inspect_err(|_| self.discard(&attempt))?;
         let answered = timeout_at(deadline, commands.query_async(&mut connection)).await;
-        let answer = answered.map_err(|_| Failure::Late).and_then(|answer| answer.map_err(Failure::from));
+        let answer = answered.map_err(|_| Failure::TimedOut).and_then(|answer| answer.map_err(Failure::from));
         answer.inspect_err(|failure| {
             if failure.spoils_connection() {
                 self.discard(&attempt);
@@ -95,11 +94,11 @@ impl Link {
         })
     }
 
-    /// The attempt under way or done, or a new one.
+    /// Returns the current connection attempt, starting one if there is none.
     fn attempt(&self) -> Attempt {
         let mut slot = self.slot();
         let start = || {
-            // A task of its own, so that it goes on when its callers have given up.
+            // Spawned, so that connecting continues after its callers time out.
             let task = tokio::spawn(connect(self.client.clone()));
             let joined =
                 task.map(|ended| ended.unwrap_or_else(|error| Err(Failure::Broken(error.to_string()))));
@@ -108,7 +107,7 @@ impl Link {
         slot.get_or_insert_with(start).clone()
     }
 
-    /// The next call connects anew, unless somebody has done so already.
+    /// Makes the next call reconnect, unless `attempt` has already been replaced.
     fn discard(&self, attempt: &Attempt) {
         let mut slot = self.slot();
         if slot.as_ref().is_some_and(|current| current.ptr_eq(attempt)) {
@@ -122,9 +121,9 @@ impl Link {
 }
 
 async fn connect(client: Client) -> Result<MultiplexedConnection, Failure> {
-    // Callers have deadlines of their own.
+    // Callers apply their own deadlines.
     let settings = AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
     let connected =
         timeout(CONNECT_LIMIT, client.get_multiplexed_async_connection_with_config(&settings)).await;
-    connected.map_err(|_| Failure::Late)?.map_err(Failure::from)
+    connected.map_err(|_| Failure::TimedOut)?.map_err(Failure::from)
 }

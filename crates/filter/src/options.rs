@@ -1,4 +1,4 @@
-//! How to reach Redis, and the bounds of what it may cost.
+//! The filter's settings and their validation.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -25,58 +25,59 @@ const PREFIX_BYTES_MAX: usize = 64;
 pub struct FilterOptions {
     /// `redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE]`; `rediss://` is TLS with the server's certificate verified.
     pub url: String,
-    /// What every key in Redis begins with: 1 to 64 bytes of printable ASCII. Applications that share a server need one
-    /// each.
+    /// The prefix of every Redis key: 1 to 64 bytes of printable ASCII. Use a different prefix for each
+    /// application that shares the server.
     pub prefix: String,
-    /// How long an operation is remembered, in whole seconds, rounded up. Not shorter than the longest retry plus the
-    /// replay horizon, see [`check_ttl`](consign_core::filter::check_ttl).
+    /// How long an operation stays cached, rounded up to whole seconds. It must cover the longest retry plus
+    /// the replay horizon; see [`check_ttl`](consign_core::filter::check_ttl).
     pub ttl: Duration,
-    /// How long a call may take at most; then its answer is Unknown.
+    /// Time limit for one call. After a timeout, the hint is `Unknown`.
     pub deadline: Duration,
     /// PEM file with the certificate authorities to trust *instead of* the system's; only with `rediss://`.
     pub ca_file: Option<PathBuf>,
 }
 
-/// Why a filter cannot be made. Never contains the URL.
+/// Why the filter's options are invalid. The message never contains the URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FilterError {
-    /// Not a Redis URL.
+    /// The URL is not a Redis URL.
     #[error(
         "the filter's url is not valid: write redis://USER:PASSWORD@HOST:PORT/DATABASE, or rediss:// for tls, and \
          percent-encode special characters of the password"
     )]
     Url,
-    /// A URL that switches off the verification of certificates.
+    /// The URL disables certificate verification.
     #[error(
-        "the filter's url ends in #insecure: certificates are always verified; name your authority by ca_file"
+        "the filter's url ends in #insecure, but certificates are always verified: remove it and set \
+         ca_file to your certificate authority"
     )]
     Insecure,
-    /// Certificate authorities for a connection that is not encrypted.
+    /// `ca_file` is set, but the URL does not use TLS.
     #[error("the filter's ca_file is set, but its url is not encrypted: write rediss:// or remove ca_file")]
     Plain,
-    /// Empty, too long, or not printable.
+    /// The prefix is empty, too long, or not printable ASCII.
     #[error(
         "the filter's prefix {0:?} must be 1 to {PREFIX_BYTES_MAX} bytes of printable ascii without spaces"
     )]
     Prefix(String),
-    /// Redis would forget at once.
+    /// The TTL is zero.
     #[error("the filter's ttl is zero: set it to the longest retry plus the replay horizon, or more")]
     Ttl,
-    /// Nothing would ever be answered.
-    #[error("the filter's deadline is zero: set it to some milliseconds, 50 for instance")]
+    /// The deadline is zero.
+    #[error("the filter's deadline is zero: set it to a few milliseconds, for example 50")]
     Deadline,
-    /// The file of certificate authorities cannot be used.
+    /// `ca_file` cannot be read or contains no valid certificate.
     #[error("the filter's ca_file {} is not usable: {reason}", file.display())]
     Authority {
         file: PathBuf,
-        /// What is wrong with it.
+        /// Why the file cannot be used.
         reason: String,
     },
 }
 
 impl FilterOptions {
-    /// The usual settings: prefix `consign`, a deadline of 50 ms, the system's certificate authorities.
+    /// Returns the defaults: prefix `consign`, a deadline of 50 ms, and the system's certificate authorities.
     pub fn new(url: impl Into<String>, ttl: Duration) -> Self {
         Self {
             url: url.into(),
@@ -91,7 +92,7 @@ impl FilterOptions {
         self.ttl.as_secs().saturating_add(u64::from(self.ttl.subsec_nanos() > 0))
     }
 
-    /// Checks everything that can be checked without a connection.
+    /// Validates the options and creates a client without connecting.
     pub(crate) fn client(&self) -> Result<Client, FilterError> {
         let printable = self.prefix.bytes().all(|byte| byte.is_ascii_graphic());
         if self.prefix.is_empty() || self.prefix.len() > PREFIX_BYTES_MAX || !printable {
@@ -103,15 +104,15 @@ impl FilterOptions {
         if self.deadline.is_zero() {
             return Err(FilterError::Deadline);
         }
-        // What the client library says of a bad URL is dropped, as it may quote parts of it.
+        // Discard the redis crate's error, because it may quote the password in the URL.
         let server = self.url.as_str().into_connection_info().map_err(|_| FilterError::Url)?;
-        // Introducing itself by name and version would cost another round trip per connection.
+        // Sending the library's name and version would cost one more round trip per connection.
         let settings = server.redis_settings().clone().set_skip_set_lib_name();
         let server = server.set_redis_settings(settings);
         match server.addr() {
             ConnectionAddr::TcpTls { insecure: true, .. } => Err(FilterError::Insecure),
             ConnectionAddr::TcpTls { .. } => {
-                choose_cryptography();
+                install_crypto_provider();
                 let certificates = TlsCertificates { client_tls: None, root_cert: self.authorities()? };
                 Client::build_with_tls(server, certificates).map_err(|_| FilterError::Url)
             }
@@ -120,25 +121,25 @@ impl FilterOptions {
         }
     }
 
-    /// The bytes of `ca_file`, which hold at least one certificate.
+    /// Reads `ca_file` and checks that it contains at least one certificate.
     fn authorities(&self) -> Result<Option<Vec<u8>>, FilterError> {
         let Some(file) = &self.ca_file else { return Ok(None) };
         let unusable = |reason: String| FilterError::Authority { file: file.clone(), reason };
         let pem = std::fs::read(file).map_err(|error| unusable(error.to_string()))?;
         let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
         match certificates {
-            Ok(certificates) if certificates.is_empty() => Err(unusable("it holds no certificate".into())),
+            Ok(certificates) if certificates.is_empty() => Err(unusable("it contains no certificate".into())),
             Ok(_) => Ok(Some(pem)),
             Err(error) => Err(unusable(error.to_string())),
         }
     }
 }
 
-/// The client library takes the process's choice and panics when there is none and the crates compiled in leave open
-/// which it is; it cannot be told otherwise.
-fn choose_cryptography() {
+/// Installs a default rustls provider. The redis crate always uses the process default, and panics if none is
+/// set and the enabled features do not determine one.
+fn install_crypto_provider() {
     if CryptoProvider::get_default().is_none() {
-        // Somebody else may have chosen in between, which is as good.
+        // An error means that another thread installed a provider first, which is fine.
         let _ = ring::default_provider().install_default();
     }
 }
@@ -162,14 +163,14 @@ mod tests {
 
     const DAY: Duration = Duration::from_hours(24);
 
-    fn refused(change: impl FnOnce(&mut FilterOptions)) -> FilterError {
+    fn rejected(change: impl FnOnce(&mut FilterOptions)) -> FilterError {
         let mut options = FilterOptions::new("redis://localhost/", DAY);
         change(&mut options);
-        options.client().expect_err("the options are refused")
+        options.client().expect_err("the options are invalid")
     }
 
     #[test]
-    fn url_that_is_none_is_refused_without_showing_the_password() {
+    fn invalid_url_is_rejected_without_showing_the_password() {
         for url in [
             "",
             "localhost:6379",
@@ -180,7 +181,7 @@ mod tests {
             "redis://app:s3cret@localhost:s3cret/",
             "redis://localhost/?protocol=s3cret",
         ] {
-            let error = refused(|options| options.url = url.into());
+            let error = rejected(|options| options.url = url.into());
 
             assert_eq!(error, FilterError::Url, "{url}");
             assert!(!format!("{error} {error:?}").contains("s3cret"), "{error}");
@@ -190,43 +191,43 @@ mod tests {
     #[test]
     fn certificates_cannot_be_left_unverified() {
         assert_eq!(
-            refused(|options| options.url = "rediss://localhost/#insecure".into()),
+            rejected(|options| options.url = "rediss://localhost/#insecure".into()),
             FilterError::Insecure
         );
     }
 
     #[test]
-    fn authorities_for_a_plain_connection_are_refused() {
-        assert_eq!(refused(|options| options.ca_file = Some("ca.pem".into())), FilterError::Plain);
+    fn ca_file_without_tls_is_rejected() {
+        assert_eq!(rejected(|options| options.ca_file = Some("ca.pem".into())), FilterError::Plain);
     }
 
     #[test]
-    fn url_with_user_database_and_tls_is_taken() {
+    fn url_with_user_database_and_tls_is_accepted() {
         for url in ["redis://app:p%40ss@[::1]:6380/5", "rediss://cache.example", "unix:///run/redis.sock"] {
             assert!(FilterOptions::new(url, DAY).client().is_ok(), "{url}");
         }
     }
 
     #[test]
-    fn prefix_that_is_empty_long_or_unprintable_is_refused() {
+    fn empty_long_or_unprintable_prefix_is_rejected() {
         for prefix in ["", "with space", "zeile\n", "ü", &"x".repeat(65)] {
-            let error = refused(|options| options.prefix = prefix.into());
+            let error = rejected(|options| options.prefix = prefix.into());
 
             assert_eq!(error, FilterError::Prefix(prefix.into()));
         }
     }
 
     #[test]
-    fn zero_ttl_and_zero_deadline_are_refused() {
-        assert_eq!(refused(|options| options.ttl = Duration::ZERO), FilterError::Ttl);
-        assert_eq!(refused(|options| options.deadline = Duration::ZERO), FilterError::Deadline);
+    fn zero_ttl_and_zero_deadline_are_rejected() {
+        assert_eq!(rejected(|options| options.ttl = Duration::ZERO), FilterError::Ttl);
+        assert_eq!(rejected(|options| options.deadline = Duration::ZERO), FilterError::Deadline);
     }
 
     #[test]
-    fn file_of_authorities_that_is_missing_or_holds_none_is_refused_by_name() {
+    fn missing_or_empty_ca_file_is_named_in_the_error() {
         let empty = tempfile::NamedTempFile::new().unwrap();
         for file in [empty.path(), &empty.path().with_extension("missing")] {
-            let error = refused(|options| {
+            let error = rejected(|options| {
                 options.url = "rediss://localhost/".into();
                 options.ca_file = Some(file.into());
             });

@@ -1,4 +1,4 @@
-//! The filter itself: hints and memory, behind deadline and circuit.
+//! Looks up and stores operations in Redis, guarded by a deadline and a circuit breaker.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ use crate::link::{Failure, Link};
 use crate::options::{FilterError, FilterOptions};
 use crate::totals::{FilterTotals, Tally};
 
-/// A [`RepeatFilter`] on Redis. Copies share one connection, one circuit and one set of totals.
+/// A [`RepeatFilter`] on Redis. Clones share the connection, the circuit breaker and the totals.
 #[derive(Clone)]
 pub struct RedisFilter {
     shared: Arc<SharedParts>,
@@ -30,7 +30,7 @@ struct SharedParts {
 }
 
 impl RedisFilter {
-    /// Checks the options. No connection is made before the first call, which must be inside a Tokio runtime.
+    /// Validates the options. The filter connects on first use, which must be inside a tokio runtime.
     pub fn new(options: FilterOptions) -> Result<Self, FilterError> {
         let link = Link::new(options.client()?);
         let shared = SharedParts {
@@ -43,7 +43,7 @@ impl RedisFilter {
         Ok(Self { shared: Arc::new(shared) })
     }
 
-    /// What has been counted so far.
+    /// Returns the counts since the filter was created.
     pub fn totals(&self) -> FilterTotals {
         self.shared.tally.totals()
     }
@@ -61,7 +61,7 @@ impl RepeatFilter for RedisFilter {
         let stored = answer.map(|(values,)| values).filter(|values| values.len() == operations.len());
         let Some(stored) = stored else { return vec![Hint::Unknown; operations.len()] };
         let hint = |(operation, stored): (&&Operation, Option<Vec<u8>>)| {
-            let hint = stored.map_or(Hint::Unknown, |stored| judge(operation, &stored));
+            let hint = stored.map_or(Hint::Unknown, |stored| compare(operation, &stored));
             shared.tally.answered(hint);
             hint
         };
@@ -84,9 +84,9 @@ impl RepeatFilter for RedisFilter {
     }
 }
 
-/// Compares what is stored with what is asked about, as each version of the comparison would have written it. What no
-/// filter can have written says nothing.
-fn judge(operation: &Operation, stored: &[u8]) -> Hint {
+/// Compares a stored digest with the operation's digest under every comparison version. A value that is not a
+/// well-formed digest yields `Unknown`.
+fn compare(operation: &Operation, stored: &[u8]) -> Hint {
     const DIGITS: usize = 64;
     let is_digit = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
     if stored.len() != DIGITS || !stored.iter().all(is_digit) {
@@ -100,7 +100,7 @@ fn judge(operation: &Operation, stored: &[u8]) -> Hint {
 }
 
 impl SharedParts {
-    /// One round trip about so many operations; `None` when it failed or was not made at all.
+    /// Makes one round trip for a batch of `operations`. Returns `None` if it failed or was skipped.
     async fn exchange<T: FromRedisValue>(&self, commands: &Pipeline, operations: usize) -> Option<T> {
         if operations == 0 {
             return None;
@@ -109,15 +109,15 @@ impl SharedParts {
             self.tally.skipped(operations);
             return None;
         };
-        let question = Question { shared: self, pass, ended: false };
+        let request = Request { shared: self, pass, ended: false };
         let deadline = tokio::time::Instant::now() + self.options.deadline;
         match self.link.exchange(commands, deadline).await {
             Ok(answer) => {
-                question.answered();
+                request.answered();
                 Some(answer)
             }
             Err(failure) => {
-                question.failed(&failure);
+                request.failed(&failure);
                 None
             }
         }
@@ -132,18 +132,18 @@ impl SharedParts {
     }
 }
 
-/// A pass in use; when the caller is dropped in the middle, it goes back to the circuit.
-struct Question<'a> {
+/// An in-flight request. Dropping it early reports the cancellation to the circuit breaker.
+struct Request<'a> {
     shared: &'a SharedParts,
     pass: Pass,
     ended: bool,
 }
 
-impl Question<'_> {
+impl Request<'_> {
     fn answered(mut self) {
         self.ended = true;
         if self.shared.circuit().answered(self.pass) {
-            tracing::info!("the filter of repeats answers again");
+            tracing::info!("circuit closed for the duplicate filter: Redis is available again");
         }
     }
 
@@ -154,17 +154,17 @@ impl Question<'_> {
         if let Some(pause) = opened {
             let seconds = pause.as_secs();
             tracing::warn!(
-                "the filter of repeats does not answer: {failure}; it is left alone for {seconds} s, and the database \
-                 decides alone"
+                "circuit opened for the duplicate filter: {failure}; next probe in {seconds} s, and the \
+                 database still detects all duplicates"
             );
         }
     }
 }
 
-impl Drop for Question<'_> {
+impl Drop for Request<'_> {
     fn drop(&mut self) {
         if !self.ended {
-            self.shared.circuit().withdrawn(self.pass);
+            self.shared.circuit().cancelled(self.pass);
         }
     }
 }

@@ -1,21 +1,21 @@
-//! What a filter counts.
+//! The filter's counters.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use consign_core::filter::Hint;
 
-/// Counts since the filter was made; they only grow.
+/// Counts since the filter was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FilterTotals {
-    /// Operations that were seen before with the same comparison.
+    /// Operations found in the cache with the same content.
     pub hits: u64,
-    /// Operations of which nothing usable was stored.
+    /// Operations without a valid cache entry.
     pub misses: u64,
-    /// Operations that were seen before with another comparison.
+    /// Operations found in the cache with different content.
     pub contradictions: u64,
-    /// Round trips that failed: no answer in time, a broken connection, a refusal.
+    /// Requests that failed with a timeout, a broken connection or a server error.
     pub errors: u64,
-    /// Operations that were neither looked up nor remembered because the circuit was open.
+    /// Operations that were not looked up or stored because the circuit was open.
     pub skipped: u64,
 }
 

@@ -139,7 +139,7 @@ async fn the_same_key_with_another_amount_is_one_recorded_conflict_whose_count_g
     assert_eq!(rows, format!("{key}|user_id=7, amount=5|e-1|e-4|1\n{key}|user_id=7, amount=999|e-1|e-3|2"));
     assert_eq!(story.points(7).await, 100);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
-    assert!(consumer.log().contains("conflict recorded"), "a conflict is loud");
+    assert!(consumer.log().contains("was recorded and not applied"), "a conflict is loud");
     story.end(vec![consumer]).await;
 }
 
@@ -240,7 +240,7 @@ async fn an_operation_that_changes_no_row_is_rolled_back_tried_again_and_put_asi
         })
         .await;
     assert_eq!(
-        mentions(&consumer.log(), "it will be tried again"),
+        mentions(&consumer.log(), "failed and will be retried"),
         2,
         "three tries in all: {}",
         consumer.log()
@@ -289,7 +289,7 @@ async fn dead_letters_go_to_their_queue_with_reason_and_consumer_and_the_rest_fl
     story.refused(spoiled.len()).await;
     story.send("good", &paid(5, 7, 100)).await;
     story.said(&consumer, "processed=Applied", 1).await;
-    story.said(&consumer, "put aside as dead", spoiled.len()).await;
+    story.said(&consumer, "was dead-lettered;", spoiled.len()).await;
 
     let dead = story.post.take_all(&story.queue("dead")).await;
     assert_eq!(dead.len(), spoiled.len());
@@ -324,7 +324,7 @@ async fn deliveries_that_are_no_json_are_recorded_in_the_table_when_no_queue_tak
     story.send("good", &paid(5, 7, 100)).await;
 
     story.said(&consumer, "processed=Applied", 1).await;
-    story.said(&consumer, "put aside as dead", 2).await;
+    story.said(&consumer, "was dead-lettered;", 2).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', message_id, payload_bytes, IFNULL(business_key, '-')) ORDER BY message_id) FROM consign_dead_delivery";
     assert_eq!(cell(&story.world, rows).await, "broken|14|-,empty|0|-");
@@ -376,9 +376,9 @@ async fn the_second_consumer_has_its_own_markers_and_its_own_fate() {
     story.said(&everything, "processed=Conflict", 1).await;
     story.said(&everything, "processed=Duplicate", 1).await;
     // Others are applied: order 2 is at fault itself.
-    story.said(&everything, "it waits until another one is applied", 1).await;
+    story.said(&everything, "is not dead-lettered until another", 1).await;
     world.insert("e-4", "OrderPaid", &paid(3, 7, 1)).await;
-    story.said(&everything, "put aside as dead", 1).await;
+    story.said(&everything, "was dead-lettered;", 1).await;
     // Neither the other consumer nor the relay's settle has to be through by then.
     story.said(&everything, "processed=Applied", 5).await;
     world.eventually(SOON, "every row is settled", async || world.is_sent(4).await).await;

@@ -86,7 +86,7 @@ async fn a_payload_that_does_not_fit_its_schema_is_put_aside_at_once_and_the_res
     story.send("e-2", r#"{"orderId":2,"userId":7,"amount":1000}"#).await;
 
     story.said(&consumer, "processed=Applied", 1).await;
-    story.said(&consumer, "put aside as dead", 1).await;
+    story.said(&consumer, "was dead-lettered;", 1).await;
     assert_eq!(
         cell(&story.world, "SELECT CONCAT_WS('|', message_id, reason) FROM consign_dead_delivery").await,
         "e-1|payload field /amount does not fit the schema: maximum failed, rule \"/properties/amount/maximum\""
@@ -188,10 +188,10 @@ async fn a_declared_guard_skips_old_versions_and_refuses_forbidden_states() {
     story.said(&consumer, "processed=Applied", 2).await;
     story.send("e-3", &moved("CANCELLED")).await;
     // It is said again at the fourth try, the eighth and so on.
-    story.said_all(&consumer, &["it waits until another one is applied", "attempt=2 "], 1).await;
+    story.said_all(&consumer, &["is not dead-lettered until another", "attempt=2 "], 1).await;
     let other = r#"{"orderId":2,"userId":7,"amount":1,"state":"NEW"}"#;
     story.send("e-4", other).await;
-    story.said(&consumer, "put aside as dead", 1).await;
+    story.said(&consumer, "was dead-lettered;", 1).await;
 
     assert_eq!(story.points().await, 3);
     assert_eq!(

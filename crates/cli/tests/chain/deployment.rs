@@ -30,7 +30,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
         world.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
     }
 
-    let has_claimed = async || old_relay.log().contains("event has no route and waits");
+    let has_claimed = async || old_relay.log().contains("no route matches this event");
     world.eventually(SOON, "the old relay has claimed an event of the new type", has_claimed).await;
     let seldom = ["CONSIGN__RELAY__POLL_MIN_MILLISECONDS", "CONSIGN__RELAY__POLL_MAX_MILLISECONDS"]
         .map(|key| (key, "700"));

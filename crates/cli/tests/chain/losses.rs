@@ -25,7 +25,7 @@ async fn prepared(status: &str) -> (World, std::path::PathBuf) {
 /// How often the relay says that it cannot settle the event.
 fn named(relay: &Child, event: &str) -> usize {
     let log = relay.log();
-    log.lines().filter(|line| line.contains("refuses to give") && line.contains(event)).count()
+    log.lines().filter(|line| line.contains("rejected the status") && line.contains(event)).count()
 }
 
 #[tokio::test(flavor = "multi_thread")]

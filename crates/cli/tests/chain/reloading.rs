@@ -26,7 +26,7 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
     let mut relay = Child::start("relay", &config, &[]);
     relay.ready().await;
     world.insert("n-1", "OrderCreated", r#"{"orderId":1,"userId":7}"#).await;
-    logged(&world, &relay, "event has no route and waits").await;
+    logged(&world, &relay, "no route matches this event").await;
 
     for reload in 0..RELOADS {
         for order in 0..ORDERS / RELOADS {

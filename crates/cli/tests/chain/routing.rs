@@ -291,7 +291,7 @@ async fn a_row_without_a_route_waits_loudly_and_goes_out_once_there_is_one() {
     world
         .eventually(SOON, "the relay says what is missing", async || {
             let log = relay.log();
-            log.contains("event has no route and waits")
+            log.contains("no route matches this event")
                 && log.contains("OrderRefunded")
                 && log.contains("[[route]]")
         })

@@ -133,7 +133,7 @@ async fn database_that_turns_read_only_is_waited_for() {
 
     world.run("SET GLOBAL super_read_only = 1").await;
     repeat(&scene, 1..=ORDERS).await;
-    let waits = async || consumers.log().contains("stay in hand");
+    let waits = async || consumers.log().contains("they stay unacknowledged and will be retried");
     world.eventually(DEADLINE, "the consumers wait in hand", waits).await;
     world.run("SET GLOBAL super_read_only = 0; SET GLOBAL read_only = 0").await;
 

@@ -157,7 +157,7 @@ async fn database_that_is_killed_under_load_loses_nothing() {
         let some = async || world.number(&bought).await > 20;
         world.eventually(DEADLINE, "people buy", some).await;
         scene.control_aside(&["kill", MYSQL]).await;
-        let noticed = async || relay.log().contains("store failed");
+        let noticed = async || relay.log().contains("database operation failed");
         world.eventually(DEADLINE, "the relay notices", noticed).await;
         scene.control_aside(&["up", MYSQL]).await;
         // A claim whose COMMIT got no answer leaves its rows to their lease.

@@ -110,8 +110,11 @@ fn wake_ups_come_from_this_machine_only() {
         ("udp:0.0.0.0:7171", "0.0.0.0:7171 is not a loopback address: write udp:127.0.0.1:7171"),
         ("udp:10.1.2.3:7171", "10.1.2.3:7171 is not a loopback address: write udp:127.0.0.1:7171"),
         ("udp:127.0.0.1:0", "127.0.0.1:0 has no port"),
-        ("udp:localhost:7171", "\"udp:localhost:7171\" is no address for wake-ups: write unix:/path.sock"),
-        ("/run/wakeup.sock", "\"/run/wakeup.sock\" is no address for wake-ups: write unix:/path.sock"),
+        (
+            "udp:localhost:7171",
+            "\"udp:localhost:7171\" is not a valid wake-up address: write unix:/path.sock",
+        ),
+        ("/run/wakeup.sock", "\"/run/wakeup.sock\" is not a valid wake-up address: write unix:/path.sock"),
         ("unix:", "the path \"\" has 0 bytes"),
     ] {
         let found = mistakes(&format!("{LEAST}[relay]\nwakeup = \"{text}\"\n"));
@@ -119,5 +122,5 @@ fn wake_ups_come_from_this_machine_only() {
         assert!(found[0].starts_with(&format!("consign.toml:4: relay.wakeup: {mistake}")), "{found:?}");
     }
     let long = mistakes(&format!("{LEAST}[relay]\nwakeup = \"unix:{}\"\n", "a".repeat(100)));
-    assert!(long[0].contains("has 113 bytes: a socket's path has 1 to 107"), "{long:?}");
+    assert!(long[0].contains("has 113 bytes, but must have 1 to 107"), "{long:?}");
 }

@@ -1,4 +1,4 @@
-//! Deliveries that wait in the consumer's own database, handed out again when their time has come.
+//! Redelivers parked messages: failed messages that are stored in the consumer's database for a later retry.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,54 +13,53 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::clock::ProcessClock;
 
-/// How long a delivery belongs to the process that took it. A handler that takes longer is run a second time, and the
-/// marker makes that a repeat.
+/// How long a process leases a parked delivery. If the handler takes longer, the delivery is processed again
+/// and detected as a duplicate.
 const LEASE: Duration = Duration::from_mins(1);
-/// The first pause after nothing was due; each further one is twice as long.
+/// Initial polling interval. It doubles after each poll that finds nothing.
 const IDLE_MIN: Duration = Duration::from_millis(50);
-/// The longest pause: what a delivery that another process or an operator parked waits at most.
+/// Maximum polling interval, and so the longest delay for a delivery parked by another process or an
+/// operator.
 const IDLE_MAX: Duration = Duration::from_secs(1);
-/// The pause while there is no table of parked deliveries.
-const ABSENT: Duration = Duration::from_secs(30);
+/// Polling interval while the table of parked deliveries does not exist.
+const IDLE_WITHOUT_TABLE: Duration = Duration::from_secs(30);
 
-/// A look at the table, in a task that nobody aborts.
-type Look = JoinHandle<Result<Vec<ParkedDelivery>, StoreError>>;
+/// A query for due deliveries, spawned so that it cannot be cancelled.
+type Query = JoinHandle<Result<Vec<ParkedDelivery>, StoreError>>;
 
-/// Makes the source of parked deliveries look again.
+/// Triggers an immediate poll for parked deliveries.
 #[derive(Debug, Default)]
 pub(super) struct Wake {
     notify: Notify,
-    /// What is held is to be tried again, too.
+    /// Whether the next poll also releases deliveries that are held until another message succeeds.
     held: AtomicBool,
 }
 
 impl Wake {
-    /// Some delivery may have become due.
-    pub(super) fn look(&self) {
+    pub(super) fn poll(&self) {
         self.notify.notify_one();
     }
 
-    /// What was refused may be applied now.
+    /// Polls, and also retries held deliveries, because the cause of their failure may be gone.
     pub(super) fn release(&self) {
         self.held.store(true, Ordering::Relaxed);
-        self.look();
+        self.poll();
     }
 }
 
-/// The parked deliveries of one consumer.
 #[derive(Debug)]
 pub(super) struct ParkedSource<S> {
     store: Arc<S>,
     consumer: String,
-    /// Each with the end of its lease.
+    /// Leased deliveries, each with the time at which its lease expires.
     ready: VecDeque<(ParkedDelivery, Monotonic)>,
     idle: Duration,
     next_at: Instant,
     wake: Arc<Wake>,
     clock: ProcessClock,
-    /// A look under way. It is kept here, so that dropping the future of `next` loses no leased row.
-    looking: Option<(Look, Monotonic)>,
-    said: bool,
+    /// The query in progress. Stored here so that dropping the future of `next` loses no leased row.
+    query: Option<(Query, Monotonic)>,
+    warned: bool,
 }
 
 impl<S: Parking + 'static> ParkedSource<S> {
@@ -74,64 +73,63 @@ impl<S: Parking + 'static> ParkedSource<S> {
             next_at: Instant::now(),
             wake,
             clock,
-            looking: None,
-            said: false,
+            query: None,
+            warned: false,
         }
     }
 
-    /// True while deliveries are leased that nobody has asked for.
+    /// Returns true if some leased deliveries have not been handed to the consumer yet.
     pub(super) fn holds_some(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    /// What is leased and was not asked for, to be given back.
+    /// Returns the leased deliveries that the consumer never took, so that they can be released.
     pub(super) async fn unwanted(mut self) -> VecDeque<(ParkedDelivery, Monotonic)> {
-        if let Some((look, until)) = self.looking.take()
-            && let Ok(Ok(due)) = look.await
+        if let Some((poll, until)) = self.query.take()
+            && let Ok(Ok(due)) = poll.await
         {
             self.ready.extend(due.into_iter().map(|parked| (parked, until)));
         }
         self.ready
     }
 
-    /// The next delivery that is due, with the end of its lease. At most `limit` are leased at once. Dropping the future loses
-    /// nothing.
+    /// Returns the next due delivery and its lease expiry, leasing at most `limit` at once. Cancel safe.
     pub(super) async fn next(&mut self, limit: usize) -> (ParkedDelivery, Monotonic) {
         loop {
             if let Some(parked) = self.ready.pop_front() {
                 return parked;
             }
-            let Some((looking, until)) = &mut self.looking else {
+            let Some((query, until)) = &mut self.query else {
                 tokio::select! {
                     () = sleep_until(self.next_at) => {}
                     () = self.wake.notify.notified() => self.idle = IDLE_MIN,
                 }
-                // Counted from before the look, so that the database's lease never ends first.
+                // Measured from before the query, so that the lease in the database never expires first.
                 let until = self.clock.now().plus(LEASE);
-                self.looking = Some((self.look(limit), until));
+                self.query = Some((self.poll(limit), until));
                 continue;
             };
-            let (looked, until) = (looking.await, *until);
-            self.looking = None;
-            let looked = looked.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
-            self.looked(looked, until);
+            let (polled, until) = (query.await, *until);
+            self.query = None;
+            let polled = polled.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
+            self.polled(polled, until);
         }
     }
 
-    fn look(&self, limit: usize) -> Look {
+    fn poll(&self, limit: usize) -> Query {
         let (store, consumer) = (Arc::clone(&self.store), self.consumer.clone());
         let (limit, wake) = (u32::try_from(limit).unwrap_or(u32::MAX), Arc::clone(&self.wake));
         tokio::spawn(async move {
             if wake.held.swap(false, Ordering::Relaxed) {
-                // Those that are left come with the next look. After a failure they come by themselves.
+                // If held deliveries remain, the next poll releases them. After an error they wait until due.
                 wake.held.fetch_or(store.release(&consumer).await?, Ordering::Relaxed);
             }
             store.due(&consumer, limit, LEASE).await
         })
     }
 
-    fn looked(&mut self, looked: Result<Vec<ParkedDelivery>, StoreError>, until: Monotonic) {
-        let pause = match looked {
+    fn polled(&mut self, polled: Result<Vec<ParkedDelivery>, StoreError>, until: Monotonic) {
+        let pause = match polled {
             Ok(due) if due.is_empty() => {
                 self.idle = (self.idle * 2).min(IDLE_MAX);
                 self.idle
@@ -142,17 +140,18 @@ impl<S: Parking + 'static> ParkedSource<S> {
                 Duration::ZERO
             }
             Err(StoreError::Schema(reason)) => {
-                if !std::mem::replace(&mut self.said, true) {
+                if !std::mem::replace(&mut self.warned, true) {
                     tracing::warn!(
                         consumer = self.consumer,
                         reason,
-                        "deliveries cannot be parked, refused ones wait in hand: run consign migrate"
+                        "cannot park failed messages, so they stay unacknowledged while they are retried; \
+                         run `consign migrate` to create the missing table"
                     );
                 }
-                ABSENT
+                IDLE_WITHOUT_TABLE
             }
             Err(error) => {
-                tracing::debug!(consumer = self.consumer, %error, "looking for parked deliveries");
+                tracing::debug!(consumer = self.consumer, %error, "cannot poll for parked deliveries");
                 IDLE_MAX
             }
         };

@@ -1,4 +1,4 @@
-//! What a consumer's worker gets from this process: time, randomness, a reason to stop, and logs.
+//! Provides a consumer's workers with time, randomness, shutdown and logging.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,24 +16,23 @@ use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 use crate::shutdown::Shutdown;
 
-/// The process around one consumer.
 pub(super) struct Process {
     pub consumer: String,
     pub observer: Arc<dyn Observe>,
     pub progress: Progress,
     pub clock: ProcessClock,
-    /// Asks once the source has stopped: what is handed back before may come again at once, or lose its place.
+    /// Fires only after the source has stopped. A delivery returned to the broker earlier could be
+    /// redelivered at once or lose its position in the queue.
     pub shutdown: Shutdown,
-    /// Wakes the source of parked deliveries.
     pub wake: Arc<Wake>,
-    /// Why the consumer must stop, once it must.
+    /// Set to the reason when the consumer must stop.
     pub halt: watch::Sender<Option<String>>,
-    /// True while no more deliveries are wanted.
+    /// True while the consumer must not take new deliveries.
     pub resting: watch::Sender<bool>,
 }
 
 impl Process {
-    /// Notes failures for the readiness check. A wait for an earlier version of the aggregate is no failure.
+    /// Records failures for the readiness check. Waiting for an earlier aggregate version is not a failure.
     fn note_failure(&self, news: &News<'_>) {
         match *news {
             News::Refused { error: ProcessError::Gap { .. }, .. }
@@ -51,7 +50,7 @@ impl Process {
         }
     }
 
-    /// Whether that is news.
+    /// Returns true if the value changed.
     fn set_resting(&self, resting: bool) -> bool {
         self.resting.send_if_modified(|known| std::mem::replace(known, resting) != resting)
     }
@@ -79,7 +78,7 @@ impl Surroundings for Process {
     }
 
     fn wake_parked(&self) {
-        self.wake.look();
+        self.wake.poll();
     }
 
     fn wake_held(&self) {
@@ -87,7 +86,11 @@ impl Surroundings for Process {
     }
 
     fn halt(&self, reason: String) {
-        tracing::error!(consumer = self.consumer, reason, "the consumer stops, as on_conflict says");
+        tracing::error!(
+            consumer = self.consumer,
+            reason,
+            "consumer is stopping after a conflict, as `on_conflict` requires"
+        );
         self.halt.send_replace(Some(reason));
     }
 
@@ -95,14 +98,15 @@ impl Surroundings for Process {
         if self.set_resting(true) {
             tracing::warn!(
                 consumer = self.consumer,
-                "the store has been away for long, consuming pauses until it answers"
+                "consumer paused because the database is still unavailable; it resumes when the database \
+                 responds"
             );
         }
     }
 
     fn resume(&self) {
         if self.set_resting(false) {
-            tracing::info!(consumer = self.consumer, "consuming again");
+            tracing::info!(consumer = self.consumer, "consumer resumed: the database is available again");
         }
     }
 
@@ -123,7 +127,8 @@ impl Surroundings for Process {
                     tracing::error!(
                         consumer,
                         key,
-                        "same business key, other content: conflict recorded, nothing changed"
+                        "conflict: this business key was already processed with different content; the \
+                         message was recorded and not applied, see `consign conflicts`"
                     );
                 }
             }
@@ -139,31 +144,43 @@ impl Surroundings for Process {
                     rows,
                     tries,
                     %error,
-                    "the deliveries stay in hand"
+                    "cannot process messages now; they stay unacknowledged and will be retried"
                 );
             }
             News::Parking { operation, reason, detail, attempts } => {
                 let key = &operation.key;
                 match reason {
                     ParkReason::Gap => {
-                        tracing::info!(consumer, key, detail, "parked until the step before it was applied");
+                        tracing::info!(
+                            consumer,
+                            key,
+                            detail,
+                            "message arrived out of order; parked until the previous version is applied"
+                        );
                     }
                     ParkReason::Retry | ParkReason::Requeued => tracing::warn!(
                         consumer,
                         key,
                         attempt = attempts,
                         reason = detail,
-                        "delivery refused, it will be tried again"
+                        "message failed and will be retried"
                     ),
-                    // It is tried every few seconds, for as long as it takes.
+                    // A held message is retried every few seconds without limit, so log only at powers of
+                    // two.
                     ParkReason::Held if attempts > 1 && attempts.is_power_of_two() => tracing::warn!(
                         consumer,
                         key,
                         attempt = attempts,
                         reason = detail,
-                        "delivery refused, it waits until another one is applied"
+                        "message failed again; it is retried, and is not dead-lettered until another \
+                         message of its type succeeds"
                     ),
-                    ParkReason::Held => tracing::debug!(consumer, key, reason = detail, "delivery refused"),
+                    ParkReason::Held => tracing::debug!(
+                        consumer,
+                        key,
+                        reason = detail,
+                        "message failed and is held for retry"
+                    ),
                 }
             }
             News::Unread { reason, attempt } => {
@@ -173,7 +190,8 @@ impl Surroundings for Process {
                         message_id,
                         attempt,
                         reason,
-                        "delivery cannot be read; it is parked, and becomes a dead letter once another message is applied"
+                        "cannot parse message; it is parked, and becomes a dead letter once another message \
+                         is applied"
                     );
                 }
             }
@@ -182,29 +200,30 @@ impl Surroundings for Process {
                 event_type,
                 reason,
                 ?lasts,
-                "deliveries of many keys are refused alike: the consumer pauses, tries one now and then and gives up none; \
-                 mend the cause, and it goes on by itself"
+                "consumer paused because messages with many different keys are failing; it retries one at a \
+                 time, dead-letters none, and resumes automatically once you fix the cause"
             ),
             News::GoingOn { event_type, after } => {
-                tracing::info!(
-                    consumer,
-                    event_type,
-                    ?after,
-                    "a delivery was taken again: the consumer goes on"
-                );
+                tracing::info!(consumer, event_type, ?after, "consumer resumed: a message succeeded");
             }
             News::NotParked { operation, error } => {
-                tracing::warn!(consumer, key = operation.key, %error, "not parked");
+                tracing::warn!(consumer, key = operation.key, %error, "cannot park the failed message for a later retry");
             }
             News::Dead { key, reason } => {
-                tracing::error!(consumer, key, message_id, reason, "delivery put aside as dead");
+                tracing::error!(
+                    consumer,
+                    key,
+                    message_id,
+                    reason,
+                    "message was dead-lettered; see `consign dead`"
+                );
             }
             News::NotDead { key, why } => {
                 tracing::error!(
                     consumer,
                     key,
                     why,
-                    "dead letter was not taken, the delivery waits for another try"
+                    "cannot store the dead letter; the message will be retried"
                 );
             }
         }

@@ -1,17 +1,17 @@
-//! Whether a consumer makes progress, for readiness checks.
+//! Detects a stalled consumer, for readiness checks.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A consumer is stalled when its deliveries have failed for this long and none was completed in between.
+/// A consumer is stalled after its deliveries have failed for this long without any completing.
 const FAILING_FOR: Duration = Duration::from_secs(20);
 /// A consumer is also stalled when it has worked for this long without completing a delivery.
 const BUSY_FOR: Duration = Duration::from_secs(40);
-/// A waiting delivery is retried at least once a minute. When nothing fails for longer, another process has completed it.
-const FORGET_AFTER: Duration = Duration::from_secs(70);
-/// Longer errors are cut.
+/// Failures expire after this long. A waiting delivery is retried at least once a minute, so a longer silence
+/// means that another process completed it.
+const FAILURES_EXPIRE_AFTER: Duration = Duration::from_secs(70);
 const ERROR_BYTES_MAX: usize = 300;
 
 /// A handle on the progress of one running consumer. Clones share the state.
@@ -20,7 +20,7 @@ pub struct Progress(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// Since when batches have been running without a break, and without completing a delivery.
+    /// Start of the current period in which batches ran continuously without completing a delivery.
     busy_since: Option<Instant>,
     /// The failures since a delivery was last completed.
     failing: Option<Failing>,
@@ -34,29 +34,30 @@ struct Failing {
 }
 
 impl Progress {
-    /// Why the consumer makes no progress although messages wait; `None` while it makes progress or has nothing to do.
+    /// Returns why the consumer is stalled, or `None` if it is making progress or idle.
     pub fn stall(&self) -> Option<String> {
         let state = self.state();
         let busy = state.busy_since.map(|since| since.elapsed()).filter(|busy| *busy >= BUSY_FOR);
         let failing = state.failing.as_ref().filter(|failing| {
             busy.is_some()
-                || failing.last - failing.first >= FAILING_FOR && failing.last.elapsed() < FORGET_AFTER
+                || failing.last - failing.first >= FAILING_FOR
+                    && failing.last.elapsed() < FAILURES_EXPIRE_AFTER
         });
-        let (span, reason) = match failing {
+        let (duration, reason) = match failing {
             Some(Failing { first, error, .. }) => {
                 (first.elapsed().max(busy.unwrap_or_default()), error.as_str())
             }
             None => (busy?, "a handler, the database or the broker does not return"),
         };
-        Some(format!("no progress for {} s while messages wait: {reason}", span.as_secs()))
+        Some(format!("no progress for {} s while messages wait: {reason}", duration.as_secs()))
     }
 
-    /// A batch begins.
+    /// Records the start of a batch.
     pub(super) fn began(&self) {
         self.state().busy_since.get_or_insert_with(Instant::now);
     }
 
-    /// A batch has ended. It `completed` a delivery or not, and other batches are still `running` or not.
+    /// Records the end of a batch: whether it `completed` a delivery, and whether others are still `running`.
     pub(super) fn ended(&self, completed: bool, running: bool) {
         let mut state = self.state();
         if completed {
@@ -67,12 +68,13 @@ impl Progress {
         }
     }
 
-    /// A delivery failed and waits for another try.
+    /// Records a failed delivery that will be retried.
     pub(super) fn failed(&self, error: &str) {
         let (mut state, last) = (self.state(), Instant::now());
-        // An outage keeps a batch running, and its tries may be minutes apart.
+        // During an outage one batch keeps running, and its retries may be minutes apart.
         let busy = state.busy_since.is_some_and(|since| since.elapsed() >= BUSY_FOR);
-        let earlier = state.failing.take().filter(|failing| busy || last - failing.last < FORGET_AFTER);
+        let earlier =
+            state.failing.take().filter(|failing| busy || last - failing.last < FAILURES_EXPIRE_AFTER);
         let error = error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace(char::is_control, " ");
         state.failing = Some(Failing { first: earlier.map_or(last, |failing| failing.first), last, error });
     }
@@ -88,7 +90,7 @@ mod tests {
 
     use super::*;
 
-    /// A batch in which a delivery fails and is parked.
+    /// Simulates a batch in which a delivery fails and is parked.
     fn fail(progress: &Progress) {
         progress.began();
         progress.failed("no such\ntable");
@@ -116,10 +118,10 @@ mod tests {
         advance(FAILING_FOR).await;
         fail(&progress);
 
-        advance(FORGET_AFTER).await;
+        advance(FAILURES_EXPIRE_AFTER).await;
         assert_eq!(progress.stall(), None);
         fail(&progress);
-        assert_eq!(progress.stall(), None, "a new failure starts anew");
+        assert_eq!(progress.stall(), None, "a new failure restarts the timer");
     }
 
     #[tokio::test(start_paused = true)]

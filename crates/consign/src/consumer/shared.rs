@@ -1,8 +1,8 @@
-//! A queue with events of several types: one source reads it for all its consumers in this process, and each gets the types
-//! that it takes.
+//! Lets several consumers in one process share a queue. Messages are dispatched by event type.
 //!
-//! What none of them takes, a stray, waits in the database for a consumer of another release, so that releases with other
-//! consumers can run side by side. After a while it becomes a dead delivery under the queue's own name.
+//! A message that no consumer handles is parked in the database, where a release with other consumers can
+//! pick it up. This allows rolling deployments. If no process does, it is dead-lettered under the queue's
+//! name.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -21,26 +21,27 @@ use super::parked::{ParkedSource, Wake};
 use crate::clock::ProcessClock;
 use crate::shutdown::Shutdown;
 
-/// How often strays that other processes left are looked for.
+/// How often to check for unhandled messages that other processes parked.
 const ADOPT_EVERY: Duration = Duration::from_secs(5);
-/// The pause after a stray could be neither parked nor recorded.
+/// Retry delay after an unhandled message could not be parked or dead-lettered.
 const PAUSE: Duration = Duration::from_secs(5);
-/// Strays that are recorded as dead at a time.
+/// Maximum number of expired unhandled messages fetched at once for dead-lettering.
 const OVERDUE_MAX: usize = 100;
-/// Types that are named in the log, each once.
-const NAMED_MAX: usize = 100;
+/// Maximum number of unhandled event types that are logged. Each is logged once.
+const LOGGED_TYPES_MAX: usize = 100;
 
-/// Where the strays of a queue wait, and how long.
+/// Where and for how long messages are parked when no consumer handles their event type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnhandledPolicy {
-    /// The name under which they are parked: the same in every process that reads the queue, and no consumer's name.
+    /// The name under which the messages are parked. It must be the same in every process that reads the
+    /// queue, and differ from all consumer names.
     pub name: String,
-    /// How long they wait for a consumer that takes them.
+    /// How long a message waits for a consumer before it is dead-lettered.
     pub patience: Duration,
 }
 
 impl UnhandledPolicy {
-    /// How long they wait, unless it is said otherwise.
+    /// The default of [`patience`](Self::patience).
     pub const PATIENCE: Duration = Duration::from_hours(24);
 }
 
@@ -49,40 +50,40 @@ impl UnhandledPolicy {
 pub struct SharedQueue<Q: Source, S> {
     source: Q,
     store: Arc<S>,
-    strays: UnhandledPolicy,
+    policy: UnhandledPolicy,
     clock: ProcessClock,
-    takers: Vec<Taker<Q::Receipt>>,
+    subscribers: Vec<Subscriber<Q::Receipt>>,
     stop: Arc<Notify>,
     stage: watch::Sender<Stage>,
 }
 
-/// How far the end of a queue has come.
+/// The shutdown progress of a shared queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Open,
-    /// The source has stopped: what is handed back now keeps its place in the queue.
+    /// The source has stopped, so a returned delivery now keeps its position in the queue.
     Stopped,
-    /// The broker has taken every settlement.
+    /// The broker has received every acknowledgement.
     Closed,
 }
 
-/// A consumer, from the queue's side.
+/// A consumer registered with the queue.
 #[derive(Debug)]
-struct Taker<R> {
+struct Subscriber<R> {
     consumer: String,
     event_types: Vec<String>,
     deliveries: mpsc::Sender<Delivery<R>>,
-    /// Resolves when the consumer has settled its last delivery.
+    /// Resolves when the consumer has finished its last delivery.
     finished: oneshot::Receiver<()>,
 }
 
-/// A consumer's part of a shared queue. When one of them stops, the queue stops for all.
+/// One consumer's share of a [`SharedQueue`]. Stopping it stops the queue for all consumers.
 #[derive(Debug)]
 pub struct SharedSource<R> {
     deliveries: mpsc::Receiver<Delivery<R>>,
     stop: Arc<Notify>,
     stage: watch::Receiver<Stage>,
-    /// Dropped when the last delivery is settled.
+    /// Dropped when the last delivery is finished.
     unfinished: oneshot::Sender<()>,
 }
 
@@ -91,15 +92,16 @@ where
     Q: Source,
     S: InboxStore + Parking + 'static,
 {
-    /// A queue without consumers.
-    pub fn new(source: Q, store: S, strays: UnhandledPolicy, clock: ProcessClock) -> Self {
+    /// Creates a queue without consumers. Add them with [`part`](Self::part).
+    pub fn new(source: Q, store: S, policy: UnhandledPolicy, clock: ProcessClock) -> Self {
         let (store, stop, stage) =
             (Arc::new(store), Arc::new(Notify::new()), watch::Sender::new(Stage::Open));
-        Self { source, store, strays, clock, takers: Vec::new(), stop, stage }
+        Self { source, store, policy, clock, subscribers: Vec::new(), stop, stage }
     }
 
-    /// The part of a consumer that takes these event types. Of two that take one type, the first gets it. `prefetch` is the
-    /// source's: so a consumer that is slow holds up the others only when every unsettled delivery is its own.
+    /// Registers a consumer for `event_types` and returns its source. If two consumers list a type, the first
+    /// gets it. Pass the `prefetch` of the underlying source, so that a slow consumer blocks the others only
+    /// when it holds every unacknowledged delivery.
     pub fn part(
         &mut self,
         consumer: &str,
@@ -109,49 +111,49 @@ where
         let (sender, deliveries) = mpsc::channel(prefetch.max(1).into());
         let (unfinished, finished) = oneshot::channel();
         let (consumer, event_types) = (consumer.to_owned(), event_types.to_vec());
-        self.takers.push(Taker { consumer, event_types, deliveries: sender, finished });
+        self.subscribers.push(Subscriber { consumer, event_types, deliveries: sender, finished });
         let (stop, stage) = (Arc::clone(&self.stop), self.stage.subscribe());
         SharedSource { deliveries, stop, stage, unfinished }
     }
 
-    /// Hands out deliveries until a consumer stops its part, or `shutdown` asks for a drain; returns when every consumer has
-    /// closed its part.
+    /// Dispatches deliveries until a consumer stops or `shutdown` is requested. Returns when every consumer
+    /// has closed its source.
     pub async fn run(mut self, mut shutdown: Shutdown) {
         let wake = Arc::<Wake>::default();
-        let mut overdue = ParkedSource::new(Arc::clone(&self.store), &self.strays.name, wake, self.clock);
+        let mut overdue = ParkedSource::new(Arc::clone(&self.store), &self.policy.name, wake, self.clock);
         let mut adopting = interval(ADOPT_EVERY);
         adopting.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // Units of work are tasks that nothing aborts.
+        // Spawned tasks, so that no transaction is cancelled.
         let mut working: FuturesUnordered<JoinHandle<()>> = FuturesUnordered::new();
-        let (mut stopping, mut named) = (false, HashSet::new());
-        // The delivery at hand, and its consumer.
+        let (mut stopping, mut logged) = (false, HashSet::new());
+        // The delivery that is being dispatched, and the index of its consumer.
         let mut held: Option<(usize, Delivery<Q::Receipt>)> = None;
         loop {
-            let taker = held.as_ref().map(|(taker, _)| &self.takers[*taker]);
+            let subscriber = held.as_ref().map(|(subscriber, _)| &self.subscribers[*subscriber]);
             tokio::select! {
-                room = room(taker) => match (room, held.take()) {
-                    (Some(room), Some((_, delivery))) => room.send(delivery),
-                    // That consumer has ended. A lost receipt comes again as well.
+                capacity = capacity(subscriber) => match (capacity, held.take()) {
+                    (Some(capacity), Some((_, delivery))) => capacity.send(delivery),
+                    // The consumer has ended. If returning the message fails, the broker still redelivers it.
                     (None, Some((_, delivery))) => drop(delivery.receipt.retry(Duration::ZERO).await),
                     (_, None) => {}
                 },
                 delivery = self.source.next(), if held.is_none() => match delivery {
-                    Some(delivery) => if let Some(taker) = self.taker(&delivery.message) {
-                        held = Some((taker, delivery));
+                    Some(delivery) => if let Some(subscriber) = self.subscriber(&delivery.message) {
+                        held = Some((subscriber, delivery));
                     } else {
-                        self.name(&mut named, &delivery.message);
-                        working.push(self.leave(delivery, shutdown.clone()));
+                        self.log_unhandled(&mut logged, &delivery.message);
+                        working.push(self.park(delivery, shutdown.clone()));
                     },
                     None => break,
                 },
                 (parked, until) = overdue.next(OVERDUE_MAX), if !stopping => {
                     let requeued = parked.reason == ParkReason::Requeued;
-                    let (stray, _) = AnyReceipt::<Q::Receipt, S>::from_parked(Arc::clone(&self.store), parked, until);
-                    working.push(if requeued { self.leave(stray, shutdown.clone()) } else { self.give_up(stray) });
+                    let (unhandled, _) = AnyReceipt::<Q::Receipt, S>::from_parked(Arc::clone(&self.store), parked, until);
+                    working.push(if requeued { self.park(unhandled, shutdown.clone()) } else { self.dead_letter(unhandled) });
                 }
                 _ = adopting.tick(), if !stopping => working.push(self.adopt()),
                 Some(_) = working.next(), if !working.is_empty() => {}
-                () = asked(&self.stop, &mut shutdown), if !stopping => {
+                () = stop_requested(&self.stop, &mut shutdown), if !stopping => {
                     stopping = true;
                     self.source.stop().await;
                     self.stage.send_replace(Stage::Stopped);
@@ -160,8 +162,8 @@ where
         }
         self.stage.send_replace(Stage::Stopped);
         while working.next().await.is_some() {}
-        // Without their senders, consumers see that nothing more comes.
-        let unfinished: Vec<_> = self.takers.into_iter().map(|taker| taker.finished).collect();
+        // Dropping the senders signals the end of the stream to the consumers.
+        let unfinished: Vec<_> = self.subscribers.into_iter().map(|subscriber| subscriber.finished).collect();
         for finished in unfinished {
             let _ = finished.await;
         }
@@ -169,36 +171,36 @@ where
         self.stage.send_replace(Stage::Closed);
     }
 
-    /// The consumer that takes a message.
-    fn taker(&self, message: &Message) -> Option<usize> {
+    /// Returns the index of the consumer that handles the message's event type.
+    fn subscriber(&self, message: &Message) -> Option<usize> {
         let event_type = message.message_type.as_ref()?;
-        self.takers.iter().position(|taker| taker.event_types.contains(event_type))
+        self.subscribers.iter().position(|subscriber| subscriber.event_types.contains(event_type))
     }
 
-    /// Says once for each type that nobody here takes it.
-    fn name(&self, named: &mut HashSet<String>, message: &Message) {
+    fn log_unhandled(&self, logged: &mut HashSet<String>, message: &Message) {
         let event_type = message.message_type.clone().unwrap_or_default();
-        if named.len() < NAMED_MAX && named.insert(event_type.clone()) {
+        if logged.len() < LOGGED_TYPES_MAX && logged.insert(event_type.clone()) {
             tracing::warn!(
-                queue = self.strays.name,
+                queue = self.policy.name,
                 event_type,
-                patience = ?self.strays.patience,
-                "no consumer of this process takes such events: they wait for one of another release, then they are dead"
+                patience = ?self.policy.patience,
+                "no consumer in this process handles this event type; its messages are parked for another \
+                 release to process, and are dead-lettered if none does in time"
             );
         }
     }
 
-    /// Lets a stray wait in the database, and keeps it in hand until it is there.
-    fn leave<R: Receipt + 'static>(&self, stray: Delivery<R>, mut shutdown: Shutdown) -> JoinHandle<()> {
-        let (store, UnhandledPolicy { name, patience }) = (Arc::clone(&self.store), self.strays.clone());
+    /// Parks an unhandled message, and leaves it unacknowledged until that succeeds.
+    fn park<R: Receipt + 'static>(&self, unhandled: Delivery<R>, mut shutdown: Shutdown) -> JoinHandle<()> {
+        let (store, UnhandledPolicy { name, patience }) = (Arc::clone(&self.store), self.policy.clone());
         tokio::spawn(async move {
-            let mut failed = refused(stray);
+            let mut failed = refused(unhandled);
             loop {
                 let (detail, message) = (failed.error.to_string(), Message::default());
                 let parked = ParkDelivery {
                     consumer: &name,
                     business_key: None,
-                    // The failed delivery brings its own.
+                    // A placeholder: `park` substitutes the message of the failed delivery.
                     message: &message,
                     reason: ParkReason::Retry,
                     detail: &detail,
@@ -208,14 +210,14 @@ where
                 };
                 let error = match failed.park(&*store, parked).await {
                     Ok(_) => return,
-                    // It would never wait there: it is too large.
+                    // The message is too large to be parked.
                     Err((back, StoreError::Data(_))) => return record_dead(back, &*store, &name).await,
                     Err((back, error)) => {
                         failed = back;
                         error
                     }
                 };
-                tracing::warn!(queue = name, %error, "a delivery that nobody takes cannot be parked: it stays in hand");
+                tracing::warn!(queue = name, %error, "cannot park an unhandled message; leaving it unacknowledged");
                 tokio::select! {
                     () = sleep(PAUSE) => {}
                     () = shutdown.requested() => {
@@ -227,57 +229,63 @@ where
         })
     }
 
-    /// Records a stray as dead, under the queue's name: sent back from there, it waits again.
-    fn give_up<R: Receipt + 'static>(&self, stray: Delivery<R>) -> JoinHandle<()> {
-        let (store, name) = (Arc::clone(&self.store), self.strays.name.clone());
-        tokio::spawn(async move { record_dead(refused(stray), &*store, &name).await })
+    /// Dead-letters an unhandled message under the queue's name. If it is requeued, it is parked again.
+    fn dead_letter<R: Receipt + 'static>(&self, unhandled: Delivery<R>) -> JoinHandle<()> {
+        let (store, name) = (Arc::clone(&self.store), self.policy.name.clone());
+        tokio::spawn(async move { record_dead(refused(unhandled), &*store, &name).await })
     }
 
-    /// Takes over what waits for the consumers of this process.
+    /// Takes over parked unhandled messages that a consumer in this process can handle.
     fn adopt(&self) -> JoinHandle<()> {
-        let (store, name) = (Arc::clone(&self.store), self.strays.name.clone());
-        let takers = self.takers.iter().map(|taker| (taker.consumer.clone(), taker.event_types.clone()));
-        let takers: Vec<_> = takers.collect();
+        let (store, name) = (Arc::clone(&self.store), self.policy.name.clone());
+        let subscribers = self
+            .subscribers
+            .iter()
+            .map(|subscriber| (subscriber.consumer.clone(), subscriber.event_types.clone()));
+        let subscribers: Vec<_> = subscribers.collect();
         tokio::spawn(async move {
-            for (consumer, event_types) in takers {
+            for (consumer, event_types) in subscribers {
                 match store.adopt(&name, &consumer, &event_types).await {
-                    // Without the table, consumers say what to do.
+                    // The consumers already log a missing table.
                     Ok(()) | Err(StoreError::Schema(_)) => {}
-                    Err(error) => tracing::debug!(consumer, %error, "looking for strays"),
+                    Err(error) => {
+                        tracing::debug!(consumer, %error, "cannot check for parked unhandled messages")
+                    }
                 }
             }
         })
     }
 }
 
-/// Room for one more delivery in a consumer's hands; `None` when it takes no more. Without a consumer it never resolves.
-async fn room<R>(taker: Option<&Taker<R>>) -> Option<mpsc::Permit<'_, Delivery<R>>> {
-    match taker {
-        Some(taker) => taker.deliveries.reserve().await.ok(),
+/// Reserves channel capacity for one delivery. Returns `None` if the consumer has ended, and never resolves
+/// if no consumer is given.
+async fn capacity<R>(subscriber: Option<&Subscriber<R>>) -> Option<mpsc::Permit<'_, Delivery<R>>> {
+    match subscriber {
+        Some(subscriber) => subscriber.deliveries.reserve().await.ok(),
         None => std::future::pending().await,
     }
 }
 
-fn refused<R: Receipt>(stray: Delivery<R>) -> Failed<R> {
-    let reason = match &stray.message.message_type {
-        Some(event_type) => format!("no consumer of its queue takes events of type {event_type:?}"),
-        None => "it has no event type, and the consumers of its queue choose by that".to_owned(),
+fn refused<R: Receipt>(unhandled: Delivery<R>) -> Failed<R> {
+    let reason = match &unhandled.message.message_type {
+        Some(event_type) => format!("no consumer of this queue handles events of type {event_type:?}"),
+        None => "the message has no event type, so no consumer of this shared queue can be chosen".to_owned(),
     };
-    Failed::refused(stray, reason)
+    Failed::refused(unhandled, reason)
 }
 
 async fn record_dead<R: Receipt>(failed: Failed<R>, store: &impl InboxStore, queue: &str) {
     let reason = failed.error.to_string();
     match failed.record_dead(store, queue, None).await {
-        Ok(_) => tracing::error!(queue, reason, "delivery put aside as dead"),
+        Ok(_) => tracing::error!(queue, reason, "message was dead-lettered; see `consign dead`"),
         Err((failed, error)) => {
-            tracing::error!(queue, reason, %error, "dead delivery was not recorded: it comes again");
+            tracing::error!(queue, reason, %error, "cannot store the dead letter; the message will be retried");
             let _ = failed.retry(PAUSE).await;
         }
     }
 }
 
-async fn asked(stop: &Notify, shutdown: &mut Shutdown) {
+async fn stop_requested(stop: &Notify, shutdown: &mut Shutdown) {
     tokio::select! {
         () = stop.notified() => {}
         () = shutdown.requested() => {}
@@ -291,16 +299,16 @@ impl<R: Receipt + 'static> Source for SharedSource<R> {
         self.deliveries.recv().await
     }
 
-    /// The queue's unsettled deliveries have a bound that all of its consumers share.
+    /// All consumers of the queue share one limit on unacknowledged deliveries.
     fn holds_up_others(&self) -> bool {
         true
     }
 
     async fn stop(&mut self) {
         self.stop.notify_one();
-        // An error means that the queue is closed and gone.
+        // An error means that the queue is already closed.
         let _ = self.stage.wait_for(|stage| *stage >= Stage::Stopped).await;
-        // What this consumer has not seen yet goes back; a lost receipt comes again as well.
+        // Return the buffered deliveries. If that fails, the broker still redelivers them.
         self.deliveries.close();
         while let Some(delivery) = self.deliveries.recv().await {
             let _ = delivery.receipt.retry(Duration::ZERO).await;

@@ -1,4 +1,4 @@
-//! Every metric with its meaning. `docs/operations/monitoring.md` has the same list with labels.
+//! The names and help texts of all metrics. `docs/operations/monitoring.md` also lists their labels.
 
 use super::Metric;
 
@@ -7,39 +7,39 @@ macro_rules! catalog {
         $(#[doc = $help]
         pub const $constant: Metric = Metric { name: $name, help: $help };)*
 
-        /// All of them.
+        /// All metrics.
         pub const ALL: &[Metric] = &[$($constant),*];
     };
 }
 
 catalog! {
     BUILD_INFO = "consign_build_info" "Always 1; the version is a label.";
-    STORE_UP = "consign_store_up" "1 when the database answered the last question, else 0.";
-    OLDEST_PENDING = "consign_outbox_oldest_pending_seconds" "Age of the oldest event that should be on its way; 0 without one.";
-    EVENTS = "consign_outbox_events" "Events of the outbox table by status.";
-    FAILING_EVENTS = "consign_outbox_failing_events" "Waiting events whose last attempt at the destination failed.";
-    UNROUTED_EVENTS = "consign_outbox_unrouted_events" "Waiting events that no route matches.";
-    FREE_PARTITIONS = "consign_order_free_partitions" "Partitions that no relay holds; their aggregates stand still.";
-    BLOCKED_AGGREGATES = "consign_order_blocked_aggregates" "Aggregates that wait behind a DEAD event, 100 at most.";
-    INBOX_OPEN = "consign_inbox_open" "Deliveries that wait in the consumer's database, for people or for their next try.";
-    EFFECTS_OPEN = "consign_effects_open" "Effects at a provider that may have been done, or were done twice.";
-    QUEUE_MESSAGES = "consign_queue_messages" "Messages in the consumer's queue that wait to be delivered.";
-    QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers that the broker has for the consumer's queue.";
-    DISCREPANCIES = "consign_reconcile_discrepancies" "What the last complete run of a check found.";
-    RECONCILED = "consign_reconcile_finished_timestamp_seconds" "When that run ended, in Unix time; 0 before the first one.";
-    RECONCILE_INTERVAL = "consign_reconcile_interval_seconds" "How often the check is to run.";
-    CLAIMS = "consign_claims_total" "Claims that the database answered, empty ones included.";
-    CLAIM_DURATION = "consign_claim_duration_seconds" "How long claims took.";
-    SETTLES = "consign_settles_total" "Events settled, by what became of them.";
-    SETTLE_DURATION = "consign_settle_duration_seconds" "How long the settlement of a batch of events took.";
-    PUBLISHES = "consign_publishes_total" "Publishes by how they ended.";
-    PUBLISH_DURATION = "consign_publish_duration_seconds" "How long publishes took, whatever their end.";
-    IN_FLIGHT = "consign_in_flight" "Publishes that wait for the broker's answer.";
+    STORE_UP = "consign_store_up" "1 if the database answered the last query, else 0.";
+    OLDEST_PENDING = "consign_outbox_oldest_pending_seconds" "Age of the oldest event that is due but not yet sent; 0 if there is none.";
+    EVENTS = "consign_outbox_events" "Events in the outbox table, by status.";
+    FAILING_EVENTS = "consign_outbox_failing_events" "Pending events whose last publish attempt failed.";
+    UNROUTED_EVENTS = "consign_outbox_unrouted_events" "Pending events that match no route.";
+    FREE_PARTITIONS = "consign_order_free_partitions" "Partitions that no relay holds; their events are not being published.";
+    BLOCKED_AGGREGATES = "consign_order_blocked_aggregates" "Aggregates that are blocked by a DEAD event, counted up to 100.";
+    INBOX_OPEN = "consign_inbox_open" "Dead letters, conflicts and messages parked for retry in the consumer's database.";
+    EFFECTS_OPEN = "consign_effects_open" "HTTP calls whose outcome is unknown, or that the provider executed twice.";
+    QUEUE_MESSAGES = "consign_queue_messages" "Messages waiting in the consumer's queue at the broker.";
+    QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
+    DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";
+    RECONCILED = "consign_reconcile_finished_timestamp_seconds" "Unix time at which the last complete run of a reconciliation check ended; 0 before the first.";
+    RECONCILE_INTERVAL = "Configured interval between runs of a reconciliation check." "How often the check is to run.";
+    CLAIMS = "consign_claims_total" "Successful queries that claim due events for publishing, including those that found none.";
+    CLAIM_DURATION = "Time taken to claim a batch of due events from the outbox." "How long claims took.";
+    SETTLES = "consign_settles_total" "Publish results recorded in the outbox, by result.";
+    SETTLE_DURATION = "consign_settle_duration_seconds" "Time taken to record a batch of publish results in the outbox.";
+    PUBLISHES = "consign_publishes_total" "Publish attempts, by outcome.";
+    PUBLISH_DURATION = "consign_publish_duration_seconds" "Duration of publish attempts, including failed ones.";
+    IN_FLIGHT = "consign_in_flight" "Publishes that are waiting for the destination's response.";
     ACCEPTING = "consign_destination_accepting" "1 while the destination is connected, not blocked by its broker, and its circuit breaker is closed, else 0.";
-    EVENT_DELAY = "consign_event_delay_seconds" "From the INSERT of an event to the broker's proof.";
-    DELIVERIES = "consign_deliveries_total" "Deliveries by what they came to.";
-    DELIVERY_DELAY = "consign_delivery_delay_seconds" "From the INSERT of an event to the commit of its effect.";
-    UNIT_DURATION = "consign_unit_duration_seconds" "How long batches of deliveries took, from the first statement to the last acknowledgement.";
+    EVENT_DELAY = "consign_event_delay_seconds" "Time from the INSERT of an event to its confirmation by the destination.";
+    DELIVERIES = "consign_deliveries_total" "Messages delivered to the consumer, by result.";
+    DELIVERY_DELAY = "consign_delivery_delay_seconds" "Time from the INSERT of an event to the commit of the consumer's transaction.";
+    UNIT_DURATION = "consign_unit_duration_seconds" "Time taken to process a batch of messages, from the first statement to the last acknowledgement.";
 }
 
 #[cfg(test)]
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn alerts_and_dashboard_ask_for_metrics_that_exist() {
+    fn alerts_and_dashboard_use_only_metrics_that_exist() {
         let files = [
             include_str!("../../../../monitoring/alerts.yml"),
             include_str!("../../../../monitoring/alerts.test.yml"),
@@ -69,11 +69,11 @@ mod tests {
         let words = files
             .iter()
             .flat_map(|file| file.split(|letter: char| !letter.is_alphanumeric() && letter != '_'));
-        let asked: Vec<&str> = words.filter(|word| word.starts_with("consign_")).collect();
+        let used: Vec<&str> = words.filter(|word| word.starts_with("consign_")).collect();
         let exists = |name: &str| ALL.iter().any(|metric| name.trim_end_matches("_bucket") == metric.name);
 
-        assert!(asked.len() > 50);
-        assert_eq!(asked.into_iter().filter(|name| !exists(name)).collect::<Vec<_>>(), [""; 0]);
+        assert!(used.len() > 50);
+        assert_eq!(used.into_iter().filter(|name| !exists(name)).collect::<Vec<_>>(), [""; 0]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What consumers do, counted.
+//! Metrics for consumers.
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -14,7 +14,7 @@ use crate::consumer::{ConsumerTotals, Observation, Observe, Progress};
 
 const RESULTS: [&str; 7] = ["applied", "duplicate", "conflict", "stale", "parked", "returned", "dead"];
 
-/// Counts what becomes of one consumer's deliveries.
+/// An observer that records the metrics of one consumer.
 #[derive(Debug)]
 pub struct MeasuredConsumer {
     results: [Arc<Counter>; RESULTS.len()],
@@ -25,7 +25,7 @@ pub struct MeasuredConsumer {
 }
 
 impl MeasuredConsumer {
-    /// For the consumer of this name.
+    /// Registers the metrics of the named consumer.
     pub fn new(registry: &Registry, consumer: &str) -> Self {
         let own = ("consumer", consumer);
         Self {
@@ -37,14 +37,14 @@ impl MeasuredConsumer {
         }
     }
 
-    /// Why the consumer makes no progress although messages wait ([`Progress::stall`]).
+    /// Returns why the consumer is stalled, if it is. See [`Progress::stall`].
     pub fn stall(&self) -> Option<String> {
         self.progress.get()?.stall()
     }
 }
 
 impl Observe for MeasuredConsumer {
-    /// How often each result came is told by the totals, once for each batch.
+    /// Records only the delay and the span. `finished` updates the result counters once per batch.
     fn processed(&self, observation: &Observation<'_>) {
         if let (Ok(Processed::Applied), Some(age)) = (observation.result, age(observation.message)) {
             self.delay.observe(age);
@@ -82,9 +82,9 @@ impl Observe for MeasuredConsumer {
     }
 }
 
-/// How long ago the event was inserted that a message is about, when it says so. The database that dated it is another service's,
-/// so that this machine's clock is as good as any.
-#[expect(clippy::disallowed_methods, reason = "people look at it, and nothing is decided by it")]
+/// Returns the time since the event was inserted, if the message carries that timestamp. Uses the local
+/// clock, because the producer's database belongs to another service and cannot be queried.
+#[expect(clippy::disallowed_methods, reason = "only reported as a metric; no decision depends on it")]
 fn age(message: &Message) -> Option<Duration> {
     let inserted = UNIX_EPOCH + event_time(message)?;
     Some(SystemTime::now().duration_since(inserted).unwrap_or_default())

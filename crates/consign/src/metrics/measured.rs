@@ -1,4 +1,4 @@
-//! A relay's store and destinations, with everything counted that the relay asks of them.
+//! Wrappers that record metrics for a relay's store and destinations.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use super::{Counter, Gauge, Histogram, Registry};
 
 const RESULTS: [&str; 5] = ["sent", "retried", "released", "dead", "fenced"];
 const OUTCOMES: [&str; 5] = ["confirmed", "unroutable", "rejected", "refused", "unknown"];
-/// The place of `unknown`.
+/// The index of `unknown` in `OUTCOMES`.
 const UNKNOWN: usize = 4;
 
-/// The parts of the relay that works on `outbox`, measured.
+/// Wraps the store and destinations of the relay for `outbox`, so that they record metrics in `registry`.
 pub fn measured<S, D>(
     registry: &Registry,
     outbox: &str,
@@ -32,13 +32,13 @@ pub fn measured<S, D>(
     destinations: &BTreeMap<DestinationName, Arc<D>>,
 ) -> (MeasuredStore<S>, BTreeMap<DestinationName, Arc<MeasuredDestination<D>>>) {
     let own = [("outbox", outbox)];
-    let dates = Arc::new(Dates { origin: Instant::now(), ahead: AtomicI64::new(0) });
+    let database_clock = Arc::new(DatabaseClock { origin: Instant::now(), ahead: AtomicI64::new(0) });
     let destinations = destinations.iter().map(|(name, destination)| {
         let (of_both, of_destination) =
             ([("outbox", outbox), ("destination", name.as_str())], [("destination", name.as_str())]);
         let measured = MeasuredDestination {
             destination: Arc::clone(destination),
-            dates: Arc::clone(&dates),
+            database_clock: Arc::clone(&database_clock),
             spans: registry.spans.clone(),
             outcomes: OUTCOMES.map(|outcome| {
                 let labels = [of_both[0], of_both[1], ("outcome", outcome)];
@@ -57,7 +57,7 @@ pub fn measured<S, D>(
     let destinations = destinations.collect();
     let store = MeasuredStore {
         store,
-        dates,
+        database_clock,
         claims: registry.counter(CLAIMS, &own),
         claim_duration: registry.histogram(CLAIM_DURATION, &own),
         results: RESULTS.map(|result| registry.counter(SETTLES, &[own[0], ("result", result)])),
@@ -66,24 +66,24 @@ pub fn measured<S, D>(
     (store, destinations)
 }
 
-/// The database's clock, as claims tell it: events are dated by that one.
+/// An estimate of the database's clock, updated by claims. Event timestamps come from that clock.
 #[derive(Debug)]
-struct Dates {
+struct DatabaseClock {
     origin: Instant,
     /// Microseconds since the Unix epoch at `origin`.
     ahead: AtomicI64,
 }
 
-impl Dates {
-    /// A claim that was asked for at `asked` says how old an event is.
-    fn learn(&self, asked: Instant, claim: &Claim) {
+impl DatabaseClock {
+    /// Updates the estimate from the age of an event whose claim started at `started`.
+    fn learn(&self, started: Instant, claim: &Claim) {
         if let Some(created) = claim.event().created_at_micros {
             let now = created.saturating_add(micros(claim.age()));
-            self.ahead.store(now.saturating_sub(micros(asked - self.origin)), Ordering::Relaxed);
+            self.ahead.store(now.saturating_sub(micros(started - self.origin)), Ordering::Relaxed);
         }
     }
 
-    /// How old something is that was created at this date.
+    /// Returns the time since `created`, a database timestamp in microseconds.
     fn age(&self, created: i64) -> Duration {
         let now = self.ahead.load(Ordering::Relaxed).saturating_add(micros(self.origin.elapsed()));
         Duration::from_micros(u64::try_from(now.saturating_sub(created)).unwrap_or_default())
@@ -94,11 +94,11 @@ fn micros(span: Duration) -> i64 {
     i64::try_from(span.as_micros()).unwrap_or(i64::MAX)
 }
 
-/// An outbox store whose claims and settlements are counted.
+/// An outbox store that records metrics for claims and status updates.
 #[derive(Debug)]
 pub struct MeasuredStore<S> {
     store: Arc<S>,
-    dates: Arc<Dates>,
+    database_clock: Arc<DatabaseClock>,
     claims: Arc<Counter>,
     claim_duration: Arc<Histogram>,
     results: [Arc<Counter>; RESULTS.len()],
@@ -107,20 +107,20 @@ pub struct MeasuredStore<S> {
 
 impl<S: OutboxStore> OutboxStore for MeasuredStore<S> {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        let asked = Instant::now();
+        let started = Instant::now();
         let claimed = self.store.claim(request).await?;
         self.claims.add(1);
-        self.claim_duration.observe(asked.elapsed());
+        self.claim_duration.observe(started.elapsed());
         if let Some(claim) = claimed.claims.first() {
-            self.dates.learn(asked, claim);
+            self.database_clock.learn(started, claim);
         }
         Ok(claimed)
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
-        let asked = Instant::now();
+        let started = Instant::now();
         let answers = self.store.settle(batch).await?;
-        self.settle_duration.observe(asked.elapsed());
+        self.settle_duration.observe(started.elapsed());
         for (settlement, settled) in batch.settlements.iter().zip(&answers) {
             let result = match (settled, settlement.to()) {
                 (Settled::Applied | Settled::AlreadyApplied, Transition::Sent(_)) => 0,
@@ -147,11 +147,11 @@ impl<S: OutboxStore> OutboxStore for MeasuredStore<S> {
     }
 }
 
-/// A destination whose publishes are counted.
+/// A destination that records metrics for publishes.
 #[derive(Debug)]
 pub struct MeasuredDestination<D> {
     destination: Arc<D>,
-    dates: Arc<Dates>,
+    database_clock: Arc<DatabaseClock>,
     outcomes: [Arc<Counter>; OUTCOMES.len()],
     duration: Arc<Histogram>,
     delay: Arc<Histogram>,
@@ -172,9 +172,9 @@ impl<D> MeasuredDestination<D> {
 impl<D: Destination> Destination for MeasuredDestination<D> {
     async fn publish(&self, lane: Lane, publish: Publish) -> Outcome {
         let created = publish.event.created_at_micros;
-        let mut flight = Flight::start(self, &publish);
+        let mut in_flight = InFlight::start(self, &publish);
         let outcome = self.destination.publish(lane, publish).await;
-        flight.outcome = match &outcome {
+        in_flight.outcome = match &outcome {
             Outcome::Confirmed(_) => 0,
             Outcome::Unroutable { .. } => 1,
             Outcome::Rejected { .. } | Outcome::Declined { .. } => 2,
@@ -182,7 +182,7 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
             Outcome::Unknown(_) | Outcome::Doubtful { .. } => UNKNOWN,
         };
         if let (Outcome::Confirmed(_), Some(created)) = (&outcome, created) {
-            self.delay.observe(self.dates.age(created));
+            self.delay.observe(self.database_clock.age(created));
         }
         outcome
     }
@@ -201,19 +201,19 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
     }
 }
 
-/// One publish under way. It is counted when this is dropped, since a relay stops waiting for a destination that forgets one.
-struct Flight<'a, D> {
-    of: &'a MeasuredDestination<D>,
+/// An in-flight publish. Its metrics are recorded on drop, because the relay cancels an overdue publish.
+struct InFlight<'a, D> {
+    destination: &'a MeasuredDestination<D>,
     started: Instant,
     outcome: usize,
     span: Option<Box<Span>>,
 }
 
-impl<'a, D> Flight<'a, D> {
-    fn start(of: &'a MeasuredDestination<D>, Publish { event, route, .. }: &Publish) -> Self {
-        of.in_flight.change(1.0);
+impl<'a, D> InFlight<'a, D> {
+    fn start(destination: &'a MeasuredDestination<D>, Publish { event, route, .. }: &Publish) -> Self {
+        destination.in_flight.change(1.0);
         let started = Instant::now();
-        let span = of.spans.are_collected().then(|| Span {
+        let span = destination.spans.are_collected().then(|| Span {
             step: Step::Publish,
             name: route.destination.as_str().to_owned(),
             address: route.key.clone(),
@@ -223,18 +223,18 @@ impl<'a, D> Flight<'a, D> {
             took: Duration::ZERO,
             failure: None,
         });
-        Self { of, started, outcome: UNKNOWN, span: span.map(Box::new) }
+        Self { destination, started, outcome: UNKNOWN, span: span.map(Box::new) }
     }
 }
 
-impl<D> Drop for Flight<'_, D> {
+impl<D> Drop for InFlight<'_, D> {
     fn drop(&mut self) {
-        self.of.in_flight.change(-1.0);
-        self.of.duration.observe(self.started.elapsed());
-        self.of.outcomes[self.outcome].add(1);
+        self.destination.in_flight.change(-1.0);
+        self.destination.duration.observe(self.started.elapsed());
+        self.destination.outcomes[self.outcome].add(1);
         if let Some(span) = self.span.take() {
             let failure = (self.outcome > 0).then_some(OUTCOMES[self.outcome]);
-            self.of.spans.offer(Span { took: self.started.elapsed(), failure, ..*span });
+            self.destination.spans.offer(Span { took: self.started.elapsed(), failure, ..*span });
         }
     }
 }

@@ -1,62 +1,63 @@
-//! Single publishes and deliveries, for who collects traces. The trace context of an event is only read here: it travels on as the
-//! producer wrote it, well-formed or not.
+//! Trace spans for publishes and deliveries. An event's trace context is only read here: it is forwarded
+//! exactly as the producer wrote it, even if malformed.
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-/// So many wait to be collected. Further ones are dropped: nothing waits for a collector.
+/// Maximum number of buffered spans. Further spans are dropped, so a slow collector blocks nothing.
 const WAITING_MAX: usize = 8192;
 
 tokio::task_local! {
-    /// When the batch of deliveries began that a task works on.
+    /// When the current task's batch of deliveries started.
     pub(crate) static BEGUN: Instant;
 }
 
-/// One step of one message.
+/// The publishing or processing of one message.
 #[derive(Clone, Debug)]
 pub struct Span {
-    /// Which one.
+    /// The kind of step.
     pub step: Step,
-    /// The destination, or the consumer.
+    /// The name of the destination or consumer.
     pub name: String,
-    /// The route key, or the queue.
+    /// The route key or queue name.
     pub address: String,
-    /// The event's id.
+    /// The event id.
     pub message_id: Option<String>,
-    /// Where the event was created.
+    /// The trace context in which the producer created the event.
     pub context: Option<TraceContext>,
     /// When the step began.
     pub begun: Instant,
-    /// How long it took.
+    /// The duration of the step.
     pub took: Duration,
-    /// How it failed, in one of the words of the metrics.
+    /// The kind of failure, such as `rejected` or `conflict`. `None` on success.
     pub failure: Option<&'static str>,
 }
 
-/// What was done with a message.
+/// The operation that a [`Span`] covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// A relay gave it to a broker.
+    /// A relay published the message.
     Publish,
-    /// A consumer processed it.
+    /// A consumer processed the message.
     Process,
 }
 
-/// What the header `traceparent` says.
+/// A parsed `traceparent` header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TraceContext {
-    /// The trace's id.
+    /// The trace id.
     pub trace: u128,
-    /// That of the span in which the event was created.
+    /// The id of the span in which the event was created.
     pub span: u64,
-    /// Whether the producer records that trace.
+    /// Whether the producer sampled the trace.
     pub is_sampled: bool,
 }
 
 impl TraceContext {
-    /// The context among these headers, when it is of version 00 and well-formed (W3C Trace Context, 3.2).
+    /// Parses `traceparent` from the headers, if it is well-formed and of version 00 (W3C Trace Context,
+    /// 3.2).
     pub fn among(headers: &[(String, String)]) -> Option<Self> {
         let (_, header) = headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("traceparent"))?;
         let mut parts = header.strip_prefix("00-").filter(|_| header.len() == 55)?.split('-');
@@ -72,12 +73,12 @@ impl TraceContext {
     }
 }
 
-/// Where spans go. None is made before somebody collects them.
+/// The channel to a trace collector. No spans are created until [`collect`](Self::collect) is called.
 #[derive(Clone, Debug, Default)]
 pub struct Spans(Arc<OnceLock<Sender<Span>>>);
 
 impl Spans {
-    /// The spans from now on: of events whose producer records their trace, and of whatever fails. Only the first caller gets any.
+    /// Starts collecting spans for sampled traces and for all failures. Only the first caller receives any.
     pub fn collect(&self) -> Receiver<Span> {
         let (sender, receiver) = channel(WAITING_MAX);
         let _ = self.0.set(sender);

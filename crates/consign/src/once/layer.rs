@@ -1,4 +1,4 @@
-//! From a request of HTTP to a [`Call`].
+//! The tower layer that turns an HTTP request into a [`Call`].
 
 use std::error::Error;
 use std::task::{Context, Poll};
@@ -17,13 +17,13 @@ use tracing::Instrument;
 
 use super::respond::{broken, problem, refused};
 
-/// A request is read whole, for its fingerprint.
+/// Maximum size of a request body. The whole body is buffered to compute its fingerprint.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
-/// Reads key and body of each request that may change something, and puts its [`Call`] among the request's extensions. The handler
-/// runs in a task of its own, so that a client that hangs up stops nothing half-way.
+/// Reads the idempotency key and body of each request with an unsafe method (such as POST), and adds a
+/// [`Call`] to its extensions. The handler runs in its own task, so a client disconnect cannot cancel it.
 ///
-/// The fingerprint has the path as the layer sees it: put it outside of routers that strip a prefix.
+/// The request's fingerprint includes the path, so place this layer outside routers that strip a prefix.
 #[derive(Clone, Debug)]
 pub struct OnceLayer<F> {
     caller: F,
@@ -32,7 +32,7 @@ pub struct OnceLayer<F> {
 }
 
 impl<F: Fn(&Parts) -> Option<String>> OnceLayer<F> {
-    /// `caller` names who asks, from the application's authentication; without one the request gets 401.
+    /// Creates the layer. `caller` returns the authenticated client's id, or `None` to respond with 401.
     pub fn new(caller: F) -> Self {
         Self {
             caller,
@@ -41,7 +41,7 @@ impl<F: Fn(&Parts) -> Option<String>> OnceLayer<F> {
         }
     }
 
-    /// Takes the key from another header than `Idempotency-Key`, such as a provider's `webhook-id`.
+    /// Reads the key from `header`, such as `webhook-id`, instead of `Idempotency-Key`.
     #[must_use]
     pub fn with_header(self, header: HeaderName) -> Self {
         Self { header, ..self }
@@ -57,12 +57,13 @@ impl<F: Fn(&Parts) -> Option<String>> OnceLayer<F> {
         let mut values = head.headers.get_all(&self.header).iter();
         let (Some(value), None) = (values.next(), values.next()) else {
             return Err(Refusal::Invalid(format!(
-                "send one header {}: a new UUID for each intent, the same for its repeats",
+                "send exactly one {} header: use a new UUID for each operation, and the same UUID for its \
+                 retries",
                 self.header
             )));
         };
         let key = String::from_utf8_lossy(value.as_bytes());
-        // The draft quotes keys, and most clients do not.
+        // The IETF Idempotency-Key draft requires quotes, but most clients omit them.
         match key.strip_prefix('"').and_then(|key| key.strip_suffix('"')) {
             Some(quoted) => unescaped(quoted).ok_or_else(|| {
                 Refusal::Invalid(
@@ -95,7 +96,7 @@ impl<S, F: Clone> Layer<S> for OnceLayer<F> {
     }
 }
 
-/// A service behind [`OnceLayer`].
+/// A service wrapped by [`OnceLayer`].
 #[derive(Clone, Debug)]
 pub struct OnceService<S, F> {
     inner: S,
@@ -121,7 +122,7 @@ where
         if request.method().is_safe() {
             return Box::pin(self.inner.call(request));
         }
-        // The service that said it is ready is the one to call.
+        // Call the instance that `poll_ready` reported as ready, not its clone.
         let spare = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, spare);
         let (mut head, body) = request.into_parts();
@@ -146,13 +147,13 @@ where
                 Err(error) if error.is::<LengthLimitError>() => {
                     return Ok(problem(
                         StatusCode::PAYLOAD_TOO_LARGE,
-                        "the body is longer than 1 MiB: upload it first, and send its digest",
+                        "the request body exceeds 1 MiB: upload the content separately and send its digest",
                     ));
                 }
                 Err(_) => {
                     return Ok(problem(
                         StatusCode::BAD_REQUEST,
-                        "the body did not come whole: repeat the request",
+                        "the request body is incomplete: retry the request",
                     ));
                 }
             };

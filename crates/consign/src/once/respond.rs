@@ -1,4 +1,4 @@
-//! The responses of an idempotent API, for any body that can be made of bytes.
+//! Builds the HTTP responses of an idempotent API, for any body type that implements `From<Bytes>`.
 
 use bytes::Bytes;
 use consign_core::once::{Answer, Refusal};
@@ -7,13 +7,13 @@ use http::header::{CONTENT_TYPE, ETAG, LINK, LOCATION, RETRY_AFTER};
 use http::{HeaderName, HeaderValue, Response, StatusCode};
 use serde_json::{Value, json};
 
-/// The headers that belong to an answer. A cookie belongs to a session.
+/// The headers that are stored and replayed. Cookies are not, because they belong to a session.
 const KEPT: [HeaderName; 3] = [CONTENT_TYPE, LOCATION, ETAG];
 
 const DESCRIBED_BY: &str =
     "<https://datatracker.ietf.org/doc/draft-ietf-httpapi-idempotency-key-header/>; rel=\"describedby\"";
 
-/// An answer of JSON, for [`Run::finish`](super::Run::finish).
+/// Builds a JSON response to store with [`Run::finish`](super::Run::finish).
 pub fn json(status: StatusCode, body: &Value) -> Answer {
     Answer {
         status: status.as_u16(),
@@ -22,7 +22,7 @@ pub fn json(status: StatusCode, body: &Value) -> Answer {
     }
 }
 
-/// Any other answer: a response's status, its body, and its `Content-Type`, `Location` and `ETag`.
+/// Converts a response for storage. Keeps its status, body, `Content-Type`, `Location` and `ETag`.
 pub fn answer(response: Response<impl Into<Bytes>>) -> Answer {
     let (head, body) = response.into_parts();
     let kept = head.headers.iter().filter(|(name, _)| KEPT.contains(name));
@@ -31,7 +31,7 @@ pub fn answer(response: Response<impl Into<Bytes>>) -> Answer {
     Answer { status: head.status.as_u16(), headers: lines.collect(), body: body.into() }
 }
 
-/// The response to a request that was run and committed.
+/// Builds the response to a request that was executed and committed.
 pub fn finished<B: From<Bytes>>(answer: Answer) -> Response<B> {
     let header = |line: &[u8]| {
         let (name, value) = line.split_at(line.iter().position(|byte| *byte == b':')?);
@@ -44,29 +44,29 @@ pub fn finished<B: From<Bytes>>(answer: Answer) -> Response<B> {
     response
 }
 
-/// The same once more, with `Idempotent-Replayed: true`.
+/// Builds the response to a duplicate request: the stored response plus `Idempotent-Replayed: true`.
 pub fn replayed<B: From<Bytes>>(answer: Answer) -> Response<B> {
     let mut response = finished(answer);
     response.headers_mut().insert("idempotent-replayed", HeaderValue::from_static("true"));
     response
 }
 
-/// 400, 409, 410 or 422.
+/// Builds the response to a rejected request: 400, 409, 410 or 422.
 pub fn refused<B: From<Bytes>>(refusal: &Refusal) -> Response<B> {
     problem(
-        StatusCode::from_u16(refusal.status()).expect("refusals have statuses of HTTP"),
+        StatusCode::from_u16(refusal.status()).expect("every rejection has a valid HTTP status"),
         &refusal.to_string(),
     )
 }
 
-/// 503 where a repeat may succeed, else 500. The cause goes to the log, not to the client.
+/// Builds a 503 response for a transient error, otherwise a 500. The cause is logged, not sent to the client.
 pub fn failed<B: From<Bytes>>(error: &(dyn std::error::Error + 'static)) -> Response<B> {
-    tracing::warn!(%error, "a request failed");
+    tracing::warn!(%error, "idempotent request failed");
     match consign_store::once::meaning(error) {
         Some(StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::CommitUnknown(_)) => {
             problem(
                 StatusCode::SERVICE_UNAVAILABLE,
-                "the database is away or busy: repeat the request with the same key",
+                "the database is unavailable or busy: retry the request with the same key",
             )
         }
         Some(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) | None => broken(),
@@ -74,10 +74,10 @@ pub fn failed<B: From<Bytes>>(error: &(dyn std::error::Error + 'static)) -> Resp
 }
 
 pub(super) fn broken<B: From<Bytes>>() -> Response<B> {
-    problem(StatusCode::INTERNAL_SERVER_ERROR, "the request failed: it may be repeated with the same key")
+    problem(StatusCode::INTERNAL_SERVER_ERROR, "the request failed: it is safe to retry with the same key")
 }
 
-/// As RFC 9457 says.
+/// Builds a problem details response (RFC 9457).
 pub(super) fn problem<B: From<Bytes>>(status: StatusCode, detail: &str) -> Response<B> {
     let body = json!({ "title": status.canonical_reason(), "status": status.as_u16(), "detail": detail });
     let mut response = finished(json(status, &body));

@@ -1,4 +1,4 @@
-//! An outbox in the mode of its relay.
+//! Selects how a relay claims events: competing, ordered or exclusive.
 
 use std::time::Duration;
 
@@ -15,43 +15,43 @@ use consign_store::{Backend, Database, ExclusiveOutbox, OrderedOutbox, Outbox};
 use super::{Holdings, PARTITIONS, Partitioned};
 use crate::draw::SystemDraw;
 
-/// An outbox as its relay claims from it.
+/// An outbox together with the mode in which a relay claims its events.
 #[derive(Clone, Debug)]
 pub enum RelayOutbox<D = Database> {
-    /// In no order.
+    /// Any number of relays publish, in no particular order.
     Competing(Outbox<D>),
-    /// In the order of its aggregates, by a relay of this name in the partitions.
+    /// Events are published in order per aggregate. The string names this relay in the partition leases.
     Ordered(OrderedOutbox<D>, String),
-    /// In no order, by one relay at a time.
+    /// One relay at a time publishes, in no particular order.
     Exclusive(ExclusiveOutbox<D>),
 }
 
 impl<D: Backend> RelayOutbox<D> {
-    /// The outbox for relays that publish in this order; ordered ones share it by so many `partitions`. A relay's name gets
-    /// something of this process's own: two relays of one name, or two lives of one, share nothing.
+    /// Selects competing or ordered mode according to `order`. Ordered relays share `partitions` partitions.
+    /// A random suffix is added to the name `relay`, so that two processes with the same name never share a
+    /// lease.
     pub fn new(outbox: Outbox<D>, order: Order, partitions: u16, relay: &str) -> Self {
         match order {
             Order::Competing => Self::Competing(outbox),
             Order::PerAggregate { dead } => {
-                Self::Ordered(outbox.ordered(OrderSettings { partitions, dead }), own_name(relay))
+                Self::Ordered(outbox.ordered(OrderSettings { partitions, dead }), unique_name(relay))
             }
         }
     }
 
-    /// The outbox on a server for relays of which one publishes, while the others stand by for the end of its `lease`. Sent rows take
-    /// one write where successes are not logged. [`keep`](super::keep) must run beside the relay. An owner keeps no order, so
-    /// `settings` that ask for one get [`new`](Self::new).
+    /// Selects exclusive mode, for a database server: one leader publishes while the other relays wait for
+    /// its `lease` to expire. A sent row needs only one write if successful attempts are not logged.
+    ///
+    /// [`keep`](super::keep) must run alongside the relay. Exclusive mode does not preserve order, so this
+    /// falls back to [`new`](Self::new) if `settings` require ordering.
     pub fn exclusive(outbox: Outbox<D>, settings: &RelaySettings, lease: Duration, relay: &str) -> Self {
         if settings.order != Order::Competing {
             return Self::new(outbox, settings.order, PARTITIONS, relay);
         }
-        Self::Exclusive(outbox.exclusive(own_name(relay), lease, settings.held_max()))
+        Self::Exclusive(outbox.exclusive(unique_name(relay), lease, settings.held_max()))
     }
 
-    /// The same after a look at its tables, so that a wrong schema is noticed at once.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Inspects the tables now, so that an unreachable database or a wrong schema is reported at startup.
     pub async fn looked_at(self) -> Result<Self, StoreError> {
         self.table().shape().await?;
         if let Self::Exclusive(exclusive) = &self {
@@ -63,16 +63,14 @@ impl<D: Backend> RelayOutbox<D> {
         if ordered.settings().partitions < wanted {
             tracing::warn!(
                 table = %ordered.outbox().mapping().table(),
-                "there is no consign_partition: relays do not share aggregates, run `consign migrate`"
+                "table consign_partition is missing, so relays cannot divide the aggregates between them; \
+                 run `consign migrate`"
             );
         }
         Ok(Self::Ordered(ordered, relay))
     }
 
-    /// What keeps events from going out, or slows them all down, in the mode of the relay.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Returns the table problems that block or slow down publishing in this mode.
     pub async fn faults(&self) -> Result<Vec<Finding>, StoreError> {
         let mut faults = self.table().faults().await?;
         if let Self::Ordered(ordered, _) = self {
@@ -82,7 +80,7 @@ impl<D: Backend> RelayOutbox<D> {
         Ok(faults)
     }
 
-    /// The table, whatever the mode.
+    /// Returns the underlying outbox table.
     pub fn table(&self) -> &Outbox<D> {
         match self {
             Self::Competing(outbox) => outbox,
@@ -92,7 +90,7 @@ impl<D: Backend> RelayOutbox<D> {
     }
 }
 
-fn own_name(relay: &str) -> String {
+fn unique_name(relay: &str) -> String {
     let [a, b, c, d, ..] = SystemDraw.bits();
     format!("{relay}-{a:02x}{b:02x}{c:02x}{d:02x}")
 }

@@ -1,4 +1,4 @@
-//! The broker of a service: where its events go, and where its consumers read.
+//! Opens the broker that a service publishes to and consumes from.
 
 use std::num::NonZeroU16;
 #[cfg(feature = "embedded")]
@@ -20,17 +20,16 @@ use crate::clock::ProcessClock;
 use crate::opening::patiently;
 use crate::shutdown::Shutdown;
 
-/// A broker as the builder was told of it.
+/// The broker as configured in the builder.
 pub(super) enum Broker {
-    /// How to reach a server, and the topic exchange there.
+    /// Connection options and the name of the topic exchange.
     #[cfg(feature = "rabbitmq")]
     RabbitMq(Result<Box<ConnectOptions>, UriError>, String),
-    /// Queues in a SQLite file.
     #[cfg(feature = "embedded")]
     Embedded(PathBuf),
 }
 
-/// A broker that events can go to. Whether it is there does not matter yet.
+/// A validated broker configuration. The server need not be reachable yet.
 pub(super) enum Open {
     #[cfg(feature = "rabbitmq")]
     RabbitMq(Box<ConnectOptions>, String),
@@ -39,8 +38,8 @@ pub(super) enum Open {
 }
 
 impl Broker {
-    /// Opens it. A queue file gets the queues of the `subscriptions` in any case, a server only when it is to be `declared`:
-    /// then it is waited for. `None` when `stop` came first.
+    /// Opens the broker. An embedded broker always gets the queues of `subscriptions`. RabbitMQ gets them
+    /// only if `declared` is set, and is then waited for. Returns `None` if `stop` is requested first.
     pub(super) async fn open(
         self,
         subscriptions: &Subscriptions,
@@ -76,7 +75,7 @@ impl Broker {
 }
 
 impl Open {
-    /// Its name in the relay's log.
+    /// Returns the destination name used in the relay's log.
     pub(super) const fn name(&self) -> &'static str {
         match self {
             #[cfg(feature = "rabbitmq")]
@@ -86,7 +85,7 @@ impl Open {
         }
     }
 
-    /// Where events go; `source` says in each message who sent it.
+    /// Creates the relay's destination. `source` identifies the sender in each message.
     pub(super) fn destination(&self, source: &str, clock: ProcessClock) -> AnyDestination {
         match self {
             #[cfg(feature = "rabbitmq")]
@@ -100,7 +99,7 @@ impl Open {
         }
     }
 
-    /// A queue's deliveries, so many at a time.
+    /// Creates a source that reads `queue` with at most `prefetch` unacknowledged deliveries.
     pub(super) fn source(&self, queue: &str, prefetch: NonZeroU16) -> AnySource {
         match self {
             #[cfg(feature = "rabbitmq")]
@@ -120,7 +119,7 @@ impl Open {
     }
 }
 
-/// A topic exchange, and a replicated queue for each consumer, bound by the types it takes.
+/// Returns a topic exchange and one quorum queue per consumer, bound to the consumer's event types.
 #[cfg(feature = "rabbitmq")]
 fn topology(exchange: &str, subscriptions: &Subscriptions) -> Topology {
     let queues = subscriptions.iter().map(|(_, subscription)| {

@@ -1,4 +1,4 @@
-//! A service's parts at work, and their end.
+//! The handle for a started service, and its graceful shutdown.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -13,7 +13,8 @@ use crate::dialect::Supported;
 use crate::shutdown::ShutdownTrigger;
 use crate::wakeup::Wakeup;
 
-/// A relay and its consumers at work. Dropping it asks them to drain, and they go on doing so while the runtime lives.
+/// A running relay and its consumers. Dropping this starts a graceful shutdown, which continues for as long
+/// as the tokio runtime exists.
 #[must_use = "dropping it asks its parts to end"]
 #[derive(Debug)]
 pub struct Running<DB: Supported> {
@@ -24,32 +25,32 @@ pub struct Running<DB: Supported> {
     drained: Drained,
 }
 
-/// What the parts did since the start.
+/// Totals since the start, returned by [`Running::drain`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Drained {
-    /// The relay.
+    /// The relay's totals.
     pub relay: Totals,
-    /// The consumers, by name.
+    /// The final state of each consumer, by name.
     pub consumers: BTreeMap<String, ConsumerEnd>,
 }
 
-/// A consumer that stopped by its policy; the others go on.
+/// A consumer that stopped because of its conflict policy. The other consumers keep running.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("consumer {consumer} has stopped: {reason}")]
 pub struct Halted {
-    /// Its name.
+    /// The consumer's name.
     pub consumer: String,
-    /// Why.
+    /// Why the consumer stopped.
     pub reason: String,
 }
 
-/// How one part ended.
+/// The result of a background task.
 #[derive(Debug)]
 pub(super) enum Ended {
     Relay(Totals),
     Consumer(String, ConsumerEnd),
-    /// What runs beside a relay.
+    /// A supporting task, such as retention or partition renewal.
     Beside,
 }
 
@@ -63,20 +64,22 @@ impl<DB: Supported> Running<DB> {
         Self { outbox, wakeup, trigger, parts, drained: Drained::default() }
     }
 
-    /// The outbox, to append events to. Clones are cheap.
+    /// Returns the outbox, for appending events. It is cheap to clone.
     pub const fn outbox(&self) -> &Outbox<DB::Backend> {
         &self.outbox
     }
 
-    /// Wakes the relay after a commit, which it otherwise notices within a second. Clones are cheap.
+    /// Returns a handle that wakes the relay after a commit. Without a wake-up, the relay finds new events
+    /// within a second. The handle is cheap to clone.
     pub const fn wakeup(&self) -> &Wakeup {
         &self.wakeup
     }
 
-    /// Resolves when a consumer stops by its policy, which the default policy never does. Dropping the future loses nothing.
+    /// Waits until a consumer stops because of its conflict policy. The default policy never stops. Cancel
+    /// safe.
     ///
-    /// # Panics
-    /// A part broke an invariant: end the process, as its leases heal what it had in hand.
+    /// Panics if a background task panicked. Exit the process then: its work is recovered when the leases
+    /// expire.
     pub async fn halted(&mut self) -> Halted {
         while let Some(ended) = self.parts.join_next().await {
             if let Some(halted) = self.drained.note(ended) {
@@ -86,11 +89,8 @@ impl<DB: Supported> Running<DB> {
         pending().await
     }
 
-    /// Ends everything in order: no new claims and deliveries, those in hand published or processed, and settled. What was not
-    /// begun is there for the next start.
-    ///
-    /// # Panics
-    /// A part broke an invariant.
+    /// Shuts down gracefully: takes no new events or deliveries, finishes those in progress, and leaves the
+    /// rest for the next start. Panics if a background task panicked.
     pub async fn drain(mut self) -> Drained {
         self.trigger.request();
         while let Some(ended) = self.parts.join_next().await {
@@ -102,7 +102,7 @@ impl<DB: Supported> Running<DB> {
 
 impl<DB: Supported> Drop for Running<DB> {
     fn drop(&mut self) {
-        // Aborted, they would leave claimed rows and deliveries to their leases.
+        // Aborting the tasks would leave claimed rows and deliveries blocked until their leases expire.
         self.parts.detach_all();
     }
 }
@@ -120,7 +120,7 @@ impl Drained {
                 match &halted {
                     None => tracing::info!(consumer, totals = ?end.totals, "consumer drained"),
                     Some(Halted { reason, .. }) => {
-                        tracing::error!(consumer, totals = ?end.totals, reason, "consumer stopped by its policy");
+                        tracing::error!(consumer, totals = ?end.totals, reason, "consumer stopped because of its conflict policy");
                     }
                 }
                 self.consumers.insert(consumer, end);
@@ -129,7 +129,7 @@ impl Drained {
             Ok(Ended::Beside) => None,
             Err(error) => match error.try_into_panic() {
                 Ok(panic) => resume_unwind(panic),
-                // The runtime itself ends.
+                // The task was cancelled because the tokio runtime is shutting down.
                 Err(_) => None,
             },
         }

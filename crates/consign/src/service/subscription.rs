@@ -1,4 +1,4 @@
-//! What the consumers of a service read.
+//! Assigns queues and event types to the consumers of a service.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -15,17 +15,17 @@ use crate::clock::ProcessClock;
 use crate::consumer::{ConsumerSettings, SharedQueue, UnhandledPolicy};
 use crate::shutdown::Shutdown;
 
-/// What a consumer reads, and how it runs.
+/// The queue, event types and settings of a consumer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Subscription {
-    /// Its queue. Consumers that name one queue share it by their event types.
+    /// The queue to read. Consumers that name the same queue share it by event type.
     pub queue: String,
-    /// The event types it takes. They are routed to the queue where consign declares it.
+    /// The event types to handle. If consign declares the queue, it binds these types to it.
     pub event_types: Vec<String>,
-    /// How many deliveries may be unacknowledged.
+    /// Maximum number of unacknowledged deliveries.
     pub prefetch: NonZeroU16,
-    /// How it runs.
+    /// Concurrency, batching and retry settings.
     pub settings: ConsumerSettings,
 }
 
@@ -33,10 +33,10 @@ impl Subscription {
     /// The default of [`prefetch`](Self::prefetch).
     pub const PREFETCH: NonZeroU16 = NonZeroU16::new(200).unwrap();
 
-    /// How many bytes of payloads may be unacknowledged before no further message is taken.
+    /// Limit on unacknowledged payload bytes. No further message is taken once it is reached.
     pub const HELD_BYTES: usize = 64 << 20;
 
-    /// Events of one type, with the defaults of the config.
+    /// Subscribes to one event type, with the same defaults as the config file.
     pub fn new(queue: impl Into<String>, event_type: impl Into<String>) -> Self {
         Self {
             queue: queue.into(),
@@ -50,7 +50,7 @@ impl Subscription {
 /// Subscriptions with the names of their consumers.
 pub(super) type Subscriptions = Vec<(String, Subscription)>;
 
-/// Refuses consumers that would take each other's markers or messages.
+/// Rejects consumers that would share deduplication records or compete for the same messages.
 pub(super) fn check(subscriptions: &Subscriptions) -> Result<(), StartError> {
     for (index, (consumer, one)) in subscriptions.iter().enumerate() {
         for (earlier, other) in &subscriptions[..index] {
@@ -67,7 +67,7 @@ pub(super) fn check(subscriptions: &Subscriptions) -> Result<(), StartError> {
     Ok(())
 }
 
-/// The source of each consumer: a queue of its own, or its part of one that several read, by a task in `parts`.
+/// Returns a source for each consumer. For each shared queue, spawns a dispatcher task in `parts`.
 pub(super) fn sources<S: InboxStore + Parking + Clone + 'static>(
     subscriptions: &Subscriptions,
     broker: &Open,
@@ -89,11 +89,11 @@ pub(super) fn sources<S: InboxStore + Parking + Clone + 'static>(
             readers.map(|(_, reader)| reader.prefetch).reduce(|sum, more| sum.saturating_add(more.get()));
         let prefetch = prefetch.unwrap_or(Subscription::PREFETCH);
         let whole = shared.entry(queue).or_insert_with(|| {
-            let strays = UnhandledPolicy {
+            let policy = UnhandledPolicy {
                 name: format!("{}/{queue}", broker.name()),
                 patience: UnhandledPolicy::PATIENCE,
             };
-            SharedQueue::new(broker.source(queue, prefetch), store.clone(), strays, clock)
+            SharedQueue::new(broker.source(queue, prefetch), store.clone(), policy, clock)
         });
         sources.push(AnySource::Shared(whole.part(consumer, event_types, prefetch.get())));
     }

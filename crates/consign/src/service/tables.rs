@@ -1,4 +1,4 @@
-//! The tables of a service, and a look at them.
+//! Creates and checks the tables of a service.
 
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
 use consign_core::relay::{Order, RelaySettings};
@@ -11,17 +11,16 @@ use crate::dialect::{Dialect, Supported};
 use crate::partitions::{PARTITIONS, RelayOutbox};
 use crate::retention::Keeping;
 
-/// The tables of a service.
 #[derive(Clone, Debug)]
 pub(super) struct Tables {
     pub(super) outbox: OutboxMapping,
     pub(super) markers: MarkerMapping,
-    /// Whether those that are missing are made.
+    /// Whether to create missing tables.
     pub(super) creates: bool,
 }
 
 impl Tables {
-    /// Looks at everything in the database that the service needs.
+    /// Opens the outbox and, if the service `consumes`, the inbox. Fails if their tables do not match.
     pub(super) async fn open<DB: Supported>(
         &self,
         pool: &Pool<DB>,
@@ -51,13 +50,12 @@ impl Tables {
             return Ok((outbox, None));
         }
         let inbox = Inbox::new(store, self.markers.clone()).with_outbox(self.outbox.clone());
-        // A transaction begins with a look at the table of markers.
-        let looking = async { inbox.begin().await?.rollback().await };
-        looking.await.map_err(lacking)?;
+        // Beginning a transaction checks the schema of the marker table.
+        let check = async { inbox.begin().await?.rollback().await };
+        check.await.map_err(lacking)?;
         Ok((outbox, Some(inbox)))
     }
 }
 
-/// The outbox, and the inbox of a service with consumers.
 pub(super) type Opened<DB> =
     (RelayOutbox<<DB as Supported>::Backend>, Option<Inbox<<DB as Supported>::Backend>>);

@@ -1,4 +1,4 @@
-//! The database's time without a question for each transaction.
+//! Estimates the database's clock, to avoid one query per transaction.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -7,20 +7,20 @@ use consign_core::ports::StoreError;
 use consign_core::transaction::marker::MarkerStore;
 use tokio::time::Instant;
 
-/// How long an answer of the database is added to.
-const ASK_AGAIN_AFTER: Duration = Duration::from_mins(1);
+/// How long a reading of the database's clock is reused.
+const REFRESH_AFTER: Duration = Duration::from_mins(1);
 
-/// What the database said last, and when it was asked.
+/// When the last reading arrived, and its value.
 #[derive(Debug, Default)]
 pub(super) struct Dates(Mutex<Option<(Instant, i64)>>);
 
 impl Dates {
-    /// The database's time at `now`, in microseconds since the Unix epoch. It is never ahead: what passed is counted from
-    /// the moment of the answer.
+    /// Returns the database's time at `now`, in microseconds since the Unix epoch. The estimate is never
+    /// ahead, because elapsed time is counted from when the reading arrived.
     pub async fn at<M: MarkerStore>(&self, now: Instant, store: &M) -> Result<i64, StoreError> {
         let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (answered, micros) = match known {
-            Some((answered, micros)) if now.duration_since(answered) < ASK_AGAIN_AFTER => (answered, micros),
+            Some((answered, micros)) if now.duration_since(answered) < REFRESH_AFTER => (answered, micros),
             _ => {
                 let micros = store.now().await?;
                 let answer = (Instant::now(), micros);
@@ -28,7 +28,7 @@ impl Dates {
                 answer
             }
         };
-        // Asked after `now`: nothing has passed.
+        // Zero if the reading was taken after `now`.
         let passed = now.saturating_duration_since(answered);
         Ok(micros.saturating_add(i64::try_from(passed.as_micros()).unwrap_or(i64::MAX)))
     }

@@ -1,4 +1,4 @@
-//! The caller's side of transaction messages.
+//! Sends RocketMQ transactional messages.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -18,10 +18,10 @@ use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 use crate::transaction::dates::Dates;
 
-/// The beginning of 2021 in seconds since the Unix epoch: keys count from it.
+/// The epoch of transaction keys: 2021-01-01 as Unix time.
 const KEY_EPOCH_SECONDS: i64 = 1_609_459_200;
 
-/// Sends messages under local transactions. Cheap to clone.
+/// Sends messages that become visible when a local transaction commits. Cheap to clone.
 #[derive(Debug)]
 pub struct TransactionProducer<M, H> {
     shared: Arc<Shared<M, H>>,
@@ -44,52 +44,54 @@ struct Shared<M, H> {
     number: AtomicU32,
 }
 
-/// No local transaction may run for the message.
+/// Why [`TransactionProducer::begin`] failed. Do not run the local transaction.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BeginError {
-    /// The message does not fit.
+    /// The message is invalid.
     #[error(transparent)]
     Invalid(#[from] InvalidMessage),
-    /// The database does not say what time it is, so that it would not take a marker either.
+    /// The database's clock could not be read, so inserting the marker would fail too.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The broker does not hold it.
+    /// The broker did not confirm the half message.
     #[error(transparent)]
     Half(#[from] HalfError),
 }
 
-/// The local transaction did not commit, as far as anybody knows.
+/// The local transaction was rolled back, or its outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CommitFailed {
-    /// It was certainly rolled back, and the broker was told so.
+    /// The transaction was definitely rolled back, and the rollback was reported to the broker.
     #[error("transaction {key} was rolled back: {error}")]
     RolledBack {
-        /// The key.
+        /// The transaction key.
         key: TransactionKey,
-        /// Why.
+        /// The database error.
         error: StoreError,
     },
-    /// Its COMMIT has no answer. The broker was told nothing: it asks, and the marker tells it and anybody else who looks.
-    #[error("whether transaction {key} committed is unknown: {error}")]
+    /// COMMIT got no response. Nothing was reported to the broker; its check-back is answered from the
+    /// marker.
+    #[error("the commit of transaction {key} has an unknown outcome: {error}")]
     Unknown {
-        /// The key.
+        /// The transaction key.
         key: TransactionKey,
-        /// What happened.
+        /// The database error.
         error: StoreError,
     },
 }
 
-/// The local transaction committed, and the broker was told, or will ask.
+/// The local transaction committed. The broker was notified, or will find out by a check-back.
 #[derive(Debug)]
 pub struct CommitSent {
-    /// The key: the message id of every copy.
+    /// The transaction key, which is also the message id, including that of any duplicate.
     pub key: TransactionKey,
-    /// Whether the commit left this process. `Ok` is no proof that it arrived, an error no harm: the broker asks.
+    /// Whether the commit notification was sent. `Ok` does not prove that it arrived, and an error is
+    /// harmless: the broker then sends a check-back.
     pub told: Result<(), EndLost>,
 }
 
-/// Why [`TransactionProducer::run`] came to nothing.
+/// Why [`TransactionProducer::run`] failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError<E> {
     /// No local transaction ran.
@@ -98,10 +100,10 @@ pub enum RunError<E> {
     /// The local transaction could not begin, and the message was rolled back.
     #[error("the local transaction could not begin: {0}")]
     Connection(sqlx::Error),
-    /// The marker was not taken, and the local transaction was rolled back.
+    /// The marker could not be inserted, and the local transaction was rolled back.
     #[error(transparent)]
     Mark(#[from] MarkError),
-    /// The caller's own work failed, and the local transaction was rolled back.
+    /// The caller's closure failed, and the local transaction was rolled back.
     #[error("the local transaction was rolled back: {0}")]
     Local(E),
     /// The commit failed.
@@ -114,11 +116,11 @@ where
     M: LocalMarkers + 'static,
     H: HalfMessages + 'static,
 {
-    /// A producer over a marker store and a broker. `spans` are those of the service that answers for it.
+    /// Creates a producer. `spans` must match those of the service that answers its check-backs.
     pub fn new(markers: M, broker: Arc<H>, spans: Spans) -> Self {
         let bits = SystemDraw.bits();
-        let (identity, rest) = bits.split_first_chunk::<8>().expect("sixteen bytes have eight");
-        let first = rest.first_chunk::<4>().expect("eight bytes have four");
+        let (identity, rest) = bits.split_first_chunk::<8>().expect("16 bytes contain a chunk of 8");
+        let first = rest.first_chunk::<4>().expect("8 bytes contain a chunk of 4");
         Self {
             shared: Arc::new(Shared {
                 markers,
@@ -132,11 +134,10 @@ where
         }
     }
 
-    /// Sends the half message. Only when the broker took it without reservation may the local transaction run.
+    /// Sends the half message. Run the local transaction only if this succeeds.
     ///
-    /// # Errors
-    /// Nothing is to be done but to try again under a new key: a half message that the broker may have is dropped when it
-    /// asks.
+    /// After an error, call `begin` again, which uses a new key. If the broker did store the half message, it
+    /// discards the message after a check-back.
     pub async fn begin(&self, message: TransactionMessage) -> Result<Prepared<M, H>, BeginError> {
         message.check()?;
         let shared = &*self.shared;
@@ -155,12 +156,12 @@ where
         Ok(Prepared { local, message, producer: self.clone() })
     }
 
-    /// The whole of it: half message, local transaction on a connection of `pool` with the marker first, commit, and the
-    /// end. `local` must not end the transaction by itself, as definitions of tables do in MySQL, and must return every error
-    /// of the database: after a deadlock MySQL has rolled back all of it, marker included, and its COMMIT still succeeds.
+    /// Sends the half message, inserts the marker, runs `local` in the same transaction, commits, and
+    /// notifies the broker. Every error except [`CommitFailed::Unknown`] means that the transaction did not
+    /// commit.
     ///
-    /// # Errors
-    /// Says how far it came. But for [`CommitFailed::Unknown`] the local transaction is rolled back.
+    /// `local` must not end the transaction (as DDL does in MySQL), and must return every database error:
+    /// after a deadlock MySQL has rolled back everything, including the marker, yet COMMIT still succeeds.
     pub async fn run<T, E, F>(
         &self,
         message: TransactionMessage,
@@ -193,7 +194,7 @@ where
     async fn end(&self, key: &TransactionKey, (half, end): Ended<H::Half>) -> Result<(), EndLost> {
         let told = self.shared.broker.end(half, end).await;
         if let Err(error) = &told {
-            tracing::warn!(transaction = %key, %error, "end was not sent, the broker will ask");
+            tracing::warn!(transaction = %key, %error, "cannot report the transaction's result to the broker; a check-back will resolve it");
         }
         told
     }
@@ -207,8 +208,8 @@ impl<M, H> Shared<M, H> {
     }
 }
 
-/// The broker holds the message back. Dropped without an end, it is asked about and rolled back after the longest local
-/// transaction.
+/// A half message that the broker has stored. If this is dropped, a check-back rolls the message back once
+/// the maximum transaction duration has passed.
 #[must_use = "a half message that nobody ends is asked about"]
 pub struct Prepared<M, H: HalfMessages> {
     local: local::Prepared<H::Half>,
@@ -221,20 +222,20 @@ where
     M: LocalMarkers + 'static,
     H: HalfMessages + 'static,
 {
-    /// The key: the message id of every copy.
+    /// Returns the transaction key, which is also the message id.
     pub fn key(&self) -> &TransactionKey {
         self.local.key()
     }
 
-    /// Inserts the marker in the caller's transaction. As its first statement it also tells early of a transaction that came
-    /// too late. Do not end the transaction by other means than [`Marked`]'s.
+    /// Inserts the marker in your transaction. Call this first, to detect early that the transaction started
+    /// too late. Afterwards, end the transaction only through [`Marked`].
     ///
-    /// Roll back after every error of a later statement. A deadlock, and with `innodb_rollback_on_timeout` a lock that was
-    /// waited for in vain, makes MySQL roll back the whole transaction, marker included; who goes on behind it commits nothing,
-    /// is told that this succeeded, and so is the broker.
+    /// Roll back if any later statement fails. After a deadlock, or a lock timeout with
+    /// `innodb_rollback_on_timeout`, MySQL rolls back the whole transaction, including the marker. A COMMIT
+    /// would then report success to you and to the broker although the marker was not committed.
     ///
-    /// The transaction is one that was begun on a pool. One inside another does not compile: its COMMIT would be the release of
-    /// a savepoint, and the message would be out while everything may still be rolled back.
+    /// The transaction must come from a pool. A nested transaction does not compile: its commit only releases
+    /// a savepoint, so the message would be delivered while the data could still be rolled back.
     ///
     /// ```
     /// # use consign::transaction::{HalfMessages, LocalMarkers, MarkError, Prepared};
@@ -258,8 +259,8 @@ where
     /// ```
     ///
     /// # Errors
-    /// The transaction must be rolled back: without its marker it may not commit. Nothing is said to the broker, which
-    /// must not be waited for while a transaction is open: it asks, and is answered from the markers.
+    /// Roll the transaction back: it must not commit without its marker. The broker is not contacted while
+    /// the transaction is open; a check-back resolves the half message.
     pub async fn mark(self, tx: &mut Transaction<'static, M::Database>) -> Result<Marked<M, H>, MarkError> {
         let Self { local, message, producer } = self;
         local.in_time(producer.shared.clock.now())?;
@@ -267,14 +268,14 @@ where
         Ok(Marked { local: local.marked(mark)?, producer })
     }
 
-    /// The local transaction does not take place.
+    /// Discards the half message without running a local transaction.
     pub async fn rollback(self) {
         let key = self.local.key().clone();
         let _ = self.producer.end(&key, self.local.abandoned()).await;
     }
 }
 
-/// The marker is in the caller's open transaction.
+/// A half message whose marker has been inserted in the caller's open transaction.
 #[must_use = "a half message that nobody ends is asked about"]
 pub struct Marked<M, H: HalfMessages> {
     local: local::Marked<H::Half>,
@@ -286,29 +287,26 @@ where
     M: LocalMarkers + 'static,
     H: HalfMessages + 'static,
 {
-    /// The key: the message id of every copy.
+    /// Returns the transaction key, which is also the message id.
     pub fn key(&self) -> &TransactionKey {
         self.local.key()
     }
 
-    /// Commits the local transaction and tells the broker.
-    ///
-    /// # Errors
-    /// The COMMIT was refused, or has no answer. In the second case nothing is said to the broker.
+    /// Commits the local transaction and notifies the broker, unless the outcome of the COMMIT is unknown.
     pub async fn commit(self, tx: Transaction<'static, M::Database>) -> Result<CommitSent, CommitFailed> {
         let committed = self.producer.shared.markers.commit(tx).await;
         self.ended(committed).await
     }
 
-    /// The caller committed the transaction by other means, and has the answer.
+    /// Notifies the broker. Use this only if you committed the transaction yourself and the COMMIT succeeded.
     pub async fn committed(self) -> CommitSent {
         let key = self.local.key().clone();
-        let ended = self.local.ended(&Ok(())).expect("a committed transaction has an end");
+        let ended = self.local.ended(&Ok(())).expect("a committed transaction has a result to report");
         CommitSent { told: self.producer.end(&key, ended).await, key }
     }
 
-    /// Rolls the local transaction back and tells the broker. When the rollback has no answer the server rolls back by
-    /// itself, and the broker asks.
+    /// Rolls the local transaction back and notifies the broker. If the ROLLBACK gets no response, the
+    /// database rolls back on its own and a check-back resolves the message.
     pub async fn rollback(self, tx: Transaction<'static, M::Database>) {
         let key = self.local.key().clone();
         match tx.rollback().await {
@@ -316,7 +314,7 @@ where
                 let _ = self.producer.end(&key, self.local.rolled_back()).await;
             }
             Err(error) => {
-                tracing::warn!(transaction = %key, %error, "rollback has no answer, the broker will ask");
+                tracing::warn!(transaction = %key, %error, "ROLLBACK failed; a check-back from the broker will resolve the transaction");
             }
         }
     }

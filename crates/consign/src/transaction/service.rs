@@ -1,5 +1,5 @@
-//! What any instance does for the transactions of all: answers check-backs, looks for committed messages and sends again
-//! what is missing, forgets old markers.
+//! Background work for transactional messages: answers the broker's check-backs, resends committed messages
+//! that are missing from their topic, and purges old markers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,25 +17,25 @@ use futures_util::{StreamExt, future::ready, stream, stream::FuturesUnordered};
 
 use crate::shutdown::Shutdown;
 
-/// How the service works.
+/// Settings of a [`TransactionService`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServiceSettings {
-    /// How long transactions take and markers stay.
+    /// The maximum transaction duration and the retention of markers.
     pub spans: Spans,
-    /// How many questions are answered at once, each on a connection of its own.
+    /// Maximum number of concurrent check-backs. Each uses one database connection.
     pub checks_at_once: usize,
-    /// How often committed messages are looked for in their topics.
+    /// How often to verify that committed messages are in their topics.
     pub repair_every: Duration,
-    /// How long a transaction that was looked for in vain is left alone.
+    /// Backoff before searching again for a message that was not found.
     pub repair_pause: Pause,
-    /// How many transactions are looked for in one step.
+    /// Number of transactions verified per batch.
     pub repair_rows: u32,
-    /// How long after its local transaction a missing message is sent again. Shorter than the brokers keep messages
-    /// (`fileReservedTime`): one that was delivered and deleted is missing, too.
+    /// Maximum age at which a missing message is resent. Keep it below the brokers' `fileReservedTime`,
+    /// because a message that was delivered and then deleted also appears to be missing.
     pub send_again: Duration,
-    /// How often old markers are forgotten.
+    /// How often old markers are purged.
     pub forget_every: Duration,
-    /// How many markers are forgotten in one transaction.
+    /// Number of markers purged per transaction.
     pub forget_rows: u32,
 }
 
@@ -54,26 +54,26 @@ impl Default for ServiceSettings {
     }
 }
 
-/// What a service did since its start.
+/// Counts since the service started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ServiceTotals {
-    /// Questions answered with commit.
+    /// Check-backs answered with commit.
     pub commits: u64,
-    /// Questions answered with rollback.
+    /// Check-backs answered with rollback.
     pub rollbacks: u64,
-    /// Questions answered with "unknown".
+    /// Check-backs answered with "unknown".
     pub unknowns: u64,
     /// Transactions whose message was found in its topic.
     pub confirmed: u64,
-    /// Messages sent again.
+    /// Messages that were resent.
     pub sent_again: u64,
-    /// Times that a message was missing and too old to be sent again.
+    /// Searches that found a message missing but too old to resend.
     pub too_old: u64,
-    /// Times that a message was found nowhere.
+    /// Searches that found a message missing, with no copy to resend.
     pub lost: u64,
-    /// Times that the row of a committed transaction could not be read.
+    /// Failed reads of a committed transaction's row.
     pub unreadable: u64,
-    /// Markers forgotten.
+    /// Markers that were purged.
     pub forgotten: u64,
 }
 
@@ -90,16 +90,16 @@ struct Counters {
     forgotten: AtomicU64,
 }
 
-/// The service of one marker store.
+/// Answers check-backs and resends lost messages for one marker store.
 #[derive(Debug)]
 pub struct TransactionService<M, H, L> {
-    /// The markers.
+    /// The table of transaction markers.
     pub markers: M,
-    /// The broker.
+    /// The connection to the broker.
     pub broker: Arc<H>,
-    /// What the broker holds. Without it nothing is confirmed or sent again: lost messages stay lost.
+    /// Looks up messages at the broker. Without it, lost messages are neither detected nor resent.
     pub ledger: Option<L>,
-    /// How it works.
+    /// Intervals and batch sizes.
     pub settings: ServiceSettings,
 }
 
@@ -109,8 +109,8 @@ where
     H: HalfMessages,
     L: Ledger,
 {
-    /// Runs until `shutdown` asks for its end. Any number of instances may run side by side. Dropping the future loses
-    /// nothing: what is not answered is asked again.
+    /// Runs until `shutdown` is requested. Any number of instances may run at once. Dropping the future is
+    /// safe, because the broker repeats unanswered check-backs.
     pub async fn run(self, shutdown: Shutdown) -> ServiceTotals {
         let counters = Counters::default();
         tokio::join!(
@@ -134,12 +134,12 @@ where
 
     async fn answer(&self, counters: &Counters, mut shutdown: Shutdown) {
         let mut checks = FuturesUnordered::new();
-        let room = self.settings.checks_at_once.max(1);
+        let capacity = self.settings.checks_at_once.max(1);
         loop {
             tokio::select! {
                 () = shutdown.requested() => break,
                 Some(()) = checks.next(), if !checks.is_empty() => {}
-                orphan = self.broker.next_orphan(), if checks.len() < room => match orphan {
+                orphan = self.broker.next_orphan(), if checks.len() < capacity => match orphan {
                     Some(orphan) => checks.push(self.check(orphan, counters)),
                     None => break,
                 },
@@ -165,14 +165,14 @@ where
                 count(&counters.unknowns, 1);
                 match doubt {
                     UnknownReason::Young => {
-                        tracing::debug!(transaction = %key, %doubt, "check-back is left open");
+                        tracing::debug!(transaction = %key, %doubt, "check-back answered with unknown; the broker will retry");
                     }
                     UnknownReason::Foreign
                     | UnknownReason::Undated
                     | UnknownReason::Forgotten
                     | UnknownReason::Contested
                     | UnknownReason::Store(_) => {
-                        tracing::warn!(transaction = %key, topic = question.topic, %doubt, "check-back is left open");
+                        tracing::warn!(transaction = %key, topic = question.topic, %doubt, "check-back answered with unknown; the broker will retry");
                     }
                 }
                 "unknown"
@@ -180,7 +180,9 @@ where
         };
         match orphan.answer(verdict).await {
             Ok(()) => tracing::debug!(transaction = %key, answer, "check-back answered"),
-            Err(error) => tracing::warn!(transaction = %key, answer, %error, "answer was not sent"),
+            Err(error) => {
+                tracing::warn!(transaction = %key, answer, %error, "cannot send the answer to a check-back")
+            }
         }
     }
 
@@ -196,7 +198,7 @@ where
                 let due = match self.markers.unconfirmed(repair_rows, repair_pause).await {
                     Ok(due) => due,
                     Err(error) => {
-                        tracing::warn!(%error, "unconfirmed transactions cannot be read");
+                        tracing::warn!(%error, "cannot read the unconfirmed transactions from the database");
                         break;
                     }
                 };
@@ -212,7 +214,7 @@ where
         }
     }
 
-    /// Looks for the messages of one page, and repairs what is missing.
+    /// Searches the broker for one batch of committed messages, and resends the missing ones.
     async fn look(&self, ledger: &L, due: Vec<Result<Unconfirmed, StoreError>>, counters: &Counters) {
         let mut page = Vec::with_capacity(due.len());
         for row in due {
@@ -220,7 +222,7 @@ where
                 Ok(unconfirmed) => page.push(unconfirmed),
                 Err(error) => {
                     count(&counters.unreadable, 1);
-                    tracing::error!(%error, "row of a committed transaction cannot be read, nobody looks for its message");
+                    tracing::error!(%error, "cannot read the row of a committed transaction, so its message is not verified");
                 }
             }
         }
@@ -230,45 +232,46 @@ where
         let Looked { confirmed, missing, unanswered } = match look(&self.markers, ledger, page).await {
             Ok(looked) => looked,
             Err(error) => {
-                tracing::warn!(%error, "what was found of committed messages cannot be noted");
+                tracing::warn!(%error, "cannot record which committed messages were found at the broker");
                 return;
             }
         };
         count(&counters.confirmed, confirmed);
         if let Some((first, error)) = unanswered.first() {
             let rows = unanswered.len();
-            tracing::warn!(rows, transaction = %first.key, topic = first.topic, %error, "committed messages cannot be looked for");
+            tracing::warn!(rows, transaction = %first.key, topic = first.topic, %error, "cannot search the broker for committed messages");
         }
         let repairs = missing.into_iter().map(|missing| self.repair(ledger, missing, counters));
         let repairs = stream::iter(repairs).buffer_unordered(self.settings.checks_at_once.max(1));
         let too_old: Vec<TransactionKey> = repairs.filter_map(ready).collect().await;
         if let Some(first) = too_old.first() {
-            // One line for all: after a long outage there are many.
+            // Log one line for the batch, because a long outage produces many.
             let rows = too_old.len();
             count(&counters.too_old, rows as u64);
             tracing::error!(
                 rows, transaction = %first,
-                "committed messages are missing and too old to be sent again: the broker may have delivered and deleted them"
+                "committed messages are missing at the broker and too old to resend; the broker may have \
+                 delivered and deleted them"
             );
         }
     }
 
-    /// Sends a missing message again; gives its key back when it is too old for that.
+    /// Resends a missing message. Returns its key if the message is too old to resend.
     async fn repair(&self, ledger: &L, missing: Missing, counters: &Counters) -> Option<TransactionKey> {
         let Unconfirmed { key, topic, attempts, .. } = missing.transaction();
         let (key, topic, attempts) = (key.clone(), topic.clone(), *attempts);
         match repair(&self.markers, ledger, &*self.broker, missing, self.settings.send_again).await {
             Ok(Repaired::SentAgain) => {
                 count(&counters.sent_again, 1);
-                tracing::warn!(transaction = %key, topic, attempts, "committed message was missing and is sent again");
+                tracing::warn!(transaction = %key, topic, attempts, "committed message was missing at the broker and has been resent");
             }
             Ok(Repaired::TooOld) => return Some(key),
             Ok(Repaired::Lost) => {
                 count(&counters.lost, 1);
-                tracing::error!(transaction = %key, topic, attempts, "committed message is nowhere to be found");
+                tracing::error!(transaction = %key, topic, attempts, "committed message is lost: it is not in its topic, and no copy was found to resend");
             }
             Err(error) => {
-                tracing::warn!(transaction = %key, topic, attempts, %error, "committed message cannot be sent again");
+                tracing::warn!(transaction = %key, topic, attempts, %error, "cannot resend a committed message that is missing at the broker");
             }
         }
         None
@@ -289,7 +292,8 @@ where
                             let rows = forgotten.unconfirmed;
                             tracing::error!(
                                 rows,
-                                "committed transactions were forgotten without evidence of their messages"
+                                "purged the markers of committed transactions whose messages were never \
+                                 found at the broker"
                             );
                         }
                         if !forgotten.more {
@@ -297,7 +301,7 @@ where
                         }
                     }
                     Err(error) => {
-                        tracing::warn!(%error, "old markers cannot be forgotten");
+                        tracing::warn!(%error, "cannot purge old transaction markers");
                         break;
                     }
                 }

@@ -1,47 +1,48 @@
-//! Where wake-ups are sent to.
+//! The address of a relay's wake-up socket.
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-/// The longest path of a unix socket, without the byte that ends it.
+/// Maximum length of a Unix socket path, excluding the terminating NUL.
 const PATH_BYTES_MAX: usize = 107;
 
-/// A place on this machine that takes datagrams: `unix:/run/consign.sock` or `udp:127.0.0.1:7171`.
+/// A local datagram address: `unix:/run/consign.sock` or `udp:127.0.0.1:7171`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Address {
-    /// A datagram socket in the file system; its file mode says who may wake.
+    /// A Unix datagram socket. Its file permissions control which users can send wake-ups.
     Unix(PathBuf),
-    /// A port of the loopback interface; every process of the machine may wake.
+    /// A loopback UDP port. Any local process can send wake-ups.
     Udp(SocketAddr),
 }
 
-/// Why a text is no address for wake-ups.
+/// Why a wake-up address is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidAddress {
-    /// Neither of the known kinds.
-    #[error("{text:?} is no address for wake-ups: write unix:/path.sock or udp:127.0.0.1:port")]
+    /// The text is neither a `unix:` nor a `udp:` address.
+    #[error("{text:?} is not a valid wake-up address: write unix:/path.sock or udp:127.0.0.1:port")]
     Unknown {
-        /// The text.
+        /// The invalid text.
         text: String,
     },
-    /// The system takes no longer paths.
-    #[error("the path {path:?} has {bytes} bytes: a socket's path has 1 to 107")]
+    /// The socket path is empty or too long.
+    #[error("socket path {path:?} has {bytes} bytes, but must have 1 to 107")]
     PathLength {
         /// The path.
         path: String,
-        /// Its length.
+        /// The path's length in bytes.
         bytes: usize,
     },
-    /// Others than this machine's own processes could send.
-    #[error("{address} is not a loopback address: write udp:127.0.0.1:{port}, since nothing says who sends", port = .address.port())]
+    /// The address would accept packets from other machines.
+    #[error("{address} is not a loopback address: write udp:127.0.0.1:{port}, because wake-ups are not \
+         authenticated", port = .address.port())]
     NotLoopback {
         /// The address.
         address: SocketAddr,
     },
-    /// Producers could not know the port.
+    /// The port is 0, so producers could not know where to send.
     #[error("{address} has no port: write one from 1 to 65535")]
     NoPort {
         /// The address.
@@ -67,10 +68,7 @@ impl FromStr for Address {
 }
 
 impl Address {
-    /// A socket at `path`.
-    ///
-    /// # Errors
-    /// The path is empty or longer than the system takes.
+    /// Returns the address of a Unix socket. Fails unless `path` has 1 to 107 bytes.
     pub fn unix(path: PathBuf) -> Result<Self, InvalidAddress> {
         let bytes = path.as_os_str().len();
         if (1..=PATH_BYTES_MAX).contains(&bytes) {

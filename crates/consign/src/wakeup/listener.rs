@@ -1,4 +1,4 @@
-//! The relay's side: packets become wake-ups.
+//! Receives wake-up datagrams for a relay.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,38 +15,35 @@ use crate::shutdown::Shutdown;
 
 use super::{Address, Wakeup};
 
-/// Who may wake: the owner and the group of the socket's file.
+/// Allows the owner and the group of the socket file to send wake-ups.
 const MODE: u32 = 0o660;
-/// How often an address that another process has is tried again.
+/// How often to retry binding an address that is in use.
 const RETRY: Duration = Duration::from_secs(1);
-/// So many packets are read in one go; a flood of more is left to wait for [`FLOOD_PAUSE`].
+/// Maximum number of packets read before pausing for [`FLOOD_PAUSE`].
 const PACKETS_PER_TURN: u32 = 64;
-/// What a flood may cost: packets that do not fit into the socket meanwhile are dropped, and the rest wakes as well.
+/// Limits the CPU cost of a flood. Packets that overflow the socket are dropped; the rest still wake the
+/// relay.
 const FLOOD_PAUSE: Duration = Duration::from_millis(1);
 
-/// Why nobody can listen at an address.
+/// Why the wake-up socket cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ListenError {
-    /// Another process listens there.
+    /// Another process is listening at the address.
     #[error("{0} is in use by another process")]
     Taken(Address),
-    /// Something else than a socket has the name.
+    /// The path exists but is not a socket.
     #[error("{0} is a file that is not a socket: remove it or choose another path")]
     NotSocket(Address),
-    /// The system refuses.
+    /// The operating system returned an error.
     #[error("cannot listen for wake-ups at {0}: {1}")]
     Refused(Address, io::Error),
 }
 
-/// Listens at `address` and wakes, until `shutdown` asks for a drain. A packet that holds the name of one of `wakeups`
-/// wakes that one, any other packet wakes all; nothing else in a packet means anything.
+/// Binds `address` and returns a future that forwards wake-ups until `shutdown`. A packet that contains a key
+/// of `wakeups` wakes that relay. Any other packet wakes all of them. Requires a tokio runtime.
 ///
-/// Must be called on a tokio runtime. An address that another process has is no failure: it is taken over once it is free,
-/// and until then the relay polls.
-///
-/// # Errors
-/// The address cannot be listened at, now or later.
+/// An address that is in use is not an error: it is bound once it is free, and relays poll until then.
 pub fn listen(
     address: Address,
     wakeups: BTreeMap<String, Wakeup>,
@@ -55,7 +52,7 @@ pub fn listen(
     let listener = match Listener::bind(&address) {
         Ok(listener) => Some(listener),
         Err(error @ ListenError::Taken(_)) => {
-            tracing::warn!(%error, "no wake-ups until it is free, events are found by polling");
+            tracing::warn!(%error, "wake-up address is in use; relying on polling until it is free");
             None
         }
         Err(error) => return Err(error),
@@ -73,13 +70,13 @@ async fn serve(address: Address, first: Option<Listener>, wakeups: &BTreeMap<Str
     loop {
         if let Some(listener) = listener.take() {
             let error = listener.run(wakeups).await;
-            tracing::warn!(%address, %error, "listening for wake-ups failed, trying again");
+            tracing::warn!(%address, %error, "listening for wake-ups failed; retrying");
         }
         tokio::time::sleep(RETRY).await;
         if let Ok(bound) = Listener::bind(&address) {
             tracing::info!(%address, "listening for wake-ups");
             listener = Some(bound);
-            // What was said meanwhile was said to others.
+            // Wake-ups sent in the meantime were missed.
             wake_all(wakeups);
         }
     }
@@ -125,7 +122,6 @@ impl Listener {
         }
     }
 
-    /// Turns packets into wake-ups until the socket fails.
     async fn run(self, wakeups: &BTreeMap<String, Wakeup>) -> io::Error {
         let mut packet = [0; 256];
         loop {
@@ -163,7 +159,7 @@ fn wake(wakeups: &BTreeMap<String, Wakeup>, packet: &[u8]) {
     }
 }
 
-/// Removes the socket of a process that is gone; one that somebody listens at stays.
+/// Removes a socket file left by a process that has exited. Fails if a process still listens on it.
 fn remove_stale(address: &Address, path: &Path) -> Result<(), ListenError> {
     let refused = |error| ListenError::Refused(address.clone(), error);
     let metadata = match fs::symlink_metadata(path) {
@@ -183,7 +179,7 @@ fn remove_stale(address: &Address, path: &Path) -> Result<(), ListenError> {
     }
 }
 
-/// The file of a socket; removed with it, unless another one has taken its place.
+/// Removes the socket file on drop, unless another file has replaced it.
 #[derive(Debug)]
 struct SocketFile {
     path: PathBuf,
@@ -212,7 +208,7 @@ mod fuzz {
 
     use super::*;
 
-    /// Whatever a packet holds, it wakes the one it names or everybody, and nothing else happens.
+    /// A packet wakes the relay that it names, or else all relays.
     #[test]
     fn wakeup_packets() {
         const NAMES: [&str; 3] = ["outbox", "orders", "中"];
@@ -234,7 +230,7 @@ mod fuzz {
         });
     }
 
-    /// An address that was read is shown as it can be read again.
+    /// A parsed address round-trips through `Display`.
     #[test]
     fn wakeup_addresses() {
         run("wakeup_addresses", |source| {

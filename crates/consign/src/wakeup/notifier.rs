@@ -1,4 +1,4 @@
-//! The producer's side: one datagram after each commit.
+//! Sends wake-up datagrams from a producer.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::Address;
 
-/// Tells a relay on this machine that a transaction with events was committed. Cheap to clone.
+/// Notifies a relay on this machine that events were committed. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Notifier {
     socket: Arc<Socket>,
@@ -22,10 +22,8 @@ enum Socket {
 }
 
 impl Notifier {
-    /// A notifier of the relay that listens at `address`, now or later.
-    ///
-    /// # Errors
-    /// The system gives no socket.
+    /// Creates a notifier for `address`. The relay need not be listening yet. Fails if no socket can be
+    /// created.
     pub fn new(address: Address) -> io::Result<Self> {
         let socket = match address {
             Address::Unix(path) => {
@@ -46,14 +44,14 @@ impl Notifier {
         Ok(Self { socket: Arc::new(socket), outbox: "".into() })
     }
 
-    /// The same notifier for one outbox only, by its name in the relay's config; without it all of them are woken.
+    /// Wakes only the outbox that has this name in the relay's config. By default, all outboxes are woken.
     #[must_use]
     pub fn for_outbox(self, name: &str) -> Self {
         Self { outbox: name.into(), ..self }
     }
 
-    /// Says that something was committed: call it after COMMIT, never before. Never waits and never fails; when nobody
-    /// listens, or too many packets are under way, the relay finds the events by polling.
+    /// Sends a wake-up. Call this after COMMIT, never before. It never blocks or fails: if the packet is
+    /// lost, the relay finds the events by polling.
     pub fn notify(&self) {
         let packet = self.outbox.as_bytes();
         let _ = match self.socket.as_ref() {

@@ -101,7 +101,7 @@ async fn a_service_without_a_broker_and_one_in_memory_are_refused() {
     let memory = SqlitePool::connect("sqlite::memory:").await.unwrap();
     let consign = Consign::new(&memory).embedded(folder.path().join("queue.db"));
     let error = consign.start().await.map(drop).unwrap_err();
-    assert!(error.to_string().contains("in memory"), "{error}");
+    assert!(error.to_string().contains("in-memory"), "{error}");
 }
 
 /// The closure has no types of its own: they follow from the consumer's.

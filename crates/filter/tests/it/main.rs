@@ -1,11 +1,8 @@
-//! The filter on real servers. `cargo xtask test` brings them up; to run these tests alone, export what
-//! `cargo xtask services urls` prints for redis, `CONSIGN_XTASK`, the path of the task runner, and
-//! `CONSIGN_SERVICES_DIR`, where servers live.
+//! Tests against real Redis servers, which `cargo xtask test` starts. To run them alone, export the Redis
+//! variables from `cargo xtask services urls`, plus `CONSIGN_XTASK` (the path of the xtask binary) and
+//! `CONSIGN_SERVICES_DIR` (the servers' directory).
 //!
-//! - `remembering`, `poison`, `tls`: on the shared server, each test under a prefix of its own
-//! - `outage`: on servers of their own, which are flushed, killed, frozen or full
-//! - `network`: behind a proxy that loses, delays and cuts
-//! - `secret`: what is not shown
+//! `outage` starts private servers. The other tests use the shared server, each with its own key prefix.
 
 mod network;
 mod operations;

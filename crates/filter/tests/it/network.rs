@@ -1,4 +1,4 @@
-//! The network between: slow, lossy, cut.
+//! The filter behind a proxy that delays, drops or cuts traffic.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn through(proxy: &Proxy, deadline: Duration) -> FilterOptions {
     FilterOptions { deadline, ..options(&format!("redis://{}/", proxy.address())) }
 }
 
-/// Answers are held back until all is asked: with a round trip per operation, the second one would never be.
+/// The proxy holds all replies. With one round trip per operation, the second request would never be sent.
 #[tokio::test]
 async fn batch_takes_one_round_trip() {
     let proxy = proxy(&shared()).await;
@@ -34,13 +34,13 @@ async fn batch_takes_one_round_trip() {
     let mut connection = connect(&shared()).await;
     let operations: Vec<Operation> = (0..100).map(|order| points(&format!("order-{order}"), "1")).collect();
     let questions: Vec<&Operation> = operations.iter().collect();
-    // Connecting may need answers of its own.
+    // Connect first, because the handshake may need replies.
     assert_eq!(hint(&filter, &operations[0]).await, Hint::Unknown);
 
     proxy.set(Direction::ToClient, Flow::Hold);
     tokio::join!(filter.remember(&questions), async {
         let stored = async || keys(&mut connection, &options.prefix).await.len() == 100;
-        eventually("all are stored before the first answer", stored).await;
+        eventually("all operations are stored before the first reply", stored).await;
         proxy.heal();
     });
     let names: u64 = keys(&mut connection, &options.prefix).await.iter().map(|key| key.len() as u64).sum();
@@ -48,7 +48,7 @@ async fn batch_takes_one_round_trip() {
     proxy.set(Direction::ToClient, Flow::Hold);
     let (hints, ()) = tokio::join!(filter.hints(&questions), async {
         let asked = async || proxy.bytes(Direction::ToServer) >= before + names;
-        eventually("all are asked for before the first answer", asked).await;
+        eventually("all lookups are sent before the first reply", asked).await;
         proxy.heal();
     });
 
@@ -57,7 +57,7 @@ async fn batch_takes_one_round_trip() {
 }
 
 #[tokio::test]
-async fn nothing_to_ask_makes_no_connection() {
+async fn empty_batch_opens_no_connection() {
     let proxy = proxy(&shared()).await;
     let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();
 
@@ -67,8 +67,7 @@ async fn nothing_to_ask_makes_no_connection() {
     assert_eq!(proxy.connections(), 0);
 }
 
-/// A connection whose answers were lost is replaced, though both ends believe in it (redis-rs/redis-rs#984: broken once,
-/// and never whole again).
+/// A connection that loses replies is replaced, although both ends consider it open (redis-rs/redis-rs#984).
 #[tokio::test]
 async fn half_open_connection_is_replaced() {
     let proxy = proxy(&shared()).await;
@@ -102,8 +101,7 @@ async fn cut_connection_is_replaced() {
     }
 }
 
-/// The handshake takes longer than a caller waits. It goes on when its caller has given up, or no connection would ever
-/// be made.
+/// A handshake that outlasts the caller's deadline must continue, or the filter would never connect.
 #[tokio::test]
 async fn slow_handshake_goes_on_without_its_caller() {
     let proxy = proxy(&variable("CONSIGN_TEST_REDIS_TLS_URL")).await;
@@ -129,9 +127,9 @@ async fn slow_handshake_goes_on_without_its_caller() {
     eventually("the operation is recognised", recognised).await;
 }
 
-/// redis/redis-py#2624, redis/redis-py#2665: a caller that was cancelled left its answer behind for the next one to read.
+/// A cancelled caller's reply must not reach the next caller (redis/redis-py#2624, redis/redis-py#2665).
 #[tokio::test]
-async fn answers_of_cancelled_questions_reach_nobody_else() {
+async fn reply_to_a_cancelled_request_reaches_no_other_caller() {
     let proxy = proxy(&shared()).await;
     let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();
     let [known, unknown] = [points("order-1", "1"), points("order-2", "1")];
@@ -140,7 +138,7 @@ async fn answers_of_cancelled_questions_reach_nobody_else() {
 
     for _ in 0..20 {
         let cancelled = tokio::time::timeout(Duration::from_millis(5), hint(&filter, &known)).await;
-        assert!(cancelled.is_err(), "the answer takes longer");
+        assert!(cancelled.is_err(), "the call must time out before the reply arrives");
         assert_eq!(hint(&filter, &unknown).await, Hint::Unknown);
         assert_eq!(hint(&filter, &known).await, Hint::Repeat);
     }

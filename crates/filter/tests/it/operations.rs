@@ -1,4 +1,4 @@
-//! Operations to ask about, and filters to ask.
+//! Test operations, filter options and polling helpers.
 
 use std::time::Duration;
 
@@ -8,13 +8,12 @@ use consign_core::value::Value;
 use consign_filter::{FilterOptions, RedisFilter};
 use tokio::time::{Instant, sleep};
 
-/// How long a condition may take to come true: longer than two pauses of the circuit.
+/// Time limit for `eventually`. It exceeds two pauses of the circuit breaker.
 pub const PATIENCE: Duration = Duration::from_mins(1);
 
-/// Generous, so that a busy machine is not taken for a slow server.
+/// Generous, so that a busy test machine does not cause timeouts.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
-/// An operation of the consumer `points`.
 pub fn points(key: &str, amount: &str) -> Operation {
     operation("points", key, amount)
 }
@@ -29,7 +28,7 @@ pub fn operation(consumer: &str, key: &str, amount: &str) -> Operation {
     }
 }
 
-/// Options with a prefix nobody else uses.
+/// Returns options with a random key prefix.
 pub fn options(url: &str) -> FilterOptions {
     let mut bits = [0; 8];
     getrandom::fill(&mut bits).unwrap();
@@ -40,7 +39,6 @@ pub fn options(url: &str) -> FilterOptions {
     }
 }
 
-/// The hint about one operation.
 pub async fn hint(filter: &RedisFilter, operation: &Operation) -> Hint {
     let hints = filter.hints(&[operation]).await;
     assert_eq!(hints.len(), 1);
@@ -51,13 +49,12 @@ pub async fn remember(filter: &RedisFilter, operations: &[Operation]) {
     filter.remember(&operations.iter().collect::<Vec<_>>()).await;
 }
 
-/// Whether an operation can be remembered and recognised.
+/// Stores the operation and returns whether the filter then reports it as a duplicate.
 pub async fn works(filter: &RedisFilter, operation: &Operation) -> bool {
     remember(filter, std::slice::from_ref(operation)).await;
     hint(filter, operation).await == Hint::Repeat
 }
 
-/// Asks until the condition holds.
 pub async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     const PAUSE: Duration = Duration::from_millis(50);
     let deadline = Instant::now() + PATIENCE;

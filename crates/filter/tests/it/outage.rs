@@ -1,4 +1,4 @@
-//! The server is flushed, killed, frozen, locked or full. No call fails or waits; the filter comes back by itself.
+//! When Redis is flushed, killed, frozen or full, no call fails or hangs, and the filter recovers on its own.
 
 use std::time::Duration;
 
@@ -11,15 +11,16 @@ use tokio::time::Instant;
 use crate::operations::{eventually, hint, options, points, remember, works};
 use crate::server::{PrivateServer, connect};
 
-/// Short enough to see whether it is kept, long enough for a busy machine.
+/// A deadline that is short enough to measure and long enough for a busy machine.
 const SHORT: Duration = Duration::from_millis(500);
 
 fn filter(server: &PrivateServer) -> RedisFilter {
     RedisFilter::new(FilterOptions { deadline: SHORT, ..options(&server.url()) }).unwrap()
 }
 
-/// Asks until the circuit opens; every answer is Unknown and in time.
-async fn ask_until_left_alone(filter: &RedisFilter, operation: &Operation) {
+/// Requests hints until the circuit opens, and asserts that each is `Unknown` and arrives within the
+/// deadline.
+async fn query_until_circuit_opens(filter: &RedisFilter, operation: &Operation) {
     let before = filter.totals();
     for failures in 1..=3 {
         let asked = Instant::now();
@@ -30,9 +31,8 @@ async fn ask_until_left_alone(filter: &RedisFilter, operation: &Operation) {
     assert_eq!(filter.totals().skipped, before.skipped);
 }
 
-/// Everything remembered is gone from one moment to the next.
 #[tokio::test(flavor = "multi_thread")]
-async fn server_that_is_flushed_knows_nothing_and_learns_anew() {
+async fn flushed_server_misses_until_operations_are_stored_again() {
     let server = PrivateServer::start();
     let filter = RedisFilter::new(options(&server.url())).unwrap();
     let operation = points("order-1", "1");
@@ -46,23 +46,26 @@ async fn server_that_is_flushed_knows_nothing_and_learns_anew() {
     assert_eq!(filter.totals().errors, 0);
 }
 
-/// With the server down, three calls notice; the rest do not even try, until it is back.
+/// Three failed calls open the circuit. Later calls skip Redis until it is back.
 #[tokio::test(flavor = "multi_thread")]
-async fn killed_server_is_left_alone_and_found_again() {
+async fn killed_server_opens_the_circuit_until_it_restarts() {
     let server = PrivateServer::start();
     let filter = filter(&server);
     let operation = points("order-1", "1");
     eventually("the filter works", async || works(&filter, &operation).await).await;
 
     server.control("kill");
-    ask_until_left_alone(&filter, &operation).await;
+    query_until_circuit_opens(&filter, &operation).await;
     let errors = filter.totals().errors;
     for _ in 0..100 {
         assert_eq!(hint(&filter, &operation).await, Hint::Unknown);
     }
     remember(&filter, &[operation.clone(), points("order-2", "2")]).await;
     let totals = filter.totals();
-    assert!(totals.skipped >= 102 || totals.errors > errors, "left alone, save for a probe: {totals:?}");
+    assert!(
+        totals.skipped >= 102 || totals.errors > errors,
+        "calls other than probes must be skipped: {totals:?}"
+    );
     assert!(totals.errors <= errors + 1, "{totals:?}");
 
     server.control("up");
@@ -77,7 +80,7 @@ async fn server_that_was_down_from_the_start_is_found_once_it_is_up() {
     let filter = filter(&server);
     let operation = points("order-1", "1");
 
-    ask_until_left_alone(&filter, &operation).await;
+    query_until_circuit_opens(&filter, &operation).await;
     server.control("up");
 
     eventually("the filter works", async || works(&filter, &operation).await).await;
@@ -98,7 +101,7 @@ async fn restart_between_two_calls_costs_one_answer_at_most() {
     assert!(filter.totals().errors <= 1, "{:?}", filter.totals());
 }
 
-/// The sockets stay open, so that only the deadline tells.
+/// A frozen server keeps its sockets open, so only the deadline detects the failure.
 #[tokio::test(flavor = "multi_thread")]
 async fn frozen_server_costs_three_deadlines_and_is_found_again() {
     let server = PrivateServer::start();
@@ -107,13 +110,13 @@ async fn frozen_server_costs_three_deadlines_and_is_found_again() {
     eventually("the filter works", async || works(&filter, &operation).await).await;
 
     server.control("pause");
-    ask_until_left_alone(&filter, &operation).await;
+    query_until_circuit_opens(&filter, &operation).await;
     server.control("resume");
 
     eventually("the filter works again", async || works(&filter, &operation).await).await;
 }
 
-/// Nothing can be stored, but what is stored is still read, and the server is not given up for it.
+/// Writes fail, but reads still work and the connection is kept.
 #[tokio::test(flavor = "multi_thread")]
 async fn full_server_still_answers() {
     let server = PrivateServer::start();
@@ -134,12 +137,13 @@ async fn full_server_still_answers() {
 
     assert_eq!(filter.totals().errors, 8);
     assert_eq!(filter.totals().skipped, 0);
-    assert_eq!(connections(&mut connection).await, before, "the connection is as good as any");
+    assert_eq!(connections(&mut connection).await, before, "the filter must not reconnect");
 }
 
-/// After a failover the server refuses to write; its name may lead to the new master, so it is connected to anew.
+/// After a failover the old primary rejects writes. The filter reconnects, since the host name may have
+/// moved.
 #[tokio::test(flavor = "multi_thread")]
-async fn server_that_is_the_master_no_more_is_connected_to_anew() {
+async fn demoted_primary_causes_a_reconnect() {
     let server = PrivateServer::start();
     let filter = RedisFilter::new(options(&server.url())).unwrap();
     let operation = points("order-1", "1");
@@ -156,7 +160,7 @@ async fn server_that_is_the_master_no_more_is_connected_to_anew() {
     assert_ne!(connections(&mut connection).await, before);
 }
 
-/// How many connections the server has taken so far, as its statistics tell.
+/// Returns the server's statistics line with the number of connections accepted so far.
 async fn connections(connection: &mut MultiplexedConnection) -> String {
     let statistics: String = redis::cmd("INFO").arg("stats").query_async(connection).await.unwrap();
     let line = statistics.lines().find(|line| line.starts_with("total_connections_received:"));

@@ -1,4 +1,4 @@
-//! Redis holds what nobody expects: hints are wrong at worst, and nothing fails.
+//! Unexpected values in Redis can cause wrong hints, but never errors.
 
 use consign_core::filter::{Hint, RepeatFilter};
 use consign_filter::{FilterTotals, RedisFilter};
@@ -7,8 +7,7 @@ use redis::Cmd;
 use crate::operations::{hint, options, points, remember};
 use crate::server::{connect, keys, shared};
 
-/// CERT-Polska/Artemis#2677 and others, turned against the hints: what is under a key is whatever somebody put
-/// there.
+/// Other clients can write anything under the filter's keys (compare CERT-Polska/Artemis#2677).
 #[tokio::test]
 async fn wrong_types_and_foreign_values_are_unknown_and_are_replaced() {
     let digest = "0".repeat(64);

@@ -1,4 +1,4 @@
-//! What is remembered, and for how long.
+//! Which operations the filter caches, and for how long.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use crate::operations::{eventually, hint, operation, options, points, remember};
 use crate::server::{connect, keys, shared};
 
 #[tokio::test]
-async fn remembered_operation_is_a_repeat_and_another_comparison_a_contradiction() {
+async fn stored_operation_is_a_duplicate_and_different_content_a_contradiction() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
     assert_eq!(hint(&filter, &points("order-1", "10.5")).await, Hint::Unknown);
 
@@ -23,9 +23,9 @@ async fn remembered_operation_is_a_repeat_and_another_comparison_a_contradiction
     assert_eq!(filter.totals(), totals);
 }
 
-/// A comparison that changed with a deployment must not turn what was remembered before into contradictions.
+/// A deployment that changes the comparison must not turn existing entries into contradictions.
 #[tokio::test]
-async fn operation_is_a_repeat_under_the_version_that_remembered_it() {
+async fn operation_is_a_duplicate_under_the_version_that_stored_it() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
     let old = points("order-1", "10.5");
     let mut new = points("order-1", "10.5");
@@ -41,9 +41,9 @@ async fn operation_is_a_repeat_under_the_version_that_remembered_it() {
     assert_eq!(hint(&filter, &new).await, Hint::Contradiction);
 }
 
-/// unkeyed/unkey#4091 and others: keys that differ are folded into one. Here no collation could do that.
+/// Similar keys must stay distinct (compare unkeyed/unkey#4091, where different keys were treated as one).
 #[tokio::test]
-async fn consumers_and_keys_that_look_alike_are_not_mixed_up() {
+async fn similar_consumers_and_keys_stay_distinct() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
 
     remember(&filter, &[operation("points", "a:b", "1"), points("Straße", "1")]).await;
@@ -77,18 +77,18 @@ async fn memory_is_shared_between_processes_and_ends_with_the_ttl() {
     const TTL: Duration = Duration::from_secs(2);
     let options = options(&shared());
     let writer = RedisFilter::new(options.clone()).unwrap();
-    let forgetful = RedisFilter::new(FilterOptions { ttl: TTL, ..options.clone() }).unwrap();
+    let short_lived = RedisFilter::new(FilterOptions { ttl: TTL, ..options.clone() }).unwrap();
     let reader = RedisFilter::new(options).unwrap();
 
     remember(&writer, &[points("order-1", "1")]).await;
 
     assert_eq!(hint(&reader, &points("order-1", "1")).await, Hint::Repeat);
-    // The short time begins only now, so that the reader need not be quicker than it.
+    // Store with the short TTL only now, so that the earlier reads need not race against it.
     let began = Instant::now();
-    remember(&forgetful, &[points("order-1", "1")]).await;
-    let forgotten = async || hint(&reader, &points("order-1", "1")).await == Hint::Unknown;
-    eventually("the operation is forgotten", forgotten).await;
-    assert!(began.elapsed() > TTL / 2, "forgotten after {:?}", began.elapsed());
+    remember(&short_lived, &[points("order-1", "1")]).await;
+    let expired = async || hint(&reader, &points("order-1", "1")).await == Hint::Unknown;
+    eventually("the entry expires", expired).await;
+    assert!(began.elapsed() > TTL / 2, "expired after {:?}", began.elapsed());
     assert_eq!(reader.totals().errors, 0);
 }
 
@@ -110,7 +110,7 @@ async fn every_key_expires_and_none_shows_the_business_key() {
     }
 }
 
-/// Every other one of 10,000 is remembered; the hints come in the order of the questions.
+/// Stores every second operation of 10,000, and checks that the hints are returned in request order.
 #[tokio::test]
 async fn ten_thousand_operations_are_answered_in_order_batch_by_batch() {
     const BATCH: usize = 500;
@@ -135,7 +135,7 @@ async fn ten_thousand_operations_are_answered_in_order_batch_by_batch() {
 }
 
 #[tokio::test]
-async fn copies_of_a_filter_count_together() {
+async fn clones_of_a_filter_share_their_totals() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
     let copy = filter.clone();
 

@@ -1,4 +1,4 @@
-//! S5: the password is shown nowhere, neither by the filter nor in its log.
+//! The Redis password never appears in `Debug` output or in the log.
 
 use std::io;
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ async fn wrong_password_is_unknown_and_shown_nowhere() {
     let locked = redis::cmd("CONFIG").arg("SET").arg("requirepass").arg("right-one").to_owned();
     let () = locked.query_async(&mut connection).await.unwrap();
 
-    ask_and_look_for_the_password(server.address(), "authentication failed").await;
+    assert_password_is_hidden(server.address(), "authentication failed").await;
 
     let right = format!("redis://:right-one@{}/", server.address());
     let filter = RedisFilter::new(options(&right)).unwrap();
@@ -31,7 +31,7 @@ async fn wrong_password_is_unknown_and_shown_nowhere() {
     assert_eq!(hint(&filter, &operation).await, Hint::Repeat);
 }
 
-/// Some servers and proxies write what they were sent into their errors.
+/// Some servers and proxies echo the command in their error messages.
 #[tokio::test]
 async fn password_that_the_server_echoes_is_shown_nowhere() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -48,11 +48,11 @@ async fn password_that_the_server_echoes_is_shown_nowhere() {
         }
     });
 
-    ask_and_look_for_the_password(address, "the error NOPE").await;
+    assert_password_is_hidden(address, "the error NOPE").await;
 }
 
-/// Asks until the filter says in the log that it gave up, and why.
-async fn ask_and_look_for_the_password(address: SocketAddr, reason: &str) {
+/// Requests hints until the circuit opens, then checks that the log has `reason` but not the password.
+async fn assert_password_is_hidden(address: SocketAddr, reason: &str) {
     let (log, _scope) = Log::begin();
     let url = format!("redis://app:{PASSWORD}@{address}/");
     let settings = options(&url);
@@ -63,16 +63,19 @@ async fn ask_and_look_for_the_password(address: SocketAddr, reason: &str) {
     }
 
     assert_eq!((filter.totals().errors, filter.totals().skipped), (3, 1));
-    let said = format!("{filter:?} {settings:?} {}", log.text());
-    assert!(said.contains("the filter of repeats does not answer") && said.contains(reason), "{said}");
-    assert!(!said.contains(PASSWORD), "{said}");
+    let output = format!("{filter:?} {settings:?} {}", log.text());
+    assert!(
+        output.contains("circuit opened for the duplicate filter") && output.contains(reason),
+        "{output}"
+    );
+    assert!(!output.contains(PASSWORD), "{output}");
 }
 
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl Log {
-    /// Writes down everything that is said on this thread, on which the whole test runs.
+    /// Captures the log of this thread, which runs the whole test.
     fn begin() -> (Self, DefaultGuard) {
         let log = Self::default();
         let writer = log.clone();

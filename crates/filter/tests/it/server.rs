@@ -1,4 +1,4 @@
-//! Servers: the shared one, and private ones that may be broken.
+//! The shared Redis server, and private servers that a test may break.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -16,27 +16,26 @@ pub fn variable(name: &str) -> String {
     std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: run the tests with cargo xtask test"))
 }
 
-/// The server that all tests share: nothing of it but keys under one's own prefix may be changed.
+/// Returns the URL of the shared server. A test may change only keys under its own prefix.
 pub fn shared() -> String {
     variable("CONSIGN_TEST_REDIS_URL")
 }
 
-/// A connection beside the filter's.
+/// Opens a connection that is independent of the filter's.
 pub async fn connect(url: &str) -> MultiplexedConnection {
     let client = redis::Client::open(url).unwrap();
-    // By itself the library gives an answer half a second, and connecting one.
+    // The redis crate's default timeouts (0.5 s per reply, 1 s to connect) are too short here.
     let limit = Some(PATIENCE);
     let settings = AsyncConnectionConfig::new().set_connection_timeout(limit).set_response_timeout(limit);
     let connected = client.get_multiplexed_async_connection_with_config(&settings).await;
     connected.unwrap_or_else(|error| panic!("{url}: {error}"))
 }
 
-/// Every key under a prefix.
 pub async fn keys(connection: &mut MultiplexedConnection, prefix: &str) -> Vec<Vec<u8>> {
     redis::cmd("KEYS").arg(format!("{prefix}:*")).query_async(connection).await.unwrap()
 }
 
-/// A server of one test, with empty memory; it ends with the test.
+/// An empty Redis server for one test. It stops when dropped.
 pub struct PrivateServer {
     folder: TempDir,
     programs: PathBuf,
@@ -44,11 +43,11 @@ pub struct PrivateServer {
 }
 
 impl PrivateServer {
-    /// The offset of Redis in a set of servers, and that of its TLS listener.
+    /// The offsets of Redis's plain and TLS ports from the base port.
     const OFFSETS: [u16; 2] = [79, 479];
 
     pub fn start() -> Self {
-        // Where the server's account can reach it, and with the programs unpacked there.
+        // The server's system account can access this directory, which also holds the unpacked binaries.
         let services = PathBuf::from(variable("CONSIGN_SERVICES_DIR"));
         let folder = tempfile::Builder::new().prefix("redis-").tempdir_in(&services).unwrap();
         let server = Self { folder, programs: services.join("prog"), ports: Ports::take(&services) };
@@ -64,7 +63,7 @@ impl PrivateServer {
         (Ipv4Addr::LOCALHOST, self.ports.base + Self::OFFSETS[0]).into()
     }
 
-    /// Runs `cargo xtask services ACTION redis` on this server; it must succeed.
+    /// Runs `cargo xtask services ACTION redis` on this server, and panics if that fails.
     pub fn control(&self, action: &str) {
         if let Err(error) = self.run(action) {
             panic!("services {action} redis: {error}");
@@ -95,20 +94,20 @@ impl Drop for PrivateServer {
     }
 }
 
-/// Ports that nobody else has, as long as it lives.
+/// A range of ports that is reserved until this value is dropped.
 struct Ports {
     base: u16,
     _lock: File,
 }
 
 impl Ports {
-    /// Above the usual set's ports and below those of outgoing connections.
+    /// Above the shared servers' ports and below the ephemeral port range.
     const FIRST_BASE: u16 = 24_000;
     const STEP: u16 = 100;
     const PLACES: u16 = 80;
 
-    /// Takes a base whose ports are free. Test programs that run at once tell each other by locks, since a port is free
-    /// until the server is up.
+    /// Reserves a free base port. Concurrent test processes coordinate through lock files, because a port
+    /// still looks free until its server has started.
     fn take(services: &Path) -> Self {
         let locks = services.join("lock");
         std::fs::create_dir_all(&locks).unwrap();

@@ -1,4 +1,4 @@
-//! TLS: the server's certificate is verified, always.
+//! The server's TLS certificate is always verified.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::operations::{hint, options, points, remember};
 use crate::server::variable;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn server_is_trusted_by_the_authority_that_is_named() {
+async fn server_is_trusted_through_the_configured_ca() {
     let options = FilterOptions {
         ca_file: Some(variable("CONSIGN_TEST_REDIS_TLS_CA").into()),
         ..options(&variable("CONSIGN_TEST_REDIS_TLS_URL"))
@@ -24,7 +24,7 @@ async fn server_is_trusted_by_the_authority_that_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn server_of_an_unknown_authority_is_refused() {
+async fn server_with_an_unknown_ca_is_rejected() {
     let filter = RedisFilter::new(options(&variable("CONSIGN_TEST_REDIS_TLS_URL"))).unwrap();
 
     assert_eq!(hint(&filter, &points("order-1", "1")).await, Hint::Unknown);
@@ -32,9 +32,9 @@ async fn server_of_an_unknown_authority_is_refused() {
     assert_eq!(filter.totals().errors, 1);
 }
 
-/// No fallback to a plain connection, however the server answers.
+/// The filter never falls back to an unencrypted connection.
 #[tokio::test(flavor = "multi_thread")]
-async fn plain_listener_is_refused_where_tls_is_asked_for() {
+async fn plain_listener_is_rejected_when_tls_is_required() {
     let plain = variable("CONSIGN_TEST_REDIS_URL").replace("redis://", "rediss://");
     let filter =
         RedisFilter::new(FilterOptions { deadline: Duration::from_secs(5), ..options(&plain) }).unwrap();

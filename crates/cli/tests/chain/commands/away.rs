@@ -177,7 +177,7 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
             let log = relay.log();
             log.contains("connecting failed")
                 && log.contains(&port.to_string())
-                && log.contains("claims pause")
+                && log.contains("its events wait in the outbox")
         })
         .await;
     // For a while, longer than several polls and sweeps, nothing may change.

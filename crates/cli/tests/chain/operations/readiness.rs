@@ -17,7 +17,7 @@ async fn a_consumer_is_not_ready_while_its_only_message_keeps_failing() {
     let reason = site.texts("SELECT detail FROM consign_parked_delivery").await.remove(0);
     assert!(unready.contains(&reason), "{unready}");
     let log = program.log();
-    let line = log.lines().find(|line| line.contains("delivery cannot be read"));
+    let line = log.lines().find(|line| line.contains("cannot parse message;"));
     assert!(line.is_some_and(|line| line.contains("message_id=\"e-bad\"")), "{log}");
 
     site.pay("e-good", 1, 7, 10).await;

@@ -325,7 +325,7 @@ async fn a_committed_message_that_the_broker_gave_up_is_sent_again() {
 
     let relay = Child::start("relay", &site.config, &[]);
     eventually_confirmed(&site, &key).await;
-    assert!(relay.log().contains("committed message was missing and is sent again"), "{}", relay.log());
+    assert!(relay.log().contains("was missing at the broker and has been resent"), "{}", relay.log());
     assert!(!doctor(&site).contains("transactions-late"), "{}", doctor(&site));
     end(site, relay).await;
 }

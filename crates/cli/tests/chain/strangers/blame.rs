@@ -42,7 +42,7 @@ async fn an_exchange_without_bindings_kills_nobody_and_all_events_go_once_it_has
     let short = [("CONSIGN__RELAY__LEASE_SECONDS", "10"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "5")];
     let mut doomed = Child::start("relay", &config, &short);
     let _other = Child::start("relay", &config, &[]);
-    let told = async || doomed.log().contains("events of many aggregates fail alike");
+    let told = async || doomed.log().contains("events of many aggregates are failing");
     world.eventually(SOON, "somebody is told", told).await;
 
     doomed.kill();
@@ -104,7 +104,7 @@ async fn on_tables_that_nobody_migrated_each_relay_pauses_and_nobody_dies() {
     let config = unbound(&world);
     world.insert_many(EVENTS).await;
     let relays = [(); 2].map(|()| Child::start("relay", &config, &[]));
-    let told = async || relays.iter().all(|relay| relay.log().contains("fail alike"));
+    let told = async || relays.iter().all(|relay| relay.log().contains("route paused"));
     world.eventually(SOON, "both say so", told).await;
 
     let name = &world.name;

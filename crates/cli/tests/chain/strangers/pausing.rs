@@ -111,7 +111,7 @@ async fn a_missing_column_costs_no_delivery_and_all_are_applied_once_it_is_there
     assert_eq!(shop.held().as_array().map(Vec::len), Some(0));
     assert!(!run(&["doctor"], &shop.config).stdout.contains("deliveries-held"));
     // One that got few of them may not have noticed.
-    let paused = |consumer: &Child| consumer.log().contains("the consumer pauses");
+    let paused = |consumer: &Child| consumer.log().contains("consumer paused because messages");
     assert!(consumers.iter().any(paused), "{}", consumers[1].log());
 }
 
