@@ -11,7 +11,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, request::Parts};
 use axum::response::Response;
 use axum::{Extension, Json, Router, routing::post};
-use consign::once::{self, Begun, Call, Once, OnceLayer, OnceSettings, respond};
+use consign::idempotency::{self, Begun, Call, Idempotency, IdempotencyLayer, IdempotencySettings, respond};
 use consign::outbox::{NewEvent, OutboxMapping};
 use consign::sqlite::{Creation, Database, Outbox, Schema};
 use serde_json::json;
@@ -21,7 +21,7 @@ const TABLE: &str =
 
 #[derive(Clone)]
 struct Shop {
-    once: Once<Database>,
+    requests: Idempotency<Database>,
     outbox: Outbox,
 }
 
@@ -35,7 +35,7 @@ async fn create_order(shop: Shop, call: Call, order: NewOrder) -> Result<Respons
     let insert = sqlx::query("INSERT INTO purchase_order (caller, amount) VALUES (?, ?)")
         .bind(call.caller())
         .bind(order.amount);
-    let mut run = match shop.once.begin(call).await? {
+    let mut run = match shop.requests.begin(call).await? {
         Begun::Run(run) => run,
         Begun::Replayed(answer) => return Ok(respond::replayed(answer)),
         Begun::Refused(refusal) => return Ok(respond::refused(&refusal)),
@@ -71,11 +71,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     sqlx::query(TABLE).execute(&mut *tx).await?;
     tx.commit().await?;
 
-    let once = Once::new(database.clone(), OnceSettings::default());
+    let requests = Idempotency::new(database.clone(), IdempotencySettings::default());
     let (_trigger, shutdown) = consign::shutdown::shutdown();
-    tokio::spawn(once::forget(once.clone(), shutdown));
-    let shop = Shop { once, outbox: Outbox::new(database, OutboxMapping::default(), "shop") };
-    let app = Router::new().route("/orders", post(orders)).layer(OnceLayer::new(caller)).with_state(shop);
+    tokio::spawn(idempotency::purge(requests.clone(), shutdown));
+    let shop = Shop { requests, outbox: Outbox::new(database, OutboxMapping::default(), "shop") };
+    let app =
+        Router::new().route("/orders", post(orders)).layer(IdempotencyLayer::new(caller)).with_state(shop);
 
     let address = env::var("ORDER_API_LISTEN").unwrap_or_else(|_| "127.0.0.1:3000".into());
     let listener = tokio::net::TcpListener::bind(&address).await;

@@ -11,13 +11,17 @@ use tokio::time::Instant;
 
 use crate::shutdown::Shutdown;
 
+// The earlier name, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::report as tell;
+
 const CHECK_EVERY: Duration = Duration::from_mins(10);
 /// How often a persistent problem is logged again.
 const LOG_EVERY: Duration = Duration::from_hours(1);
 
 /// Runs `check` every ten minutes until shutdown. Logs each finding under the name `outbox`, and again every
 /// hour while it persists.
-pub async fn tell<F>(outbox: &str, check: impl Fn() -> F, mut stop: Shutdown)
+pub async fn report<F>(outbox: &str, check: impl Fn() -> F, mut stop: Shutdown)
 where
     F: Future<Output = Result<Vec<Finding>, StoreError>>,
 {

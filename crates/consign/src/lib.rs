@@ -143,10 +143,10 @@ pub mod draw;
 #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
 pub mod effects;
 pub mod faults;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+pub mod idempotency;
 pub mod inbox;
 pub mod metrics;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
-pub mod once;
 pub mod opening;
 pub mod outbox;
 pub mod partitions;
@@ -177,3 +177,8 @@ pub use inbox::HandlerError;
 pub use outbox::NewEvent;
 #[cfg(all(any(feature = "mysql", feature = "sqlite"), any(feature = "embedded", feature = "rabbitmq")))]
 pub use service::{Consign, Running};
+
+// The earlier name, kept so that existing programs compile.
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+#[doc(hidden)]
+pub use idempotency as once;

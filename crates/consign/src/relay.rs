@@ -209,8 +209,13 @@ where
         let outbox = self.name.as_str();
         match report {
             Report::NoRoute(id, why) => {
-                tracing::error!(outbox, event_id = %id, why, "no route matches this event, so it stays in the outbox; add a route to the config. \
-                     Other events of this type are not logged for a minute");
+                tracing::error!(
+                    outbox,
+                    event_id = %id,
+                    why,
+                    "no route matches this event, so it stays in the outbox; add a route to the config. \
+                     Other events of this type are not logged for a minute"
+                );
             }
             Report::Unroutable(id, destination, why) => {
                 tracing::error!(
@@ -257,8 +262,13 @@ where
             Report::CircuitOpened(destination, why) => {
                 let why = without_body(why);
                 let advice = circuit_advice(why);
-                tracing::warn!(outbox, %destination, why, "circuit opened for this destination after repeated failures: events wait until a probe \
-                     succeeds{advice}");
+                tracing::warn!(
+                    outbox,
+                    %destination,
+                    why,
+                    "circuit opened for this destination after repeated failures: events wait until a probe \
+                     succeeds{advice}"
+                );
             }
             Report::Available(destination) => {
                 tracing::info!(outbox, %destination, "destination is available");

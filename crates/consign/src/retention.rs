@@ -9,8 +9,12 @@ use crate::shutdown::Shutdown;
 
 pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::{RetentionPeriods as Spans, purge as forget};
+
 /// Interval between purge passes.
-pub(crate) const WALK_EVERY: Duration = Duration::from_mins(1);
+pub(crate) const PURGE_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of rows deleted in one batch.
 pub const STEP_ROWS_MAX: u32 = 1_000;
 /// Minimum pause between batches.
@@ -23,14 +27,14 @@ pub const ATTEMPTS_KEPT: Duration = Duration::from_hours(7 * 24);
 
 /// Retention periods for an outbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Spans {
+pub struct RetentionPeriods {
     /// How long sent events are kept. `None` keeps them forever.
     pub sent: Option<Duration>,
     /// How long publish attempts are kept. Use `None` if another outbox in the same database purges them.
     pub attempts: Option<Duration>,
 }
 
-impl Default for Spans {
+impl Default for RetentionPeriods {
     /// Keeps sent events forever and attempts for a week.
     fn default() -> Self {
         Self { sent: None, attempts: Some(ATTEMPTS_KEPT) }
@@ -45,22 +49,22 @@ enum RowKind {
 
 /// Purges expired rows every minute, and stops after the current batch on shutdown. Errors are logged under
 /// the name `outbox`, and the next pass retries.
-pub async fn forget<S: Retention>(outbox: &str, store: &S, spans: Spans, mut shutdown: Shutdown) {
-    let kinds = [(RowKind::Sent, spans.sent), (RowKind::Attempts, spans.attempts)];
+pub async fn purge<S: Retention>(outbox: &str, store: &S, periods: RetentionPeriods, mut shutdown: Shutdown) {
+    let kinds = [(RowKind::Sent, periods.sent), (RowKind::Attempts, periods.attempts)];
     loop {
         for (matter, period) in kinds {
             let Some(period) = period else { continue };
             match purge_pass(store, matter, period, &mut shutdown).await {
                 Ok(0) => {}
                 Ok(rows) => {
-                    tracing::info!(outbox, ?matter, rows, "purged rows older than their retention period")
+                    tracing::info!(outbox, ?matter, rows, "purged rows older than their retention period");
                 }
                 Err(error) => {
                     tracing::warn!(outbox, ?matter, %error, "purge failed; retrying in a minute");
                 }
             }
         }
-        if asked_within(&mut shutdown, WALK_EVERY).await {
+        if shutdown_within(&mut shutdown, PURGE_EVERY).await {
             return;
         }
     }
@@ -100,7 +104,7 @@ async fn purge_pass<S: Retention>(
             }
             Err(error) => return Err(error),
         };
-        if asked_within(shutdown, pause_after(took)).await {
+        if shutdown_within(shutdown, pause_after(took)).await {
             return Ok(purged);
         }
     }
@@ -112,7 +116,7 @@ pub fn pause_after(took: Duration) -> Duration {
 }
 
 /// Sleeps for `pause`. Returns true early if shutdown is requested.
-pub(crate) async fn asked_within(shutdown: &mut Shutdown, pause: Duration) -> bool {
+pub(crate) async fn shutdown_within(shutdown: &mut Shutdown, pause: Duration) -> bool {
     tokio::time::timeout(pause, shutdown.requested()).await.is_ok()
 }
 
@@ -200,9 +204,9 @@ mod tests {
         const STEPS: usize = 10;
         let (trigger, stop) = shutdown();
         let table = Table { drain: Some((STEPS, trigger)), ..Table::of(u64::MAX, usize::MAX) };
-        let spans = Spans { sent: Some(Duration::ZERO), attempts: None };
+        let periods = RetentionPeriods { sent: Some(Duration::ZERO), attempts: None };
 
-        forget("outbox", &table, spans, stop).await;
+        purge("outbox", &table, periods, stop).await;
 
         assert_eq!(table.steps.lock().unwrap().len(), STEPS, "no batch may run after shutdown is requested");
     }

@@ -28,7 +28,7 @@ use crate::opening::{is_away, patiently};
 use crate::partitions;
 use crate::relay::RelayRuntime;
 use crate::reload::Reload;
-use crate::retention::{Spans, forget};
+use crate::retention::{RetentionPeriods, purge};
 use crate::shutdown::{Shutdown, shutdown};
 use crate::wakeup::Wakeup;
 
@@ -53,7 +53,7 @@ pub struct Consign<DB: Supported> {
     broker: Option<Broker>,
     declares: bool,
     relay: RelaySettings,
-    spans: Spans,
+    periods: RetentionPeriods,
     consumers: Vec<((String, Subscription), Start<DB>)>,
 }
 
@@ -128,7 +128,7 @@ impl<DB: Supported> Consign<DB> {
             broker: None,
             declares: false,
             relay: RelaySettings::default(),
-            spans: Spans::default(),
+            periods: RetentionPeriods::default(),
             consumers: Vec::new(),
         }
     }
@@ -181,8 +181,8 @@ impl<DB: Supported> Consign<DB> {
     }
 
     /// Sets how long sent events and publish attempts are kept.
-    pub fn keep(self, spans: Spans) -> Self {
-        Self { spans, ..self }
+    pub fn keep(self, periods: RetentionPeriods) -> Self {
+        Self { periods, ..self }
     }
 
     /// Adds a consumer that reads `event_type` from the queue `name`. `key` returns the business key, which
@@ -233,7 +233,7 @@ impl<DB: Supported> Consign<DB> {
     /// Fails on errors that a retry cannot fix, such as a missing table, an invalid URL or a conflicting
     /// queue.
     pub async fn start(self) -> Result<Running<DB>, StartError> {
-        let Self { pool, name, tables, broker, declares, relay, spans, consumers } = self;
+        let Self { pool, name, tables, broker, declares, relay, periods, consumers } = self;
         let broker = broker.ok_or(StartError::NoBroker)?;
         let (subscriptions, starts): (Subscriptions, Vec<Start<DB>>) = consumers.into_iter().unzip();
         check(&subscriptions)?;
@@ -256,16 +256,16 @@ impl<DB: Supported> Consign<DB> {
             partitions::LEASE,
             shutdown.clone(),
         );
-        parts.spawn(keeping.map(|()| Ended::Beside));
+        parts.spawn(keeping.map(|()| Ended::Support));
         let (purged_table, stop, outbox_name) = (table.clone(), shutdown.clone(), name.clone());
         parts.spawn(async move {
-            forget(&outbox_name, &purged_table, spans, stop).await;
-            Ended::Beside
+            purge(&outbox_name, &purged_table, periods, stop).await;
+            Ended::Support
         });
         let (watched, stop, outbox_name) = (outbox.clone(), shutdown.clone(), name.clone());
         parts.spawn(async move {
-            faults::tell(&outbox_name, || watched.faults(), stop).await;
-            Ended::Beside
+            faults::report(&outbox_name, || watched.faults(), stop).await;
+            Ended::Support
         });
         let destination_name = DestinationName::new(broker.name());
         let runtime = RelayRuntime {

@@ -148,40 +148,7 @@ impl Surroundings for Process {
                 );
             }
             News::Parking { operation, reason, detail, attempts } => {
-                let key = &operation.key;
-                match reason {
-                    ParkReason::Gap => {
-                        tracing::info!(
-                            consumer,
-                            key,
-                            detail,
-                            "message arrived out of order; parked until the previous version is applied"
-                        );
-                    }
-                    ParkReason::Retry | ParkReason::Requeued => tracing::warn!(
-                        consumer,
-                        key,
-                        attempt = attempts,
-                        reason = detail,
-                        "message failed and will be retried"
-                    ),
-                    // A held message is retried every few seconds without limit, so log only at powers of
-                    // two.
-                    ParkReason::Held if attempts > 1 && attempts.is_power_of_two() => tracing::warn!(
-                        consumer,
-                        key,
-                        attempt = attempts,
-                        reason = detail,
-                        "message failed again; it is retried, and is not dead-lettered until another \
-                         message of its type succeeds"
-                    ),
-                    ParkReason::Held => tracing::debug!(
-                        consumer,
-                        key,
-                        reason = detail,
-                        "message failed and is held for retry"
-                    ),
-                }
+                log_parked(consumer, &operation.key, reason, detail, attempts);
             }
             News::Unread { reason, attempt } => {
                 if attempt.is_power_of_two() {
@@ -226,6 +193,38 @@ impl Surroundings for Process {
                     "cannot store the dead letter; the message will be retried"
                 );
             }
+        }
+    }
+}
+
+fn log_parked(consumer: &str, key: &str, reason: ParkReason, detail: &str, attempts: u32) {
+    match reason {
+        ParkReason::Gap => {
+            tracing::info!(
+                consumer,
+                key,
+                detail,
+                "message arrived out of order; parked until the previous version is applied"
+            );
+        }
+        ParkReason::Retry | ParkReason::Requeued => tracing::warn!(
+            consumer,
+            key,
+            attempt = attempts,
+            reason = detail,
+            "message failed and will be retried"
+        ),
+        // A held message is retried every few seconds without limit, so log only at powers of two.
+        ParkReason::Held if attempts > 1 && attempts.is_power_of_two() => tracing::warn!(
+            consumer,
+            key,
+            attempt = attempts,
+            reason = detail,
+            "message failed again; it is retried, and is not dead-lettered until another \
+             message of its type succeeds"
+        ),
+        ParkReason::Held => {
+            tracing::debug!(consumer, key, reason = detail, "message failed and is held for retry")
         }
     }
 }

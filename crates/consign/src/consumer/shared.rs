@@ -249,7 +249,7 @@ where
                     // The consumers already log a missing table.
                     Ok(()) | Err(StoreError::Schema(_)) => {}
                     Err(error) => {
-                        tracing::debug!(consumer, %error, "cannot check for parked unhandled messages")
+                        tracing::debug!(consumer, %error, "cannot check for parked unhandled messages");
                     }
                 }
             }

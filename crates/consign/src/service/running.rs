@@ -51,7 +51,7 @@ pub(super) enum Ended {
     Relay(Totals),
     Consumer(String, ConsumerEnd),
     /// A supporting task, such as retention or partition renewal.
-    Beside,
+    Support,
 }
 
 impl<DB: Supported> Running<DB> {
@@ -126,7 +126,7 @@ impl Drained {
                 self.consumers.insert(consumer, end);
                 halted
             }
-            Ok(Ended::Beside) => None,
+            Ok(Ended::Support) => None,
             Err(error) => match error.try_into_panic() {
                 Ok(panic) => resume_unwind(panic),
                 // The task was cancelled because the tokio runtime is shutting down.

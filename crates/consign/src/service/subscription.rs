@@ -98,7 +98,7 @@ pub(super) fn sources<S: InboxStore + Parking + Clone + 'static>(
         sources.push(AnySource::Shared(whole.part(consumer, event_types, prefetch.get())));
     }
     for queue in shared.into_values() {
-        parts.spawn(queue.run(shutdown.clone()).map(|()| Ended::Beside));
+        parts.spawn(queue.run(shutdown.clone()).map(|()| Ended::Support));
     }
     sources
 }

@@ -181,7 +181,7 @@ where
         match orphan.answer(verdict).await {
             Ok(()) => tracing::debug!(transaction = %key, answer, "check-back answered"),
             Err(error) => {
-                tracing::warn!(transaction = %key, answer, %error, "cannot send the answer to a check-back")
+                tracing::warn!(transaction = %key, answer, %error, "cannot send the answer to a check-back");
             }
         }
     }

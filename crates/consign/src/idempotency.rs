@@ -3,14 +3,14 @@
 //!
 //! ```no_run
 //! # #[cfg(feature = "mysql")]
-//! # async fn example(once: consign::once::Once<consign::mysql::Database>, body: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
-//! use consign::once::{Answer, Begun, Call, Fingerprint};
+//! # async fn example(requests: consign::idempotency::Idempotency<consign::mysql::Database>, body: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
+//! use consign::idempotency::{Answer, Begun, Call, Fingerprint};
 //!
 //! let call = Call::new("user-7", "the client's key", Fingerprint::of("POST", "/orders", "application/json", body))?;
-//! let answer = match once.begin(call).await? {
+//! let answer = match requests.begin(call).await? {
 //!     Begun::Run(mut run) => {
 //!         sqlx::query("INSERT INTO purchase_order (user_id) VALUES (7)").execute(&mut **run.tx()).await?;
-//!         run.finish(Answer { status: 201, headers: Vec::new(), body: "made".into() }).await?
+//!         run.finish(Answer { status: 201, headers: Vec::new(), body: "created".into() }).await?
 //!     }
 //!     Begun::Replayed(answer) => answer,
 //!     Begun::Refused(refusal) => return Err(refusal.into()),
@@ -31,30 +31,41 @@ pub mod respond;
 use consign_store::Backend;
 use tokio::time::Instant;
 
-use crate::retention::{STEP_ROWS_MAX, WALK_EVERY, asked_within, pause_after};
+use crate::retention::{PURGE_EVERY, STEP_ROWS_MAX, pause_after, shutdown_within};
 use crate::shutdown::Shutdown;
 
 pub use consign_core::once::{Answer, Call, Fingerprint, Refusal};
-pub use consign_store::once::{Begun, Forgotten, Once, OnceSettings, Run};
+pub use consign_store::once::{
+    Begun, Forgotten as Purged, Once as Idempotency, OnceSettings as IdempotencySettings, Run,
+};
 #[cfg(feature = "api")]
-pub use layer::{OnceLayer, OnceService};
+pub use layer::{IdempotencyLayer, IdempotencyService};
+
+// Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::{
+    Idempotency as Once, IdempotencySettings as OnceSettings, Purged as Forgotten, purge as forget,
+};
+#[cfg(feature = "api")]
+#[doc(hidden)]
+pub use self::{IdempotencyLayer as OnceLayer, IdempotencyService as OnceService};
 
 /// Deletes expired responses and idempotency keys in small batches, until shutdown. Any number of processes
 /// may run this at the same time.
-pub async fn forget<D: Backend>(once: Once<D>, mut shutdown: Shutdown) {
+pub async fn purge<D: Backend>(requests: Idempotency<D>, mut shutdown: Shutdown) {
     loop {
         let began = Instant::now();
-        let pause = match once.forget(STEP_ROWS_MAX).await {
+        let pause = match requests.forget(STEP_ROWS_MAX).await {
             Ok(step) if step.answers.max(step.markers) >= u64::from(STEP_ROWS_MAX) => {
                 pause_after(began.elapsed())
             }
-            Ok(_) => WALK_EVERY,
+            Ok(_) => PURGE_EVERY,
             Err(error) => {
                 tracing::warn!(%error, "cannot purge stored API responses; retrying in a minute");
-                WALK_EVERY
+                PURGE_EVERY
             }
         };
-        if asked_within(&mut shutdown, pause).await {
+        if shutdown_within(&mut shutdown, pause).await {
             return;
         }
     }

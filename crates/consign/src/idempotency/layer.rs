@@ -25,13 +25,13 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 ///
 /// The request's fingerprint includes the path, so place this layer outside routers that strip a prefix.
 #[derive(Clone, Debug)]
-pub struct OnceLayer<F> {
+pub struct IdempotencyLayer<F> {
     caller: F,
     header: HeaderName,
     challenge: HeaderValue,
 }
 
-impl<F: Fn(&Parts) -> Option<String>> OnceLayer<F> {
+impl<F: Fn(&Parts) -> Option<String>> IdempotencyLayer<F> {
     /// Creates the layer. `caller` returns the authenticated client's id, or `None` to respond with 401.
     pub fn new(caller: F) -> Self {
         Self {
@@ -88,22 +88,22 @@ fn unescaped(quoted: &str) -> Option<String> {
     Some(key)
 }
 
-impl<S, F: Clone> Layer<S> for OnceLayer<F> {
-    type Service = OnceService<S, F>;
+impl<S, F: Clone> Layer<S> for IdempotencyLayer<F> {
+    type Service = IdempotencyService<S, F>;
 
     fn layer(&self, inner: S) -> Self::Service {
-        OnceService { inner, layer: self.clone() }
+        IdempotencyService { inner, layer: self.clone() }
     }
 }
 
-/// A service wrapped by [`OnceLayer`].
+/// A service wrapped by [`IdempotencyLayer`].
 #[derive(Clone, Debug)]
-pub struct OnceService<S, F> {
+pub struct IdempotencyService<S, F> {
     inner: S,
-    layer: OnceLayer<F>,
+    layer: IdempotencyLayer<F>,
 }
 
-impl<S, F, In, Out> Service<Request<In>> for OnceService<S, F>
+impl<S, F, In, Out> Service<Request<In>> for IdempotencyService<S, F>
 where
     S: Service<Request<In>, Response = Response<Out>, Future: Send, Error: Send> + Clone + Send + 'static,
     F: Fn(&Parts) -> Option<String>,
