@@ -1,6 +1,6 @@
--- Purpose: adds one column that a consumer compares by, nullable, with the type its binding has.
--- Locks: the table's metadata; the column is added in place where the server can.
--- Why: text compares byte by byte and without padding, so that `a` and `A` are different content.
+-- Purpose: adds a nullable comparison column to the marker table, with the type of the consumer's binding.
+-- Locks: a metadata lock on the table. The column is added in place if the server supports that.
+-- Why: text uses a binary NO PAD collation, so that `a` and `A` count as different content.
 ALTER TABLE `consumed_operation` ALGORITHM = DEFAULT, ADD COLUMN `comparison_column`
     BIGINT NULL -- ? integer
 -- ? decimal: DECIMAL(65, 18) NULL

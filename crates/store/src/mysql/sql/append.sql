@@ -1,7 +1,7 @@
--- Purpose: appends events inside the producer's own transaction.
+-- Purpose: inserts events into the outbox, inside the producer's transaction.
 -- Locks: the new rows, in the order of the producer's events.
--- Why: dates are UTC turned into the zone the relay reads them in (the configured one, else the server's), whatever
---   zone the producer's session has; a server that does not know the zone's name falls back to the session's.
+-- Why: timestamps are converted from UTC to the relay's time zone (the configured zone, else the server's), regardless of the
+--   producer's session. If the server does not know that zone, the session's zone is used.
 INSERT INTO `outbox_event` (
     `event_id`,
     `aggregate_id`,

@@ -1,8 +1,8 @@
--- Purpose: how often a settlement came too late; with `each` of which event, each time.
+-- Purpose: counts publish results that were rejected because the lease was lost. With `each`, lists their event ids.
 -- Locks: none.
 -- Index: `idx_outcome`; then the primary key of the outbox.
--- Why: attempts of all outboxes are in one table: where there are several, each counts those of its own rows. An id column of
---   another collation is searched without its index; the server gives up then.
+-- Why: all outboxes share this table, so with `several` only this outbox's events are counted. If the id columns differ in
+--   collation, the index is not used and the statement may time out.
 SELECT COUNT(*) -- ? !each
 -- ? each: SELECT late.event_id AS event_id
 FROM `consign_attempt` AS late

@@ -1,7 +1,6 @@
--- Purpose: how the last attempts to publish an event ended, the newest first.
+-- Purpose: returns the latest publish attempts of an event, newest first.
 -- Locks: none.
--- Index: `idx_event`, in order, since InnoDB ends it with the primary key; the table is consign's own, so the index is there to
---   be named.
+-- Index: `idx_event`, without a sort, because InnoDB appends the primary key. consign owns the table, so FORCE INDEX is safe.
 SELECT `relay` AS relay,
     `outcome` AS outcome,
     `detail` AS detail,

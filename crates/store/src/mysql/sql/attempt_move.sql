@@ -1,7 +1,7 @@
--- Purpose: moves the successes that rows record themselves to the log, just before a replay gives the rows another life.
--- Locks: the new rows; the events are locked already.
+-- Purpose: before a replay, copies the successful attempt that is recorded in the outbox row to the attempt log.
+-- Locks: the new rows; the events are already locked.
 -- Index: primary key of the outbox.
--- Why: see attempt_settle.sql. A row keeps no token of its success.
+-- Why: see attempt_settle.sql. The token is empty because a sent row no longer has one.
 INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome
 -- ? started: , started_at
 )

@@ -1,10 +1,10 @@
--- Purpose: records how attempts ended, a row for each, just before the settle changes the events, in its transaction.
--- Locks: the new rows. READ COMMITTED reads the outbox without locks; the statement that changes the rows decides.
+-- Purpose: logs one attempt per event. Runs in the settle transaction, just before the events are updated.
+-- Locks: the new rows. Under READ COMMITTED the outbox is read without locks; the following UPDATE is authoritative.
 -- Index: primary key of the outbox.
--- Guards: `status` and `lease_token`, as in the settle that follows, which compares its rows with the ids and takes both back.
--- Why: INSERT … SELECT sends each id and nothing else per row, so that a list stays one packet, and takes the token and
---   the lease from the row. The log's own columns stand unquoted: quoted names are the outbox's and may be mapped. The log names
---   events as everybody does: an id of 16 bytes comes with its name, any other behind the prefix of its outbox, if there is one.
+-- Guards: `status` and `lease_token`, as in that UPDATE. If it changes too few rows, both statements are rolled back.
+-- Why: INSERT … SELECT sends only the ids, so a batch fits in one packet; the token and lease come from the row. The log's
+--   columns are unquoted because quoted names are subject to the outbox's column mapping. Ids are logged in their public form:
+--   binary ids as text, and others with the outbox's id prefix, if any.
 INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome, detail
 -- ? started: , started_at
 )

@@ -1,8 +1,7 @@
--- Purpose: records attempts whose lease ended, a row for each, just before the sweep changes the events, in its
---   transaction.
--- Locks: the new rows; the events are locked already.
+-- Purpose: logs one attempt per event whose lease expired. Runs in the sweep transaction, before the events are updated.
+-- Locks: the new rows; the events are already locked.
 -- Index: primary key of the outbox.
--- Guards: `status`, as in the sweep. A row that something else put there has no token.
+-- Guards: `status`, as in the sweep. The token is NULL if another program set the row to SENDING.
 -- Why: see attempt_settle.sql.
 INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome, detail
 -- ? started: , started_at

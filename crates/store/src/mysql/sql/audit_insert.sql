@@ -1,5 +1,5 @@
--- Purpose: who did what, in the transaction that does it.
--- Locks: none that another waits for.
+-- Purpose: records an operator's action, in the transaction that performs it.
+-- Locks: only the new rows.
 INSERT INTO `consign_audit` (`at`, `actor`, `action`, `subject`, `detail`)
 VALUES
 -- @row

@@ -1,4 +1,4 @@
--- Purpose: what people did before a line of the audit, the newest first.
+-- Purpose: returns the audit entries before a given id, newest first.
 -- Locks: none.
 -- Index: primary key, backwards.
 SELECT `id` AS id,

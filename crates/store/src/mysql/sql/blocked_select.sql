@@ -1,6 +1,6 @@
--- Purpose: the aggregates whose rows wait behind a DEAD one.
+-- Purpose: returns the aggregates whose NEW events are blocked by an earlier DEAD event.
 -- Locks: none.
--- Index: `idx_pending`, its DEAD part, then `idx_aggregate` for each aggregate; without that, all NEW rows.
+-- Index: the DEAD range of `idx_pending`, then `idx_aggregate` per aggregate. Without that index, all NEW rows are read.
 SELECT CAST(waiting.`aggregate_id` AS CHAR) AS aggregate_id,
     MAX(dead.events) AS dead,
     COUNT(*) AS waiting

@@ -1,9 +1,8 @@
--- Purpose: the claimed rows in full, in the claim's transaction; or any row, with its standing, for who follows an event;
---   or the next rows of a walk through the table.
--- Locks: none of its own; the rows are locked by the claim.
+-- Purpose: reads full outbox rows: those just claimed, one event for `trace` (`followed`), or the next page of a scan.
+-- Locks: none; claimed rows are already locked by the claim.
 -- Index: primary key.
--- Guards: the token, so that only rows of this very claim are read. Ages and dates are computed here, in the
---   session's time zone; the process never interprets a date.
+-- Guards: the lease token, so that only this claim's rows are read. The database computes ages and timestamps in the session's
+--   time zone; the relay never interprets a date.
 SELECT `event_id` AS event_id,
     CAST(`aggregate_id` AS CHAR) AS aggregate_id,
     `event_type` AS event_type,

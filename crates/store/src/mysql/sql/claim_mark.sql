@@ -1,11 +1,12 @@
--- Purpose: gives the rows just read to this claim: SENDING under its token, the lease counted from the database's clock.
--- Locks: rows by primary key ascending; they are locked already.
+-- Purpose: claims the selected rows: sets SENDING, the lease token, and a lease expiry by the database's clock.
+-- Locks: rows by primary key ascending; they are already locked.
 -- Index: primary key.
--- Guards: `status` = 'NEW', and the caller compares the affected rows with the ids: a difference rolls back.
---   The attempts stop at the column's maximum, so that no counter can make a row unclaimable.
---   With `unclaimed` an owner has only read the rows: they must be NEW and have their checksums of then (claim_select.sql).
--- Why: a date with ON UPDATE stays as it is only when the statement assigns it (MySQL manual, Automatic Initialization and
---   Updating for TIMESTAMP and DATETIME). So every UPDATE of the outbox has a `keep_` line for each date that it does not set.
+-- Guards: `status` = 'NEW'; the caller rolls back unless every listed row changed. `attempts` is capped, so that an overflow
+--   cannot make a row unclaimable. With `unclaimed` (exclusive mode), the leader read the rows without claiming them, so their
+--   checksums must be unchanged (see claim_select.sql).
+-- Why: an ON UPDATE timestamp keeps its value only if the statement assigns it (MySQL manual, Automatic Initialization and
+--   Updating for TIMESTAMP and DATETIME). Every UPDATE of the outbox therefore has a `keep_` line for each timestamp that it
+--   does not set.
 UPDATE `outbox_event`
 SET `status` = 'SENDING',
 -- ? room: consign_room = NULL,

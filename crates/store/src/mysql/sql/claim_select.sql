@@ -1,27 +1,20 @@
--- Purpose: the due rows, oldest first, as the claim will have counted them, with what decides how many of them it takes.
---   With `from` they begin at the place where the last claim ended: what lies before it is not read again.
+-- Purpose: selects and locks due events for a claim, oldest first. With `from`, resumes where the last claim ended.
 -- Locks: the index entries and rows read, in (available_at, event_id) order; at most LIMIT of them.
--- Index: `idx_pending` (status, available_at, event_id), without a sort: a sort would lock every due row.
---   The hint makes MySQL read it even when statistics are missing or the table is small. Without such an index, and
---   on MariaDB, it is a comment. `from` reads it in two ranges: the rows due at the place's very time from its id on, and
---   the rows due later.
--- Guards: SKIP LOCKED, so that claimers and operators never wait for each other. NOW(6) is the database's clock in
---   the session's time zone, which is the producers'. `from` never begins later than ten seconds ago, so that rows that
---   commit late are not passed by; then the id does not count. Rows before the place are found without `from`, which is
---   done every now and then. The place's date is written and read by the database alone. Without an id nothing can be settled;
---   `doctor` reports such rows.
--- Why: short rows come whole, so that no statement reads them again; a long payload is only measured, since the claim may
---   leave it. Where MySQL sorts, for lack of the index, it would carry JSON payloads through the sort and fail on the
---   first large one (error 1038): there every payload is measured beside the query and read later.
---   SKIP LOCKED still reads each locked entry, and each entry of a claimed row that is not purged yet, at every
---   claim: behind 100,000 of them the statement took 24 ms and 60 ms instead of 1.5 ms (the handler counters do not show
---   it). One condition `available_at` >= ? AND (…) would be one range, with all rows due at that very time in it.
---   `status` = 'NEW' would let MariaDB look up all waiting rows by the status alone, from the oldest one again; it is
---   written where the status is an ENUM, which no server reads by a range.
---   An owner asks twice: for `ids` alone, out of the index and without locks, since the rows in its hands are still NEW; then
---   for the rows `listed`, by primary key and with a checksum of what an edit, a requeue or a settle would change. The
---   checksum covers every column that reaches the message. Its factors reveal values that were swapped between columns, and
---   NULL counts as 1 because the CRC32 of an empty text is 0.
+-- Index: `idx_pending` (status, available_at, event_id), without a sort, which would lock every due row. The hint makes MySQL
+--   use it despite missing statistics; it is ignored on MariaDB or if the index is absent. `from` reads two ranges (same time
+--   and later id, then later times), because one >= range would reread all rows due at that time.
+-- Guards: SKIP LOCKED, so that relays and operators never wait for each other. NOW(6) uses the session's time zone, which is
+--   the producers'. `from` starts at least ten seconds in the past to catch late commits, and an occasional claim without
+--   `from` finds anything older. Only the database interprets that position's timestamp. Rows without an id are skipped because
+--   they cannot be updated; `doctor` reports them.
+-- Why: short payloads are returned to save a second query. Long ones are only measured, since the claim may skip them. Without
+--   the index, a sort of large JSON values fails (error 1038), so a subquery measures every payload instead.
+--   `from` exists because SKIP LOCKED still reads locked and not yet purged index entries: behind 100,000 of them, a claim took
+--   24 ms and 60 ms instead of 1.5 ms (handler counters do not show this). It compares `status` by range, or MariaDB would scan
+--   from the oldest NEW row; an ENUM needs equality, since it has no range scans.
+--   In exclusive mode, in-flight rows stay NEW. The leader first reads `ids` from the index without locks, then the `listed`
+--   rows with a checksum that detects edits, requeues and settles. It covers every column of the message. Its factors detect
+--   values swapped between columns, and NULL counts as 1 because the CRC32 of an empty text is 0.
 SELECT /*+ INDEX(due `idx_pending`) */ -- ? !listed
 -- ? listed: SELECT
     due.`event_id` AS event_id

@@ -1,6 +1,6 @@
--- Purpose: what came to a consumer under a key with other content than it had applied.
+-- Purpose: returns a consumer's conflicts for the listed business keys.
 -- Locks: none.
--- Index: primary key, by its beginning.
+-- Index: a prefix of the primary key.
 SELECT `business_key` AS business_key,
     `content_digest` AS content_digest,
     `event_id` AS event_id,

@@ -1,7 +1,7 @@
--- Purpose: records a key that came again with other content; the same content again raises the count.
+-- Purpose: records a conflict: a known business key with different content. A duplicate increments the count.
 -- Locks: the row.
--- Why: the digest of the content is part of the key, so ON DUPLICATE KEY hides nothing here. A repeat reopens a
---   resolved conflict, with the message that came now.
+-- Why: the key includes the content digest, so ON DUPLICATE KEY matches only true duplicates. A duplicate reopens a resolved
+--   conflict and replaces the stored message.
 INSERT INTO `consign_conflict` (
     `consumer_name`,
     `business_key`,

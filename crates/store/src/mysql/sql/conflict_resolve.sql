@@ -1,7 +1,7 @@
--- Purpose: notes what somebody decided about a conflict.
--- Locks: the row, which is locked already.
+-- Purpose: records an operator's resolution of a conflict.
+-- Locks: the row, which is already locked.
 -- Index: `idx_id`.
--- Guards: `resolved_at`: what was decided before stands, until the same content comes again.
+-- Guards: `resolved_at`, so that an earlier resolution is not overwritten.
 UPDATE `consign_conflict`
 SET `resolved_at` = NOW(6),
     `resolution` = ?

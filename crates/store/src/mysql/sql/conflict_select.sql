@@ -1,7 +1,7 @@
--- Purpose: conflicts for people, the newest first: one of them, or those that a filter lets through.
--- Locks: none; the row when it is about to be resolved.
--- Index: `idx_id`, in order; the table is consign's own, so the index is there to be named.
--- Why: LEFT cuts payloads at bytes, since they are binary.
+-- Purpose: lists conflicts for operators, newest first, by id or by filter.
+-- Locks: none, or the row with `locked`, before it is resolved.
+-- Index: `idx_id`, in order. consign owns the table, so FORCE INDEX is safe.
+-- Why: payloads are binary, so LEFT truncates them by bytes.
 SELECT `id` AS id,
     `consumer_name` AS consumer_name,
     `business_key` AS business_key,

@@ -1,6 +1,6 @@
--- Purpose: keys that came again with other content, one row for each content, with what it takes to process the
---   refused message after all.
--- Why: people name a conflict by its `id`; consign finds it by its key, compared byte by byte.
+-- Purpose: conflicts: messages with a known business key but different content. There is one row per content, and it stores the
+--   message so that an operator can still apply it.
+-- Why: operators refer to a conflict by `id`. consign looks it up by its key, compared byte by byte.
 CREATE TABLE IF NOT EXISTS `consign_conflict` (
     `id` BIGINT NOT NULL AUTO_INCREMENT,
     `consumer_name` VARCHAR(128) NOT NULL,

@@ -1,5 +1,5 @@
--- Purpose: deliveries no consumer could process, for people to look at, and whole, so that they can be sent back.
--- Why: people name a dead delivery by its `id`; consign finds it by its content.
+-- Purpose: dead letters: messages that a consumer could not process, stored in full so that they can be requeued.
+-- Why: operators refer to a dead letter by `id`. consign looks it up by its content digest.
 CREATE TABLE IF NOT EXISTS `consign_dead_delivery` (
     `id` BIGINT NOT NULL AUTO_INCREMENT,
     `consumer_name` VARCHAR(128) NOT NULL,

@@ -1,7 +1,7 @@
--- Purpose: what providers answered: a row for each effect, written by the settle that ended it.
--- Why: `first_left_at` is in UTC, since the life of a key is counted from it; `answered_at` is dated like the outbox. `doubled` is
---   true from the second reference until somebody has dealt with it.
---   `digest` identifies the content of the request; a row without one was written before the column existed.
+-- Purpose: the result of each HTTP call, written in the transaction that finishes its event.
+-- Why: `first_left_at` is UTC, because the idempotency key's lifetime counts from it; `answered_at` uses the outbox's time
+--   zone. `doubled` is true from when the provider returns a second reference until an operator resolves it. `digest`
+--   identifies the request's content, and is NULL in rows from earlier releases.
 CREATE TABLE IF NOT EXISTS `consign_effect_result` (
     `event_id` VARCHAR(255) NOT NULL,
     `outbox` VARCHAR(160) NOT NULL,

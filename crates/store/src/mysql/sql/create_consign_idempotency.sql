@@ -1,5 +1,5 @@
--- Purpose: the requests that an API has run, each written in its own business transaction, with its answer.
--- Why: callers and tokens are bytes, so that no collation takes two for one. Dates are in UTC, whatever zone a session has.
+-- Purpose: the idempotency keys and stored responses of an API. Each row is written in its request's transaction.
+-- Why: callers and tokens are binary, so that no collation treats two as equal. Timestamps are always UTC.
 CREATE TABLE IF NOT EXISTS `consign_idempotency` (
     `caller` VARBINARY(64) NOT NULL,
     `token` VARBINARY(255) NOT NULL,

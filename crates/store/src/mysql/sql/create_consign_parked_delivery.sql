@@ -1,5 +1,5 @@
--- Purpose: deliveries that wait for their next attempt, or for the step before them, instead of in front of a queue.
--- Why: messages are kept whole, since the broker no longer has them.
+-- Purpose: parked messages, which wait here for a retry or for an earlier version instead of blocking their queue.
+-- Why: messages are stored in full, because the broker no longer has them.
 CREATE TABLE IF NOT EXISTS `consign_parked_delivery` (
     `id` BIGINT NOT NULL AUTO_INCREMENT,
     `consumer_name` VARCHAR(128) NOT NULL,

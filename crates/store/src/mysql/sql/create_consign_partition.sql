@@ -1,6 +1,6 @@
--- Purpose: which relay claims which aggregates, in ordered mode. A row for each partition of each outbox.
--- Why: relays that count partitions differently, as while a config is rolled out, keep different rows: which relay
---   claims an aggregate spreads the work and decides no order.
+-- Purpose: the partition leases of ordered mode: one row per partition of each outbox, naming the relay that holds it.
+-- Why: relays with different partition counts, as during a config rollout, use different rows. That is safe, because partitions
+--   only distribute the work; ordering does not depend on them.
 CREATE TABLE IF NOT EXISTS `consign_partition` (
     `outbox` VARCHAR(160) NOT NULL,
     `partition_count` INT NOT NULL,

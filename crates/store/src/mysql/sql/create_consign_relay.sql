@@ -1,4 +1,4 @@
--- Purpose: the relays that share an outbox in ordered mode, so that each can tell its share.
+-- Purpose: the heartbeats of the relays that share an ordered outbox, from which each computes its share of partitions.
 CREATE TABLE IF NOT EXISTS `consign_relay` (
     `outbox` VARCHAR(160) NOT NULL,
     `partition_count` INT NOT NULL,

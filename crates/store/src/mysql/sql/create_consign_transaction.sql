@@ -1,6 +1,6 @@
--- Purpose: the markers of transaction messages: the truth about each local transaction, and its fence.
--- Why: the key tells every two keys apart, so that exactly one of COMMITTED and ROLLED_BACK can be there. Dates are UTC,
---   since markers are written in the sessions of producers. The message is kept until it was found in its topic.
+-- Purpose: the markers of RocketMQ transactional messages. Each row records whether a local transaction committed.
+-- Why: the primary key compares exactly, and allows either COMMITTED or ROLLED_BACK per transaction, never both. Timestamps are
+--   UTC because producers' sessions write them. The message is kept until it is found in its topic.
 CREATE TABLE IF NOT EXISTS `consign_transaction` (
     `transaction_key` VARCHAR(255) NOT NULL,
     `state` VARCHAR(16) NOT NULL,

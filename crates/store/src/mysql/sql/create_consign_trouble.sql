@@ -1,5 +1,5 @@
--- Purpose: work that fails whoever's it is, as all processes know it: what pauses, and where they wait for a success.
--- Why: dates are in UTC, since the sessions of different processes may be in different time zones.
+-- Purpose: systemic failures (those that affect a whole route or consumer), shared so that all processes pause together.
+-- Why: timestamps are UTC, because processes may use different session time zones.
 CREATE TABLE IF NOT EXISTS `consign_trouble` (
     `owner` VARCHAR(160) NOT NULL,
     `scope` VARCHAR(512) NOT NULL,

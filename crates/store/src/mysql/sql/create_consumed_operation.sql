@@ -1,6 +1,6 @@
--- Purpose: the markers of applied operations, compared by fingerprint. Comparison columns are the user's own: add
---   them before the first consumer runs, for instance `user_id` BIGINT and `amount` INT.
--- Why: keys compare byte by byte and without padding, see create_outbox_event.sql.
+-- Purpose: the consumers' deduplication records (markers), whose content is compared by fingerprint. To compare by columns
+--   instead, add your own before the first consumer runs, for example `user_id` BIGINT and `amount` INT.
+-- Why: keys use a binary NO PAD collation; see create_outbox_event.sql.
 CREATE TABLE `consumed_operation` (
     `consumer_name` VARCHAR(64) NOT NULL,
     `business_key` VARCHAR(128) NOT NULL,

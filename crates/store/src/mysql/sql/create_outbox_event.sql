@@ -1,16 +1,15 @@
--- Purpose: the outbox with every optional column.
--- Why: keys compare byte by byte and without padding, so that Order:42, order:42 and 'order:42 ' stay three keys;
---   the collation of that kind is called differently by MySQL and MariaDB. Microseconds in every date: without them
---   a short delay would be rounded to now or to the next second.
---   `sequence` is the order within an aggregate; it is assigned at INSERT, not at COMMIT. `idx_aggregate` is for ordered
---   claims alone: every change of status moves a row in it, at a place of its own, which more than doubles what a claim of any
---   kind costs (docs/operations/performance.md). It has the type last: the servers read an index in order only when what comes before is compared by a plain equality, and the type may be NULL.
---   The four last columns are consign's own and never mapped. They are invisible, so that an INSERT without a
---   column list and a copy by SELECT * see the table that they were written for. `consign_delay` is explained in
---   settle_retry.sql. The other three only save work, so a server without invisible columns does not get them. Two of them
---   record a success (settle_sent.sql).
---   `consign_room` keeps room for what relays add to a row, and their first write empties it. InnoDB fills a page to 15/16, so
---   short rows that grow split every page: that doubled the table, and cost a quarter of the UPDATE.
+-- Purpose: the outbox table, with every optional column.
+-- Why: the binary NO PAD collation (named differently in MySQL and MariaDB) keeps Order:42, order:42 and 'order:42 ' distinct.
+--   Timestamps have microseconds, so that short delays are not rounded. `sequence` orders the events of an aggregate, and is
+--   assigned at INSERT, not at COMMIT.
+--   Only ordered mode has `idx_aggregate`, because maintaining it more than doubles the cost of a claim
+--   (docs/operations/performance.md). The nullable type comes last, since an ordered index read needs plain equality on the
+--   preceding columns.
+--   The last four columns are internal and never mapped. They are invisible, so that SELECT * and an INSERT without a column
+--   list keep working. See settle_retry.sql for `consign_delay`. The other three are optimisations, omitted on servers without
+--   invisible columns. Two record a successful attempt (settle_sent.sql). `consign_room` is padding that a relay's first update
+--   frees: InnoDB fills pages to 15/16, so growing rows would split every page, which doubled the table's size and took a
+--   quarter of the UPDATE's time.
 CREATE TABLE `outbox_event` (
     `event_id` VARCHAR(64) NOT NULL,
     `sequence` BIGINT NOT NULL AUTO_INCREMENT,

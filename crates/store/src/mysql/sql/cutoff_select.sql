@@ -1,4 +1,4 @@
--- Purpose: the purge cut-off of a consumer, as cutoff_record.sql wrote it.
+-- Purpose: returns a consumer's purge cut-off; see cutoff_record.sql.
 -- Locks: none.
 -- Index: primary key.
 SELECT `version` AS cutoff_micros

@@ -1,4 +1,4 @@
--- Purpose: dead deliveries nobody has dealt with.
+-- Purpose: counts unresolved dead letters.
 -- Locks: none.
 SELECT COUNT(*)
 FROM `consign_dead_delivery`

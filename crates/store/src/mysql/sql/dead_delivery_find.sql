@@ -1,4 +1,4 @@
--- Purpose: whether a consumer gave a message up, why, and what was decided about it.
+-- Purpose: returns the reason and resolution of a consumer's dead letters with the listed content digests.
 -- Locks: none.
 -- Index: primary key.
 SELECT `content_digest` AS content_digest,

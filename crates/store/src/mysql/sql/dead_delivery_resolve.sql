@@ -1,7 +1,7 @@
--- Purpose: notes what somebody did about a dead delivery.
--- Locks: the row, which is locked already.
+-- Purpose: records an operator's resolution of a dead letter.
+-- Locks: the row, which is already locked.
 -- Index: `idx_id`.
--- Guards: `resolved_at`: what was done before stands, until the same delivery dies again.
+-- Guards: `resolved_at`, so that an earlier resolution is not overwritten.
 UPDATE `consign_dead_delivery`
 SET `resolved_at` = NOW(6),
     `resolution` = ?

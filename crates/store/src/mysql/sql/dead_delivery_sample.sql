@@ -1,4 +1,4 @@
--- Purpose: the oldest unresolved dead deliveries that have one reason.
+-- Purpose: returns the oldest unresolved dead letters with a given reason.
 -- Locks: none.
 -- Index: `idx_id`, in order.
 SELECT `consumer_name` AS consumer_name,

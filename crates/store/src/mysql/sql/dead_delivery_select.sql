@@ -1,6 +1,6 @@
--- Purpose: dead deliveries for people, the oldest first: one of them, or those that a filter lets through.
--- Locks: none; the row when it is about to be resolved.
--- Index: `idx_id`, in order; the table is consign's own, so the index is there to be named.
+-- Purpose: lists dead letters for operators, oldest first, by id or by filter.
+-- Locks: none, or the row with `locked`, before it is resolved.
+-- Index: `idx_id`, in order. consign owns the table, so FORCE INDEX is safe.
 SELECT `id` AS id,
     `consumer_name` AS consumer_name,
     `business_key` AS business_key,

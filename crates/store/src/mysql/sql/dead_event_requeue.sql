@@ -1,7 +1,7 @@
--- Purpose: gives dead events another life: due now, with all their attempts.
+-- Purpose: requeues DEAD events: sets them to NEW, due now, with the attempt count reset.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status`: only a dead event comes back; the caller compares the affected rows with the ids.
+-- Guards: `status` = 'DEAD'. The caller checks the number of affected rows.
 UPDATE `outbox_event`
 SET `status` = 'NEW',
     `attempts` = 0,

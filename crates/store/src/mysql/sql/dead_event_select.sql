@@ -1,9 +1,8 @@
--- Purpose: events for people, the oldest first: one of them, whatever its status, or the dead ones that a filter lets
---   through.
+-- Purpose: lists DEAD events for operators, oldest first, by filter. With `by_id`, returns one event of any status.
 -- Locks: none.
--- Index: `idx_pending`, its DEAD part, in order; for one event the primary key. See claim_select.sql about the hint.
--- Why: payloads are read beside the query: where the server sorts all the same, for lack of the index, it would carry
---   them through the sort and fail on the first large one (error 1038). LEFT counts characters in JSON and text.
+-- Index: the DEAD range of `idx_pending`, in order, or the primary key for one event. See claim_select.sql about the hint.
+-- Why: a subquery reads the payloads: without the index, sorting rows with large payloads fails (error 1038). LEFT counts
+--   characters in JSON and text columns.
 SELECT /*+ INDEX(listed `idx_pending`) */ -- ? !by_id
 -- ? by_id: SELECT
     listed.`event_id` AS event_id,

@@ -1,5 +1,5 @@
--- Purpose: deletes what the run before found, in the transaction that records the next one.
--- Locks: those rows.
+-- Purpose: deletes a check's previous discrepancies, in the transaction that records the new run.
+-- Locks: the deleted rows.
 -- Index: primary key.
 DELETE FROM `consign_discrepancy`
 WHERE `check_name` = ?;

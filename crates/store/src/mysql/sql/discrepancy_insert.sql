@@ -1,5 +1,5 @@
--- Purpose: records discrepancies; one that was known keeps its date.
--- Locks: their rows.
+-- Purpose: records discrepancies. Those already known keep their `first_seen_at`.
+-- Locks: the affected rows.
 INSERT INTO `consign_discrepancy` (`check_name`, `line`, `kind`, `business_key`, `event_id`, `place`, `detail`, `first_seen_at`)
 VALUES
 -- @row

@@ -1,4 +1,4 @@
--- Purpose: the discrepancies of a check from a line on.
+-- Purpose: returns a page of a check's discrepancies, starting at a line number.
 -- Locks: none.
 -- Index: primary key, in order.
 SELECT `kind` AS kind,

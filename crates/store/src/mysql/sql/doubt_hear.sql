@@ -1,7 +1,7 @@
--- Purpose: keeps an answer that came too late for its settle, for whoever holds the event next.
--- Locks: its row.
+-- Purpose: stores a late HTTP response for the relay that claims the event next.
+-- Locks: the row.
 -- Index: primary key.
--- Guards: a confirmation stays, and the answer belongs to the request that is in doubt.
+-- Guards: a confirmation is never overwritten, and the response must belong to the in-doubt request.
 UPDATE `consign_effect_doubt`
 SET `outcome` = ?, `learnt_by` = ?, `status` = ?, `reference` = ?, `request_id` = ?, `body` = ?, `body_cut` = ?, `follow_up` = ?
 WHERE `event_id` = ? AND `outbox` = ?

@@ -1,7 +1,7 @@
--- Purpose: nothing more leaves of a copy; with `cleared` it was the only one, and certainly had no effect.
--- Locks: its row.
+-- Purpose: records that an attempt has stopped sending. With `cleared`, it was the only attempt and had no effect.
+-- Locks: the row.
 -- Index: primary key.
--- Guards: the token: no other copy has left since.
+-- Guards: the token, so that nothing changes if another attempt has started since.
 UPDATE `consign_effect_doubt`
 SET `quiet_since` = LEAST(`quiet_since`, UTC_TIMESTAMP(6))
 -- ? cleared: , `doubtful_since` = NULL

@@ -1,6 +1,6 @@
--- Purpose: how many effects at a destination have been in doubt for a while, and how many were done twice.
+-- Purpose: counts a destination's HTTP calls that have been in doubt for a given time, and those executed twice.
 -- Locks: none.
--- Index: `idx_outbox` of the results. The doubts are few.
+-- Index: `idx_outbox` for the results. The in-doubt table is small.
 SELECT (
     SELECT COUNT(*) FROM `consign_effect_doubt`
     WHERE `doubtful_since` <= UTC_TIMESTAMP(6) - INTERVAL ? MICROSECOND

@@ -1,4 +1,4 @@
--- Purpose: deletes the results of the events named, or their doubts.
+-- Purpose: deletes the HTTP call results, or the in-doubt records, of the listed events.
 -- Locks: the rows, by primary key ascending.
 -- Index: primary key.
 DELETE FROM `consign_effect_result` -- ? !doubt

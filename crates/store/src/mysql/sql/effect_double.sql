@@ -1,7 +1,7 @@
--- Purpose: a provider has named an effect: when it is known under another name, the provider did it twice.
--- Locks: its row.
+-- Purpose: flags an HTTP call as executed twice if the provider returns a reference that differs from the recorded one.
+-- Locks: the row.
 -- Index: primary key.
--- Guards: a second reference that people have dealt with is no news.
+-- Guards: a second reference that is already recorded is not flagged again, so an operator's resolution stays.
 UPDATE `consign_effect_result` SET `doubled` = TRUE, -- ? !doubt
 -- ? doubt: UPDATE `consign_effect_doubt` SET
     `second_reference` = ?

@@ -1,8 +1,7 @@
--- Purpose: puts events aside for good.
+-- Purpose: discards events, so that they are never published.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status`: an event on its way or sent is not touched; the caller compares the affected
---   rows with the ids.
+-- Guards: only NEW and DEAD events change. The caller checks the number of affected rows.
 UPDATE `outbox_event`
 SET `status` = 'DISCARDED',
     `lease_token` = NULL,

@@ -1,7 +1,7 @@
--- Purpose: a page of the events of one status, for people.
+-- Purpose: returns a page of the events with one status, for operators.
 -- Locks: none.
--- Index: `idx_pending`, from the end of the page before. See claim_select.sql about the hint.
--- Why: a page ends with a date and an id, since many events may share the date.
+-- Index: `idx_pending`, from the end of the previous page. See claim_select.sql about the hint.
+-- Why: the cursor is a timestamp and an id, because many events may share a timestamp.
 SELECT /*+ INDEX(listed `idx_pending`) */ listed.`event_id` AS event_id,
     CAST(listed.`event_type` AS CHAR) AS event_type,
     CAST(listed.`aggregate_id` AS CHAR) AS aggregate_id,

@@ -1,4 +1,4 @@
--- Purpose: the payload of the event that was applied, for the record of a conflict with it; no more than is kept.
+-- Purpose: returns the payload of an already applied event, truncated, to store with a conflict.
 -- Locks: none.
 -- Index: primary key.
 SELECT LEFT(`payload`, ?) AS payload,

@@ -1,9 +1,9 @@
--- Purpose: sent events back to NEW, due now, with all their attempts: a relay publishes them again under the same ids.
+-- Purpose: sets SENT events back to NEW, due now and with attempts reset, so that they are published with the same ids.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status`: only a sent event is published again; the caller compares the affected rows with the ids.
--- Why: `sent_at` stays: it tells when the event was sent first until the repeat is sent. What else the row knew of that has `moved` to
---   the log (attempt_move.sql).
+-- Guards: `status` = 'SENT'. The caller checks the number of affected rows.
+-- Why: `sent_at` keeps the first send time until the replay is sent. With `moved`, the other details of the first send were
+--   copied to the attempt log (attempt_move.sql).
 UPDATE `outbox_event`
 SET `status` = 'NEW',
     `attempts` = 0,

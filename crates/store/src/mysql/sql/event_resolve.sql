@@ -1,7 +1,7 @@
--- Purpose: people found out that the effect of a dead event was done.
--- Locks: its row, then its `idx_pending` entry.
+-- Purpose: marks a DEAD event as SENT, after an operator confirmed that its HTTP call succeeded.
+-- Locks: the row, then its `idx_pending` entry.
 -- Index: primary key.
--- Guards: `status`: only a dead event is resolved.
+-- Guards: `status` = 'DEAD'.
 UPDATE `outbox_event`
 SET `status` = 'SENT'
 -- ? sent_at: , `sent_at` = NOW(6)

@@ -1,9 +1,9 @@
--- Purpose: the newest events of an aggregate, or under a business key. Each row tells how many rows were looked at, and the date
---   of the oldest of them; where no event was found, a row without one does.
+-- Purpose: finds the newest events of an aggregate or business key. Every result row also reports how many rows were scanned
+--   and the oldest timestamp among them; if nothing matches, one row reports only that.
 -- Locks: none.
--- Index: one that begins with the column sought, where there is one; else the newest rows of a status, by `idx_pending`.
--- Why: a limit on what is looked at, since no index may lead there. MariaDB reads all rows again for each row of a window, so
---   there is none. See claim_select.sql about the hint.
+-- Index: an index that starts with the searched column, if any; otherwise the newest rows of a status in `idx_pending`.
+-- Why: the scan is limited because the column may have no index. Window functions are avoided because MariaDB rereads all rows
+--   for each row. See claim_select.sql about the hint.
 WITH looked_at AS (
     SELECT /*+ INDEX(listed `idx_pending`) */ -- ? !indexed
 -- ? indexed: SELECT

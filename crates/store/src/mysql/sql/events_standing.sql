@@ -1,7 +1,7 @@
--- Purpose: which of the events named are still where a decision about them found them; with `unlocked` which are there at all.
--- Locks: rows by primary key ascending, held until the decision is carried out.
+-- Purpose: locks the listed events that still have the expected status. With `unlocked`, only checks which exist.
+-- Locks: rows by primary key ascending, held until the operator's action commits.
 -- Index: primary key.
--- Guards: `status`: what a relay took meanwhile is not decided about.
+-- Guards: `status`, so that an event that a relay has claimed in the meantime is skipped.
 SELECT `event_id` AS event_id
 FROM `outbox_event`
 WHERE `event_id` IN (?)

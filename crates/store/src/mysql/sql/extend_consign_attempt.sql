@@ -1,5 +1,5 @@
--- Purpose: adds what an attempt log of an earlier version lacks.
--- Locks: the table's metadata; columns are added in place where the server can.
+-- Purpose: adds the columns that an attempt log from an earlier release lacks.
+-- Locks: a metadata lock on the table. Columns are added in place if the server supports that.
 ALTER TABLE `consign_attempt` ALGORITHM = DEFAULT
 -- ? !started_at: , ADD COLUMN `started_at` DATETIME(6) NULL
 ;

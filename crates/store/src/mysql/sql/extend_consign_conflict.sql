@@ -1,5 +1,5 @@
--- Purpose: adds what an earlier version's conflicts lack, in one step.
--- Locks: the table's metadata, and its writers while the rows are numbered.
+-- Purpose: adds the columns that a conflict table from an earlier release lacks, in one statement.
+-- Locks: a metadata lock on the table. Writers are blocked while the rows are numbered.
 ALTER TABLE `consign_conflict` ALGORITHM = DEFAULT
 -- ? !id: , ADD COLUMN `id` BIGINT NOT NULL AUTO_INCREMENT FIRST, ADD UNIQUE KEY `idx_id` (`id`)
 -- ? !message_id: , ADD COLUMN `message_id` VARCHAR(255) NULL

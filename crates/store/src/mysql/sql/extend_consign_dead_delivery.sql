@@ -1,5 +1,5 @@
--- Purpose: adds what an earlier version's dead deliveries lack, in one step, and makes room for whole messages.
--- Locks: the table's metadata, and its writers while the rows are copied.
+-- Purpose: upgrades a dead letter table from an earlier release: adds missing columns and widens those for the message.
+-- Locks: a metadata lock on the table. Writers are blocked while the rows are copied.
 ALTER TABLE `consign_dead_delivery` ALGORITHM = DEFAULT
 -- ? !id: , ADD COLUMN `id` BIGINT NOT NULL AUTO_INCREMENT FIRST, ADD UNIQUE KEY `idx_id` (`id`)
 -- ? !attempts: , ADD COLUMN `attempts` INT NULL

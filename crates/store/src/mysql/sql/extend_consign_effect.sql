@@ -1,5 +1,5 @@
--- Purpose: keys an effect table by event id and outbox, and adds the digest of the request. It runs for both tables.
--- Locks: the table's metadata, briefly. The server rebuilds the table while relays keep reading and writing it.
+-- Purpose: upgrades either HTTP call table: makes (event_id, outbox) the primary key and adds the request digest.
+-- Locks: a brief metadata lock. Relays can read and write while the server rebuilds the table.
 ALTER TABLE `consign_effect_result` ALGORITHM = DEFAULT
 -- ? !digest: , LOCK = NONE, ADD COLUMN `digest` VARCHAR(64) NULL, DROP PRIMARY KEY, ADD PRIMARY KEY (`event_id`, `outbox`)
 ;

@@ -1,5 +1,5 @@
--- Purpose: adds the optional columns a marker table lacks, in one step, all nullable and invisible.
--- Locks: the table's metadata; columns are added in place where the server can.
+-- Purpose: adds the missing optional columns to a marker table in one statement, all nullable and invisible.
+-- Locks: a metadata lock on the table. Columns are added in place if the server supports that.
 ALTER TABLE `consumed_operation` ALGORITHM = DEFAULT
 -- ? !fingerprint: , ADD COLUMN `fingerprint` CHAR(64) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */
 -- ? !applied_at: , ADD COLUMN `applied_at` DATETIME(6) NULL /*M! INVISIBLE */ /*!80023 INVISIBLE */

@@ -1,13 +1,13 @@
--- Purpose: adds the columns an outbox lacks, and then its indexes. The columns are nullable and invisible, so that existing
---   producers keep working, even with an INSERT that has no column list.
--- Locks: the table's metadata, briefly. `schema/steps.rs` replaces ALGORITHM = DEFAULT with the online form of each statement.
---   Columns and indexes are separate statements, because one statement with both rebuilds the table.
--- Why: `sequence` is not among them: rows that exist would be numbered by primary key, which is no order. Rows that exist get
---   no status, since nothing tells whether they were published; later ones are NEW. An index of other columns gives up its
---   name, by which claims call theirs.
---   With `untyped`, `idx_aggregate` would be too long with its last column, which only saves reads.
---   With `visible` the contract's columns are not hidden. In an INSERT … VALUES without a column list, MySQL (seen with 9.7) gives an
---   invisible column NULL instead of its default CURRENT_TIMESTAMP. Such an event would never be due, so the INSERT had better fail.
+-- Purpose: adds the missing columns, and then the missing indexes, to an outbox table. The columns are nullable and invisible,
+--   so that existing producers keep working, even with an INSERT that has no column list.
+-- Locks: a brief metadata lock. `schema/steps.rs` replaces ALGORITHM = DEFAULT with the online form. Columns and indexes are
+--   separate statements, because one statement with both rebuilds the table.
+-- Why: `sequence` is not added, because existing rows would be numbered by primary key rather than by age. Existing rows get no
+--   status, since it is unknown whether they were published; new rows default to NEW. An unrelated index that has one of
+--   consign's index names loses that name, because claims refer to indexes by name. `untyped` omits the optional last column of
+--   `idx_aggregate` where the key would be too long.
+--   With `visible`, the required columns are not hidden: for an INSERT without a column list, MySQL (seen with 9.7) sets an
+--   invisible column to NULL instead of CURRENT_TIMESTAMP. That event would never be due, so an error is safer.
 ALTER TABLE `outbox_event` ALGORITHM = DEFAULT
 -- ? !aggregate_id: , ADD COLUMN `aggregate_id` VARCHAR(128) NULL
 -- ? !aggregate_id !visible:     /*M! INVISIBLE */ /*!80023 INVISIBLE */

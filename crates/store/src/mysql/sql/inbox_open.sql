@@ -1,6 +1,6 @@
--- Purpose: deliveries that are not done with, by consumer and kind.
+-- Purpose: counts unresolved dead letters, conflicts and parked messages per consumer.
 -- Locks: none.
--- Why: resolved records stay and are read, too, so whoever asks often must see how long it takes.
+-- Why: resolved rows are scanned too, so a caller that polls must watch how long this takes.
 SELECT `consumer_name` AS consumer_name,
     'dead' AS kind,
     COUNT(*) AS deliveries

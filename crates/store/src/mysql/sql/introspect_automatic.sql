@@ -1,4 +1,4 @@
--- Purpose: the columns of one table whose values the server sets: by ON UPDATE, or as generated columns.
+-- Purpose: lists the columns of a table that the server sets itself: ON UPDATE and generated columns.
 -- Locks: none.
 SELECT CAST(LOWER(COLUMN_NAME) AS CHAR) AS name,
     CAST(LOWER(EXTRA) AS CHAR) AS extra,

@@ -1,4 +1,4 @@
--- Purpose: the columns of one table, as the server has them.
+-- Purpose: lists the columns of a table.
 -- Locks: none.
 SELECT CAST(COLUMN_NAME AS CHAR),
     CAST(DATA_TYPE AS CHAR),

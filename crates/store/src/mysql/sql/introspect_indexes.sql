@@ -1,6 +1,6 @@
--- Purpose: the indexes of one table, their columns in order, and how many characters of each they cover; 0 is all of them.
+-- Purpose: lists the indexes of a table, with their columns and prefix lengths (0 means the whole column).
 -- Locks: none.
--- Why: an expression has no column's name; without a place of its own the index would seem to be on the other columns alone.
+-- Why: an expression has no column name, so it gets an empty entry; otherwise the index would appear to lack it.
 SELECT CAST(INDEX_NAME AS CHAR),
     CAST(GROUP_CONCAT(COALESCE(COLUMN_NAME, '') ORDER BY SEQ_IN_INDEX SEPARATOR ',') AS CHAR),
     CAST(MAX(NON_UNIQUE) AS CHAR),

@@ -1,4 +1,4 @@
--- Purpose: which kinds of columns the server can add.
+-- Purpose: detects MariaDB, and support for instant ADD COLUMN and invisible columns.
 -- Locks: none.
 -- Why: a server runs an executable comment only from the version that the comment names.
 SELECT 0 /*M! + 1 */ AS mariadb,

@@ -1,4 +1,4 @@
--- Purpose: whether a table exists, how it is stored, and the server's own spelling of its name.
+-- Purpose: returns a table's engine, row format and exact name, or no row if the table does not exist.
 -- Locks: none.
 SELECT CAST(ENGINE AS CHAR) AS engine,
     CAST(ROW_FORMAT AS CHAR) AS row_format,

@@ -1,4 +1,4 @@
--- Purpose: how many triggers a table has, as far as the user may see them.
+-- Purpose: counts the triggers on a table that this account can see.
 -- Locks: none.
 SELECT CAST(COUNT(*) AS CHAR)
 FROM information_schema.TRIGGERS

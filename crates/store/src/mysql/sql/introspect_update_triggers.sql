@@ -1,4 +1,4 @@
--- Purpose: the UPDATE triggers of one table. The server shows them only to an account with the TRIGGER privilege.
+-- Purpose: lists a table's UPDATE triggers. They are visible only to accounts with the TRIGGER privilege.
 -- Locks: none.
 SELECT CAST(TRIGGER_NAME AS CHAR) AS name,
     CAST(COALESCE(ACTION_STATEMENT, '') AS CHAR) AS body

@@ -1,4 +1,4 @@
--- Purpose: how many operations were applied, for as long as markers are kept.
+-- Purpose: counts the deduplication records (markers).
 -- Locks: none.
 -- Index: primary key.
 SELECT COUNT(*)

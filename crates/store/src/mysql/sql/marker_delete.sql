@@ -1,4 +1,4 @@
--- Purpose: takes a marker away, so that the operation which conflicted with it can be applied instead.
+-- Purpose: deletes a marker, so that a message that conflicted with it can be applied instead.
 -- Locks: the row.
 -- Index: primary key.
 DELETE FROM `consumed_operation`

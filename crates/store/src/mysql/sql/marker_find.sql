@@ -1,4 +1,4 @@
--- Purpose: which event a consumer applied under a key, and when.
+-- Purpose: returns which event a consumer applied for a business key, and when.
 -- Locks: none.
 -- Index: primary key.
 SELECT `consumer_name` AS consumer_name

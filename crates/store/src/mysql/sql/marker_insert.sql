@@ -1,6 +1,6 @@
--- Purpose: takes the keys of operations, before any business write. The unique key decides who applies each.
--- Locks: the new rows, in the order given; a taken key waits for its holder to end.
--- Guards: a plain INSERT: IGNORE or ON DUPLICATE KEY would hide which it was.
+-- Purpose: inserts the deduplication records before any business write. The unique key lets only one transaction win.
+-- Locks: the new rows, in the given order. Waits if an open transaction has inserted the same key.
+-- Guards: a plain INSERT, because IGNORE or ON DUPLICATE KEY would hide whether a key was new.
 INSERT INTO `consumed_operation` (
     `consumer_name`,
     `business_key`

@@ -1,8 +1,8 @@
--- Purpose: the next markers in the order of their key, and whether each is old enough to go.
+-- Purpose: returns the next markers in key order, and whether each is old enough to purge.
 -- Locks: none.
 -- Index: primary key, in order.
--- Guards: a date without a year is none; servers without strict mode put it where a value did not fit.
--- Why: both servers find a place in an index by these two comparisons, and not by one of two columns at once.
+-- Guards: a zero date never counts as old. Servers without strict mode store one for an invalid value.
+-- Why: MySQL and MariaDB both seek the index with these two comparisons, but not with a row-value comparison.
 SELECT `consumer_name` AS consumer_name,
     `business_key` AS business_key,
     DATE_FORMAT(`applied_at`, '%Y-%m-%d %H:%i:%s.%f') AS applied_at,

@@ -1,7 +1,7 @@
 -- Purpose: deletes the old markers of one page.
--- Locks: the rows named, by primary key ascending. Markers of operations under way are not among them, so nobody waits.
+-- Locks: the listed rows, by primary key ascending. Uncommitted markers are never listed, so no consumer waits.
 -- Index: primary key.
--- Guards: the same as marker_page.sql: a marker that was written again meanwhile is not old any more.
+-- Guards: the age check of marker_page.sql, so that a marker that was rewritten in the meantime is kept.
 DELETE FROM `consumed_operation`
 WHERE `consumer_name` = ?
     AND `business_key` IN (?)

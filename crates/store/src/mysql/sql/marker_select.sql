@@ -1,7 +1,7 @@
--- Purpose: the committed markers of a consumer's keys, their comparison columns as exact text.
--- Locks: none, or the rows shared: then the newest are read, whatever the isolation level.
+-- Purpose: returns a consumer's committed markers for the listed keys, with their comparison columns as exact text.
+-- Locks: none. With `locked`, shared row locks, which read the latest version at any isolation level.
 -- Index: primary key.
--- Guards: the stored names come back too, so that a collation which takes two keys for one is noticed.
+-- Guards: the stored names are returned too, to detect a collation that treats two keys as equal.
 SELECT CAST(`consumer_name` AS CHAR) AS consumer_name,
     CAST(`business_key` AS CHAR) AS business_key
 -- ? event_id: , CAST(`event_id` AS CHAR) AS event_id

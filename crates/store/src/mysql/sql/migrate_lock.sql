@@ -1,5 +1,5 @@
--- Purpose: one migration at a time per database; the name is short enough for any database's name.
--- Locks: a named lock of the session, until it is released or the connection ends.
--- Why: Percona XtraDB Cluster and MariaDB's Galera before 10.5 refuse named locks. The migration goes on without: of two at
---   once the slower one fails at what exists by then, and finds less to do when it is run again.
+-- Purpose: allows one migration at a time per database. The lock name is hashed to fit the length limit.
+-- Locks: a named lock, held until it is released or the connection ends.
+-- Why: Percona XtraDB Cluster, and MariaDB Galera before 10.5, reject named locks. The migration then runs unlocked: of two
+--   concurrent runs, the slower fails on an object that already exists, and can be run again.
 SELECT CAST(GET_LOCK(CONCAT('consign-migrate-', LEFT(SHA2(DATABASE(), 256), 32)), 30) AS CHAR);

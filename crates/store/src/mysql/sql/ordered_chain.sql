@@ -1,8 +1,8 @@
--- Purpose: the earliest NEW rows of a few aggregates, each named by its head, in order, with what holds them up.
--- Locks: none; what is taken is locked afterwards, by ordered_lock.sql.
+-- Purpose: returns the earliest NEW events of a few aggregates in order, and whether a SENDING or DEAD event blocks them. Each
+--   aggregate is identified by its first event (the head).
+-- Locks: none; ordered_lock.sql locks the chosen rows afterwards.
 -- Index: the primary key for the head, then `idx_aggregate` up to LIMIT.
--- Guards: NEW, SENDING and DEAD rows of an aggregate are read in one statement, so that a row that becomes SENDING and
---   NEW again is never missed in between.
+-- Guards: one statement reads all statuses, so that a row that goes from NEW to SENDING and back is never missed.
 -- @row UNION ALL
 (SELECT follower.`event_id` AS event_id,
     head.`event_id` AS head,

@@ -1,10 +1,9 @@
--- Purpose: what ordered_chain.sql tells, for many aggregates by one plan, each up to the same number of rows.
--- Locks: none; what is taken is locked afterwards, by ordered_lock.sql.
+-- Purpose: like ordered_chain.sql, but for many aggregates in one query plan, with the same row limit for each.
+-- Locks: none; ordered_lock.sql locks the chosen rows afterwards.
 -- Index: the primary key for the heads, `idx_aggregate` up to LIMIT for each, the primary key for the rows.
--- Guards: as ordered_chain.sql: one statement.
--- Why: each part of a UNION is planned by itself at every execution, which took most of an ordered claim's time: for 128
---   chains of five rows 110 ms instead of 13 ms. What is materialised for each head holds ids only. For MySQL 8.0.14 and
---   later: MariaDB has no LATERAL.
+-- Guards: one statement, as in ordered_chain.sql.
+-- Why: each branch of a UNION is planned on every execution: 128 chains of five rows took 110 ms instead of 13 ms. Only ids are
+--   materialised per head. Requires MySQL 8.0.14 or later; MariaDB has no LATERAL.
 SELECT follower.`event_id` AS event_id,
     chain.head AS head,
     EXISTS (SELECT 1 FROM `outbox_event` AS sending FORCE INDEX (`idx_aggregate`)

@@ -1,5 +1,5 @@
--- Purpose: locks those rows that an ordered claim moves out of the way and that nobody else has.
--- Locks: rows by primary key ascending; none is waited for, so two claims never wait for each other in a circle.
+-- Purpose: locks the rows that ordered_defer.sql will postpone, skipping any that are already locked.
+-- Locks: rows by primary key ascending. It never waits, so two claims cannot deadlock.
 -- Index: primary key.
 -- Guards: `status` = 'NEW'.
 SELECT `event_id` AS event_id

@@ -1,8 +1,8 @@
--- Purpose: locks the rows that an ordered claim has chosen, and reads them in full, as they are once they are marked.
--- Locks: rows by primary key ascending, in the order of the list's range scan; none is waited for.
+-- Purpose: locks the rows that an ordered claim chose, and returns them with the values that they will have once claimed.
+-- Locks: rows by primary key ascending, without waiting.
 -- Index: primary key.
--- Guards: `status` = 'NEW' and SKIP LOCKED: what another claimer or an operator has is left out, and with it the rest of
---   its chain. Ages and dates are computed here, in the session's time zone; the process never interprets a date.
+-- Guards: `status` = 'NEW' and SKIP LOCKED. If a row is skipped, the caller also drops the later events of its aggregate. The
+--   database computes ages and timestamps in the session's time zone; the relay never interprets a date.
 SELECT `event_id` AS event_id,
     CAST(`aggregate_id` AS CHAR) AS aggregate_id,
     `event_type` AS event_type,

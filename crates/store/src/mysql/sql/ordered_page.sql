@@ -1,10 +1,10 @@
--- Purpose: the due rows of an ordered claim, the longest waiting first, each with what holds its aggregate up.
--- Locks: none; what is taken is locked afterwards, by ordered_lock.sql.
--- Index: `idx_pending` for the rows, then a few entries of `idx_aggregate` for each: its first entry of a status is the
---   earliest row. Sorting by aggregate_id too, which is the same for all of them, lets MySQL and MariaDB both read the
---   index in order. The hints keep either from reading all SENDING or DEAD rows for each row instead.
--- Guards: one statement, so that one moment is looked at. Rows without an aggregate are their own heads. DEAD rows are
---   looked for only when there are any.
+-- Purpose: returns due events for an ordered claim, oldest first, each with its aggregate's first event and any blocker.
+-- Locks: none; ordered_lock.sql locks the chosen rows afterwards.
+-- Index: `idx_pending`, then a few `idx_aggregate` entries per row, where the first entry of a status is the earliest. The
+--   redundant sort by aggregate_id makes both MySQL and MariaDB read that index in order. The hints prevent a scan of all
+--   SENDING or DEAD rows per row.
+-- Guards: one statement, for one consistent snapshot. An event without an aggregate is its own first event. DEAD rows are
+--   searched only if any exist.
 SELECT due.`event_id` AS event_id,
     COALESCE((SELECT earliest.`event_id` FROM `outbox_event` AS earliest FORCE INDEX (`idx_aggregate`)
         WHERE earliest.`aggregate_id` = due.`aggregate_id`

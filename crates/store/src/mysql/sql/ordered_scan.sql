@@ -1,8 +1,8 @@
--- Purpose: what ordered_page.sql and, with the word chain, ordered_chain.sql tell, for a table without their index.
--- Locks: none; what is taken is locked afterwards, by ordered_lock.sql.
--- Index: `idx_pending`, all its unfinished rows at each claim. `doctor` says so.
--- Guards: one statement, so that one moment is looked at. Payloads are not carried through the sorts. Rows without
---   an aggregate are their own heads.
+-- Purpose: replaces ordered_page.sql (and with `chain`, ordered_chain.sql) on a table without `idx_aggregate`.
+-- Locks: none; ordered_lock.sql locks the chosen rows afterwards.
+-- Index: `idx_pending`. Every claim reads all unfinished rows, which `doctor` reports.
+-- Guards: one statement, for one consistent snapshot. Payloads stay out of the sorts. An event without an aggregate is its own
+--   first event.
 SELECT waiting.`event_id` AS event_id,
     waiting.head AS head,
     waiting.held AS held,

@@ -1,10 +1,9 @@
--- Purpose: the first rows of a status with their last errors, for finding events that are stuck. With `later`: the rows that
---   become due next, which is where a failed event waits for its retry. With `recent`: the rows that became due last, which is
---   where it waits next while there is a backlog.
+-- Purpose: samples the first rows of a status with their last errors, to find stuck events. Failed events are found by `later`
+--   (the rows due next) and, during a backlog, by `recent` (the rows that became due last).
 -- Locks: none.
 -- Index: `idx_pending`, at most LIMIT entries for each status. See claim_select.sql about the hint.
--- Why: one statement for all statuses, since two would miss a row that a relay claims between them. A requeued row keeps the
---   error that it was dead-lettered for, which no longer applies.
+-- Why: one statement covers all statuses, since two would miss a row that is claimed between them. A requeued row still has the
+--   error for which it was dead-lettered, which no longer applies.
 -- @row UNION ALL
 (SELECT /*+ INDEX(sampled `idx_pending`) */ sampled.`event_id` AS event_id,
     CAST(sampled.`event_type` AS CHAR) AS event_type,

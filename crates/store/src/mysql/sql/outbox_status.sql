@@ -1,7 +1,7 @@
--- Purpose: the rows of one status.
+-- Purpose: counts the rows with one status.
 -- Locks: none.
--- Index: `idx_pending`, the part of that status, without touching the rows.
--- Why: a statement for each status: where there are too many SENT rows to count in time, the others are counted.
+-- Index: that status's range of `idx_pending`, as a covering index.
+-- Why: one statement per status, so that the other counts succeed even if counting SENT rows times out.
 SELECT COUNT(*)
 FROM `outbox_event`
 WHERE `status` = ?;

@@ -1,7 +1,7 @@
--- Purpose: takes, renews or gives up the lease on an outbox, in one statement that commits by itself.
--- Locks: its row, for the statement.
+-- Purpose: acquires, renews or releases the leader's lease on an outbox (exclusive mode), in one autocommit statement.
+-- Locks: the row, for the statement.
 -- Index: primary key.
--- Guards: the token, and whether the lease lasts, are as the caller knows them.
+-- Guards: compare-and-set: the token, and whether the lease is live, must be what the caller last read.
 UPDATE `consign_partition`
 SET `lease_until` = NOW(6) + INTERVAL ? MICROSECOND, `relay` = ?, `token` = ?
 WHERE `outbox` = ? AND `partition_count` = 0 AND `partition_number` = 0

@@ -1,6 +1,6 @@
--- Purpose: the tokens of claims that last: an owner looks for relays that know nothing of its lease.
+-- Purpose: returns the tokens of live claims, so that the leader can detect relays that ignore its lease.
 -- Locks: none.
--- Index: `idx_pending`, its SENDING part.
+-- Index: the SENDING range of `idx_pending`.
 SELECT DISTINCT CAST(`lease_token` AS CHAR) AS token
 FROM `outbox_event`
 WHERE `status` = 'SENDING' AND `locked_until` > NOW(6);

@@ -1,9 +1,8 @@
--- Purpose: gives strays, deliveries that no consumer of some process takes, to the consumer that takes their type. They are
---   due at once.
--- Locks: the strays of these types, in the order of their time.
+-- Purpose: reassigns parked unhandled messages to a consumer that handles their event type, and makes them due.
+-- Locks: the unhandled messages of these types, in `due_at` order.
 -- Index: `idx_due`.
--- Guards: rows under a lease that runs are somebody else's. IGNORE leaves a stray of which a copy waits for the consumer
---   already: its turn comes when that one is gone.
+-- Guards: rows with a live lease are skipped. IGNORE skips a message that is already parked for this consumer; it is reassigned
+--   after that duplicate is gone.
 UPDATE IGNORE `consign_parked_delivery` FORCE INDEX (`idx_due`)
 SET `consumer_name` = ?,
     `due_at` = NOW(6)

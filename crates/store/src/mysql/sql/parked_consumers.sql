@@ -1,6 +1,6 @@
--- Purpose: the consumers that have parked messages.
+-- Purpose: lists the consumers that have parked messages.
 -- Locks: none.
--- Index: any that begins with `consumer_name`; the server skips from one name to the next.
+-- Index: any index that starts with `consumer_name`; the server skips from one name to the next.
 SELECT DISTINCT `consumer_name` AS consumer_name
 FROM `consign_parked_delivery`
 ORDER BY `consumer_name`

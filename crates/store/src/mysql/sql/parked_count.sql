@@ -1,4 +1,4 @@
--- Purpose: deliveries that wait.
+-- Purpose: counts parked messages.
 -- Locks: none.
 SELECT COUNT(*)
 FROM `consign_parked_delivery`;

@@ -1,8 +1,8 @@
--- Purpose: the parked deliveries that were just leased, in full, without the order: a sort would carry payloads.
--- Locks: none of its own.
--- Index: primary key, and `idx_gap` for the steps before.
--- Guards: the token, so that only rows of this very lease are read. A step is not overdue while one before it waits here for
---   its next try: that one is not missing.
+-- Purpose: reads the parked messages that were just leased. It does not sort, because the rows contain payloads.
+-- Locks: none.
+-- Index: primary key, and `idx_gap` for earlier versions.
+-- Guards: the token, so that only this lease's rows are read. A message is not `overdue` while an earlier version is parked for
+--   a retry, because that version is not missing.
 SELECT `id` AS id,
     `message_id` AS message_id,
     `message_type` AS message_type,

@@ -1,4 +1,4 @@
--- Purpose: whether a message waits in the database for its consumer, and why.
+-- Purpose: returns whether the listed messages are parked for a consumer, and why.
 -- Locks: none.
 -- Index: `idx_content`.
 SELECT `content_digest` AS content_digest,

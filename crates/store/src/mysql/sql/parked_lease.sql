@@ -1,7 +1,7 @@
--- Purpose: gives the parked deliveries just read to one holder.
--- Locks: rows by primary key; they are locked already.
+-- Purpose: leases the selected parked messages to one process.
+-- Locks: rows by primary key; they are already locked.
 -- Index: primary key.
--- Guards: the caller compares the affected rows with the ids.
+-- Guards: the caller checks the number of affected rows.
 UPDATE `consign_parked_delivery`
 SET `lease_token` = ?,
     `locked_until` = NOW(6) + INTERVAL ? MICROSECOND

@@ -1,8 +1,8 @@
--- Purpose: whether a parked delivery's time has come, and the gaps whose step has become the next one.
--- Locks: none, so that idle consumers disturb nobody.
+-- Purpose: polls for parked messages that are due, and for out-of-order (GAP) messages whose version is now next.
+-- Locks: none, so that idle consumers block nothing.
 -- Index: `idx_due`, in order; `idx_gap`, then the primary key of `consign_progress`.
--- Guards: rows under a lease that runs are somebody else's. A gap whose step was applied meanwhile comes out too: it is
---   stale, and finds that out in its own transaction.
+-- Guards: rows with a live lease are skipped. A GAP message whose own version was applied in the meantime is returned too; its
+--   transaction then finds it stale.
 (
     SELECT `id` AS id,
         FALSE AS next

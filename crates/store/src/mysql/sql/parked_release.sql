@@ -1,7 +1,7 @@
--- Purpose: makes deliveries due at once that wait though nothing speaks against them alone.
--- Locks: the consumer's rows whose time has not come, in the order of their time.
+-- Purpose: makes a consumer's HELD messages (failed, possibly for a systemic cause) due now.
+-- Locks: the consumer's rows that are not due yet, in `due_at` order.
 -- Index: `idx_due`.
--- Why: a limit, since hundreds of thousands may wait. The caller comes again.
+-- Why: there may be hundreds of thousands of rows, so the caller repeats this in limited batches.
 UPDATE `consign_parked_delivery` FORCE INDEX (`idx_due`)
 SET `due_at` = NOW(6)
 WHERE `consumer_name` = ?

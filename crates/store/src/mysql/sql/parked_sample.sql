@@ -1,4 +1,4 @@
--- Purpose: the parked messages of one consumer that are due first, with their last errors.
+-- Purpose: returns a consumer's parked messages that are due first, with their last errors.
 -- Locks: none.
 -- Index: `idx_due`, at most LIMIT entries.
 SELECT COALESCE(`message_id`, `business_key`) AS trace_id,

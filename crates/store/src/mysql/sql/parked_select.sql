@@ -1,8 +1,7 @@
--- Purpose: parked deliveries whose time has come, oldest first.
--- Locks: the index entries and rows read, in (due_at, id) order; READ COMMITTED releases those under a lease at once.
--- Index: `idx_due`, without a sort: a sort would lock every due row. The table is consign's own, so the index is there
---   to be named.
--- Guards: SKIP LOCKED, so that consumers never wait for each other. Rows under a lease that runs are somebody else's.
+-- Purpose: selects due parked messages for leasing, oldest first.
+-- Locks: the index entries and rows read, in (due_at, id) order. READ COMMITTED unlocks leased rows at once.
+-- Index: `idx_due`, without a sort, which would lock every due row. consign owns the table, so FORCE INDEX is safe.
+-- Guards: SKIP LOCKED, so that consumers never wait for each other. Rows with a live lease are skipped.
 SELECT `id` AS id
 FROM `consign_parked_delivery` FORCE INDEX (`idx_due`)
 WHERE `consumer_name` = ?

@@ -1,7 +1,7 @@
--- Purpose: partitions a relay gives up are nobody's.
--- Locks: rows by primary key ascending; at a rebalance they are locked already.
+-- Purpose: releases partitions that a relay holds.
+-- Locks: rows by primary key ascending. During a rebalance they are already locked.
 -- Index: primary key.
--- Guards: the relay's name, which is new for each of its lives: what another one took meanwhile stays with that one.
+-- Guards: the relay's name, which is unique per process run, so that a partition taken over by another relay is kept.
 UPDATE `consign_partition`
 SET `relay` = NULL,
     `token` = NULL,

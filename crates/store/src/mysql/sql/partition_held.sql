@@ -1,7 +1,7 @@
--- Purpose: the fence of an ordered claim: the partitions this relay still holds, with their tokens.
--- Locks: its rows, shared, until the claim commits: a partition changes hands between two claims, never during one.
+-- Purpose: returns the partitions that a relay still holds, with their tokens. This is the ordered claim's fencing check.
+-- Locks: shared row locks until the claim commits, so that no partition changes relay during a claim.
 -- Index: primary key.
--- Guards: the lease counts by the database's clock; the caller compares the tokens.
+-- Guards: lease expiry by the database's clock. The caller compares the tokens.
 SELECT `partition_number` AS partition_number,
     `token` AS token
 FROM `consign_partition`

@@ -1,7 +1,7 @@
--- Purpose: the rows of partitions that do not exist yet.
--- Locks: the new rows. Two relays that start together wait for each other here, in one order.
+-- Purpose: creates missing partition rows.
+-- Locks: the new rows, in a fixed order. Relays that start together wait for each other here.
 -- Index: primary key.
--- Why: whether this relay or another one made a row is the same to both, so a duplicate is no error.
+-- Why: duplicates are ignored, because it does not matter which relay creates a row.
 INSERT INTO `consign_partition` (`outbox`, `partition_count`, `partition_number`) VALUES
 -- @row
 (?, ?, ?)

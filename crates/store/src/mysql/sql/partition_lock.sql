@@ -1,5 +1,5 @@
--- Purpose: all partitions of an outbox, for a relay that looks what to keep, take and give up.
--- Locks: the rows by primary key ascending, so that relays look one after the other, and not during a claim.
+-- Purpose: locks and returns all partitions of an outbox, for rebalancing.
+-- Locks: the rows by primary key ascending, so that rebalances run one at a time and never during a claim.
 -- Index: primary key.
 SELECT `partition_number` AS partition_number,
     `relay` AS relay,

@@ -1,5 +1,5 @@
--- Purpose: prolongs the lease of partitions a relay keeps.
--- Locks: rows by primary key ascending; they are locked already.
+-- Purpose: renews a relay's partition leases.
+-- Locks: rows by primary key ascending; they are already locked.
 -- Index: primary key.
 UPDATE `consign_partition`
 SET `lease_until` = NOW(6) + INTERVAL ? MICROSECOND

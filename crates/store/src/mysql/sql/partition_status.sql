@@ -1,4 +1,4 @@
--- Purpose: how many partitions each relay holds; those of no relay, or of one that is no longer heard of, without a name.
+-- Purpose: counts the partitions per relay. Free partitions and expired leases are counted under NULL.
 -- Locks: none.
 -- Index: primary key.
 SELECT CASE WHEN `lease_until` > NOW(6) THEN `relay` END AS holder,

@@ -1,5 +1,5 @@
--- Purpose: gives partitions to a relay under a token nobody had before.
--- Locks: rows by primary key ascending; they are locked already.
+-- Purpose: leases partitions to a relay under a new token.
+-- Locks: rows by primary key ascending; they are already locked.
 -- Index: primary key.
 UPDATE `consign_partition`
 SET `relay` = ?,

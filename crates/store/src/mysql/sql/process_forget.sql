@@ -1,5 +1,5 @@
--- Purpose: deletes what nobody renewed in time.
--- Locks: those rows.
--- Index: none; there is a row for each process that runs.
+-- Purpose: deletes expired process entries.
+-- Locks: the deleted rows.
+-- Index: none; the table has about one row per running process.
 DELETE FROM `consign_process`
 WHERE `held_until` <= UTC_TIMESTAMP(6);

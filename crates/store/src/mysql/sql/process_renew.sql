@@ -1,7 +1,7 @@
--- Purpose: the holder of a subject keeps it for another while.
--- Locks: its row.
+-- Purpose: renews a process's entry and updates its facts.
+-- Locks: the row.
 -- Index: primary key.
--- Guards: `holder`.
+-- Guards: `holder`, so that only the current holder can renew.
 UPDATE `consign_process`
 SET `held_until` = UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND,
     `facts` = ?

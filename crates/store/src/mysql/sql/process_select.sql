@@ -1,4 +1,4 @@
--- Purpose: what all processes tell at present.
+-- Purpose: returns all process entries that have not expired.
 -- Locks: none.
 -- Index: primary key, in order.
 SELECT `subject` AS subject,

@@ -1,6 +1,6 @@
--- Purpose: the first step of aggregates.
--- Locks: the new rows, in the order given; a taken key waits for its holder to end.
--- Guards: a plain INSERT: a row that is there after all means that somebody else took the first step.
+-- Purpose: records the first version that a consumer applies for each aggregate.
+-- Locks: the new rows, in the given order. Waits if an open transaction has inserted the same key.
+-- Guards: a plain INSERT, so that a duplicate key reveals a concurrent first version.
 INSERT INTO `consign_progress` (`version`, `state`, `consumer_name`, `aggregate`, `updated_at`)
 VALUES
 -- @row

@@ -1,5 +1,5 @@
--- Purpose: how far a consumer came with some aggregates.
--- Locks: the rows, by primary key ascending, until the unit ends: nobody else advances them. None for who only looks.
+-- Purpose: returns the version and state that a consumer has reached for the listed aggregates.
+-- Locks: the rows, by primary key ascending, so that no other transaction advances them. None with `unlocked`.
 -- Index: primary key.
 SELECT `aggregate` AS aggregate,
     CAST(`version` AS SIGNED) AS version,

@@ -1,8 +1,7 @@
--- Purpose: further steps of aggregates.
+-- Purpose: advances a consumer's version and state for several aggregates.
 -- Locks: the rows, which progress_select.sql locked.
 -- Index: primary key.
--- Why: the rows are there and locked, so ON DUPLICATE KEY hides nothing here; it is an UPDATE of many rows, each with
---   values of its own.
+-- Why: the rows exist and are locked, so this upsert is just a multi-row UPDATE with different values per row.
 INSERT INTO `consign_progress` (`version`, `state`, `consumer_name`, `aggregate`, `updated_at`)
 VALUES
 -- @row

@@ -1,4 +1,4 @@
--- Purpose: the date before which markers are old, once for a whole purge, so that it ends; also as an instant.
+-- Purpose: computes the cut-off for a purge, as a timestamp and as Unix time. It is computed once, so that the purge ends.
 -- Locks: none.
 SELECT DATE_FORMAT(moment, '%Y-%m-%d %H:%i:%s.%f') AS applied_before,
     CAST(UNIX_TIMESTAMP(moment) * 1000000 AS SIGNED) AS cutoff_micros

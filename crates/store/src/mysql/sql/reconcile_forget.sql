@@ -1,5 +1,5 @@
 -- Purpose: deletes the oldest runs of a check.
--- Locks: those rows.
+-- Locks: the deleted rows.
 -- Index: primary key.
 DELETE FROM `consign_reconcile`
 WHERE `check_name` = ?

@@ -1,5 +1,5 @@
--- Purpose: forgets a relay that ends, and those not heard of for a day.
--- Locks: their rows, by primary key.
+-- Purpose: deletes the heartbeat of a relay that is stopping, and heartbeats that expired over a day ago.
+-- Locks: the affected rows, by primary key.
 -- Index: primary key.
 DELETE FROM `consign_relay`
 WHERE `outbox` = ?

@@ -1,4 +1,4 @@
--- Purpose: the relays that are there.
+-- Purpose: lists the relays with a live heartbeat.
 -- Locks: none.
 -- Index: primary key.
 SELECT `relay` AS relay

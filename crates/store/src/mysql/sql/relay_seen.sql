@@ -1,5 +1,5 @@
--- Purpose: says that a relay is there, for one lease.
--- Locks: its row.
+-- Purpose: records a relay's heartbeat, valid for one lease.
+-- Locks: the row.
 -- Index: primary key.
 INSERT INTO `consign_relay` (`outbox`, `partition_count`, `relay`, `seen_until`)
 VALUES (?, ?, ?, NOW(6) + INTERVAL ? MICROSECOND)

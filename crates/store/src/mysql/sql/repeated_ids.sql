@@ -1,8 +1,8 @@
--- Purpose: the rows whose id another row has too, in a table without a unique key on it. Only unfinished rows count, except with
---   `any_status`. With `listed` it reads the rows of some ids, otherwise the first LIMIT rows.
+-- Purpose: finds duplicate event ids in a table without a unique key on the id. Only unfinished rows count, unless `any_status`
+--   is set. With `listed` it checks the given ids, otherwise the first LIMIT rows.
 -- Locks: none.
--- Index: one that begins with the id, or else `idx_pending`.
--- Why: a window instead of GROUP BY, so that each spelling is returned of ids that are equal only by collation.
+-- Index: an index that starts with the id, or else `idx_pending`.
+-- Why: a window function instead of GROUP BY returns every spelling of ids that are equal only by collation.
 SELECT counted.event_id AS event_id
 FROM (
     SELECT sample.event_id AS event_id, COUNT(*) OVER (PARTITION BY sample.event_id) AS copies

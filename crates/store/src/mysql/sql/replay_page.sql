@@ -1,8 +1,8 @@
--- Purpose: the next rows in the order of a replay's walk, and which of them are chosen.
+-- Purpose: returns the next page of a replay's table scan, and whether each row matches the filter.
 -- Locks: none.
--- Index: primary key, in order; with a sequence its unique key.
--- Guards: the walk reads every row once, so that a page costs the same however few rows are chosen, and a row that was
---   replayed lies behind it. `age` is never that of `sent_at`, which every repeat renews: markers keep their first date.
+-- Index: primary key, in order, or the unique key on `sequence`.
+-- Guards: the scan reads every row once, so each page has the same cost and no row is replayed twice. `age` does not use
+--   `sent_at`, which each replay renews while the consumers' markers keep their original timestamp.
 SELECT
     `event_id` AS position, -- ? !sequence
 -- ? sequence: CAST(`sequence` AS CHAR) AS position,

@@ -1,7 +1,7 @@
--- Purpose: the answer to a request, the last write of its business transaction.
--- Locks: its row, which is locked already.
+-- Purpose: stores the response to an idempotent request, as the last write of its transaction.
+-- Locks: the row, which is already locked.
 -- Index: primary key.
--- Guards: it changes no row when the database has rolled the transaction back meanwhile, and then nothing is committed.
+-- Guards: if the database has already rolled the transaction back, no row changes and the caller does not commit.
 UPDATE `consign_idempotency`
 SET `status` = ?, `headers` = ?, `body` = ?
 WHERE `caller` = ?

@@ -1,4 +1,4 @@
--- Purpose: how many answers and how many markers are older than they are kept.
+-- Purpose: counts the stored responses and idempotency keys that are past their retention period.
 -- Locks: none.
 -- Index: `idx_age`.
 SELECT (

@@ -1,5 +1,5 @@
--- Purpose: drops the oldest answers; with `markers` deletes the oldest markers that have none any more.
--- Locks: the rows it changes, at most LIMIT.
+-- Purpose: clears the oldest expired responses. With `markers`, deletes the oldest keys whose response is already cleared.
+-- Locks: the changed rows, at most LIMIT.
 -- Index: `idx_age`, in order.
 UPDATE `consign_idempotency` SET `spent` = TRUE, `status` = NULL, `headers` = NULL, `body` = NULL -- ? !markers
 -- ? markers: DELETE FROM `consign_idempotency`

@@ -1,7 +1,6 @@
--- Purpose: the marker of a request, the first write of its business transaction; no row where there is one.
+-- Purpose: inserts an idempotency key, unless it exists, as the first write of the request's transaction.
 -- Locks: the new row, until that transaction ends.
--- Guards: the primary key decides who runs. NOWAIT, as in request_select.sql: a plain INSERT would wait for a request that is
---   still running.
+-- Guards: the primary key lets only one request run. NOWAIT avoids waiting for a duplicate request that is in progress.
 INSERT INTO `consign_idempotency` (`caller`, `token`, `fingerprint`)
 SELECT ?, ?, ? FROM DUAL
 WHERE NOT EXISTS (

@@ -1,4 +1,4 @@
--- Purpose: somebody has dealt with an effect that was done twice. Both references stay.
--- Locks: its row.
+-- Purpose: records that an operator resolved an HTTP call that was executed twice. Both references are kept.
+-- Locks: the row.
 -- Index: primary key.
 UPDATE `consign_effect_result` SET `doubled` = FALSE WHERE `event_id` = ? AND `outbox` = ? AND `doubled` = TRUE;

@@ -1,8 +1,8 @@
--- Purpose: the next sent rows in the order in which they were due, and whether each is old enough to go.
+-- Purpose: returns the next SENT rows in `available_at` order, and whether each is old enough to purge.
 -- Locks: none.
--- Index: `idx_pending`, its SENT part, in order. See claim_select.sql about the hint.
--- Guards: a row is due before it is sent, so rows that became due after the date are not looked at. Without `sent_at`
---   nothing tells better when a row was sent than when it was due.
+-- Index: the SENT range of `idx_pending`, in order. See claim_select.sql about the hint.
+-- Guards: rows that became due after the cut-off are skipped, since they were sent even later. Without `sent_at`,
+--   `available_at` is the best estimate of the send time.
 SELECT /*+ INDEX(`outbox_event` `idx_pending`) */
     `event_id` AS event_id,
     DATE_FORMAT(`available_at`, '%Y-%m-%d %H:%i:%s.%f') AS due_at,

@@ -1,7 +1,7 @@
--- Purpose: deletes old sent rows that a page named.
--- Locks: the rows named, by primary key ascending, then their `idx_pending` entries. Claims and producers use other rows.
+-- Purpose: deletes the old SENT rows that sent_page.sql returned.
+-- Locks: the listed rows, by primary key ascending, then their `idx_pending` entries. Claims and producers use other rows.
 -- Index: primary key.
--- Guards: `status` and the date, as in sent_page.sql: a row that was replayed meanwhile stays.
+-- Guards: `status` and the timestamp, as in sent_page.sql, so that a row that was replayed in the meantime is kept.
 DELETE FROM `outbox_event`
 WHERE `event_id` IN (?)
     AND `status` = 'SENT'

@@ -1,3 +1,3 @@
--- Purpose: the cipher of the session, empty when it is not encrypted.
+-- Purpose: returns the session's TLS cipher, which is empty if the connection is not encrypted.
 -- Locks: none.
 SHOW SESSION STATUS LIKE 'Ssl_cipher';

@@ -1,6 +1,6 @@
--- Purpose: what `doctor` reports about the server and the session.
+-- Purpose: returns the server and session settings that `doctor` checks.
 -- Locks: none.
--- Why: 181 days lie between the 15th of January and the day that is compared with it, as many in each zone.
+-- Why: `summer_minutes` detects daylight saving time by comparing the UTC offsets on 15 January and 181 days later.
 SELECT CAST(VERSION() AS CHAR) AS version,
     CAST(@@GLOBAL.sql_mode AS CHAR) AS global_sql_mode,
     CAST(@@SESSION.time_zone AS CHAR) AS session_time_zone,

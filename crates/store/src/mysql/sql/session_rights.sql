@@ -1,3 +1,3 @@
--- Purpose: what the account may do, by itself and by the roles that are active.
+-- Purpose: returns the account's privileges, including those of its active roles.
 -- Locks: none.
 SHOW GRANTS;

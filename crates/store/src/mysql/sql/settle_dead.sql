@@ -1,7 +1,7 @@
--- Purpose: rows given up.
+-- Purpose: marks claimed events as DEAD.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed.
 UPDATE `outbox_event`
 SET `status` = 'DEAD',
     `lease_token` = NULL,

@@ -1,8 +1,8 @@
--- Purpose: rows whose publish was proved, in an outbox that keeps no sent rows.
+-- Purpose: deletes events that the destination confirmed, in an outbox that keeps no sent rows.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status` and `lease_token`, as in settle_sent.sql: a row that was swept, claimed again or settled stays.
---   With `unclaimed` an owner has only read the rows: they must be NEW and have their checksums of then (claim_select.sql).
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are deleted. With `unclaimed` (exclusive
+--   mode), the rows must still be NEW and have unchanged checksums (see claim_select.sql).
 DELETE FROM `outbox_event`
 WHERE `event_id` IN (?)
     AND `status` = 'SENDING' -- ? !unclaimed

@@ -1,7 +1,7 @@
--- Purpose: where rows stand, when a settle changed fewer of them than it must: which are owned, which are fenced. With
---   `shared`: whether an event is there that could not be appended.
--- Locks: rows by primary key ascending, held until the settle's end, so that the answer stays true. A producer holds the
---   shared lock already; asking for more would make deadlocks of two that append one event.
+-- Purpose: after a settle changed too few rows, shows which rows the claim still holds. With `shared`, checks whether an event
+--   whose INSERT failed already exists.
+-- Locks: rows by primary key ascending, until the transaction ends, so that the result stays true. A producer already holds the
+--   shared lock; upgrading it would deadlock two producers that append the same event.
 -- Index: primary key.
 SELECT `event_id` AS event_id,
     CAST(`status` AS CHAR) AS status,

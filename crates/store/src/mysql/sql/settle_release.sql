@@ -1,8 +1,8 @@
--- Purpose: rows given back untried, or tried at a destination that was at fault; the claim's attempt is returned.
+-- Purpose: returns claimed events to NEW without counting the attempt: they were not tried, or the destination was at fault.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched. The attempts
---   are computed from the row, never from a number read earlier.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed. `attempts` is computed from
+--   the row, never from an earlier read.
 UPDATE `outbox_event`
 SET `status` = 'NEW',
 -- ? delay: consign_delay = COALESCE(consign_delay, IF(`last_outcome` IS NULL,

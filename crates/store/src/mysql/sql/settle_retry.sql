@@ -1,9 +1,9 @@
--- Purpose: rows to publish again later; the attempt counts.
+-- Purpose: schedules failed events for a retry. The attempt counts.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched.
--- Why: `consign_delay` saves the delay that the producer asked for, before a relay first overwrites `available_at`. An event's
---   age for the retry policy does not include that delay. MySQL assigns from left to right, so this assignment comes first.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed.
+-- Why: `consign_delay` saves the producer's requested delay before a relay first overwrites `available_at`, because the retry
+--   policy excludes that delay from an event's age. It comes first, since MySQL assigns from left to right.
 UPDATE `outbox_event`
 SET `status` = 'NEW',
 -- ? delay: consign_delay = COALESCE(consign_delay, IF(`last_outcome` IS NULL,

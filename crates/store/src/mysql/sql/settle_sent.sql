@@ -1,9 +1,9 @@
--- Purpose: rows whose publish was proved.
+-- Purpose: marks events that the destination confirmed as SENT.
 -- Locks: rows by primary key ascending, then their `idx_pending` entries.
 -- Index: primary key.
--- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched.
---   With `unclaimed` an owner has only read the rows: they must be NEW and have their checksums of then (claim_select.sql).
--- Why: with `inline` the row records its success itself, which saves a row in the log. MySQL assigns from left to right.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed. With `unclaimed` (exclusive
+--   mode), the rows must still be NEW and have unchanged checksums (see claim_select.sql).
+-- Why: `inline` records the success in the row itself, which saves a log row. MySQL assigns from left to right.
 UPDATE `outbox_event`
 SET `status` = 'SENT',
 -- ? inline: consign_sent_by = ?, consign_claimed_at = `locked_until` - INTERVAL ? MICROSECOND,

@@ -1,7 +1,7 @@
--- Purpose: swept rows that reached the attempts cap.
--- Locks: rows by primary key ascending; they are locked already.
+-- Purpose: marks events as DEAD whose lease expired and that have reached the attempt limit.
+-- Locks: rows by primary key ascending; they are already locked.
 -- Index: primary key.
--- Guards: `status`, and the caller compares the affected rows with the ids.
+-- Guards: `status`. The caller checks the number of affected rows.
 UPDATE `outbox_event`
 SET `status` = 'DEAD',
     `lease_token` = NULL,

@@ -1,8 +1,8 @@
--- Purpose: swept rows back to NEW, due a little later; the attempt counts, since the publish may have happened.
--- Locks: rows by primary key ascending; they are locked already.
+-- Purpose: returns events whose lease expired to NEW, with a short delay. The attempt counts: they may have been published.
+-- Locks: rows by primary key ascending; they are already locked.
 -- Index: primary key.
--- Guards: `status`, and the caller compares the affected rows with the ids.
--- Why: a table without `last_outcome` keeps the end of the lease, which every settle clears: a NEW row that has one was swept.
+-- Guards: `status`. The caller checks the number of affected rows.
+-- Why: without `last_outcome`, `locked_until` is left set to mark the row as recovered, since every settle clears it.
 UPDATE `outbox_event`
 SET `status` = 'NEW',
 -- ? delay: consign_delay = COALESCE(consign_delay, IF(`last_outcome` IS NULL,

@@ -1,10 +1,10 @@
--- Purpose: claimed rows whose lease has ended.
--- Locks: the index entries and rows that match, at most LIMIT; READ COMMITTED releases the others at once.
--- Index: `idx_pending`, its status part: only rows in flight are read.
--- Guards: SKIP LOCKED, since a locked row is just being settled or swept. A claimed row without an end was written
---   by something else and would stay for ever.
--- Why: a claim leaves `last_outcome` as it was, so it still tells what the claim before this one came to. A table without
---   it cannot tell, and its rows count as swept before.
+-- Purpose: selects SENDING rows whose lease has expired, for recovery.
+-- Locks: the matching index entries and rows, at most LIMIT. READ COMMITTED unlocks the others at once.
+-- Index: the SENDING range of `idx_pending`.
+-- Guards: SKIP LOCKED, since a locked row is being settled or recovered. A SENDING row without an expiry was written by another
+--   program, and is included because it would otherwise stay forever.
+-- Why: a claim does not change `last_outcome`, so it still shows the previous attempt's result. In a table without that column,
+--   every row counts as recovered before.
 SELECT `event_id` AS event_id,
     CAST(COALESCE(`attempts`, 0) AS SIGNED) AS attempts,
     TIMESTAMPDIFF(MICROSECOND, `created_at`, NOW(6))

@@ -1,7 +1,7 @@
--- Purpose: notes that the messages of transactions were found, and drops the copies that were kept until then.
+-- Purpose: records that transactional messages were found in their topic, and clears their stored copies.
 -- Locks: the rows, by primary key ascending.
 -- Index: primary key.
--- Guards: only a committed marker can be confirmed, and once.
+-- Guards: only a committed marker can be confirmed, and only once.
 UPDATE `consign_transaction`
 SET `evidence` = ?,
     `confirmed_at` = UTC_TIMESTAMP(6),

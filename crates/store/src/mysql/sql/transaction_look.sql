@@ -1,7 +1,7 @@
--- Purpose: the committed marker of one key, and the server's time.
+-- Purpose: returns the state of a transaction's marker and the database's time, to answer the broker's check-back.
 -- Locks: none.
 -- Index: primary key.
--- Guards: one statement outside any transaction, in READ COMMITTED: a snapshot of its own.
+-- Guards: it runs outside any transaction, under READ COMMITTED, and so reads a fresh snapshot.
 SELECT (
         SELECT `state`
         FROM `consign_transaction`

@@ -1,7 +1,7 @@
--- Purpose: the marker of a local transaction, inserted in this transaction itself.
--- Locks: the new row, until the local transaction ends; a fence under the same key waits for it.
--- Guards: the primary key. A rollback marker refuses it, also one that this transaction's snapshot does not show.
--- Why: UTC, whatever zone the producer's session has.
+-- Purpose: inserts the COMMITTED marker of a transactional message, inside the producer's local transaction.
+-- Locks: the new row, until that transaction ends. transaction_fence.sql waits for it.
+-- Guards: the primary key. A rollback marker makes this fail, even if the transaction's snapshot does not show it.
+-- Why: timestamps are UTC, regardless of the producer's session time zone.
 INSERT INTO `consign_transaction` (
     `transaction_key`,
     `state`,

@@ -1,5 +1,5 @@
--- Purpose: puts off the next look at the transactions just read.
--- Locks: rows by primary key; they are locked already.
+-- Purpose: postpones the next verification of the selected transactions.
+-- Locks: rows by primary key; they are already locked.
 -- Index: primary key.
 UPDATE `consign_transaction`
 SET `due_at` = UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND,

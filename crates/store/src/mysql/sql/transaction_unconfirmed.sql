@@ -1,7 +1,7 @@
--- Purpose: committed transactions whose message nobody has found in its topic, and which are due for a look, oldest first.
--- Locks: the rows it gives, until they are put off in the same transaction.
+-- Purpose: selects committed transactions whose message has not been found yet and that are due for a check, oldest first.
+-- Locks: the returned rows, until transaction_put_off.sql has postponed them in the same transaction.
 -- Index: `idx_open`, in order.
--- Guards: SKIP LOCKED, so that instances side by side take different rows.
+-- Guards: SKIP LOCKED, so that concurrent instances take different rows.
 SELECT `transaction_key` AS transaction_key,
     `topic` AS topic,
     `event_id` AS event_id,

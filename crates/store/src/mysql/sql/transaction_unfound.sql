@@ -1,7 +1,7 @@
--- Purpose: committed markers that were never confirmed, and are so old that they are forgotten all the same.
+-- Purpose: returns committed markers that were never confirmed but are old enough to purge anyway.
 -- Locks: none.
 -- Index: `idx_open`, in order.
--- Guards: the age since the commit; what was put off lately is as old as it was.
+-- Guards: the age by `created_at`, which postponing a check does not change.
 SELECT `transaction_key` AS transaction_key
 FROM `consign_transaction` FORCE INDEX (`idx_open`)
 WHERE `confirmed_at` IS NULL

@@ -1,5 +1,5 @@
--- Purpose: forgets trouble that nobody spoke of for an hour.
--- Locks: the rows of one owner.
+-- Purpose: deletes systemic failures that have not been reported for an hour.
+-- Locks: the rows of one outbox or consumer.
 -- Index: primary key.
 DELETE FROM `consign_trouble`
 WHERE `owner` = ?

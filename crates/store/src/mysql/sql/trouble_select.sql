@@ -1,8 +1,8 @@
--- Purpose: the trouble that processes of one owner know of.
+-- Purpose: returns the current systemic failures of one outbox or consumer.
 -- Locks: none.
 -- Index: primary key.
--- Why: what nobody spoke of for an hour is over, as when no work of its kind comes any more. A limit, since types of work have
---   none.
+-- Why: a failure that has not been reported for an hour counts as over, for example because its traffic stopped. The limit is
+--   needed because the number of scopes is unbounded.
 SELECT `scope` AS scope,
     `reason` AS reason,
     TIMESTAMPDIFF(MICROSECOND, `began_at`, UTC_TIMESTAMP(6)) AS since_micros,

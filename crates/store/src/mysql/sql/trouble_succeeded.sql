@@ -1,7 +1,7 @@
--- Purpose: work succeeded in a scope that is in trouble.
--- Locks: its row.
+-- Purpose: records a success on a route or consumer that has a systemic failure, and ends its pause.
+-- Locks: the row.
 -- Index: primary key.
--- Why: a success from before the trouble ends no pause. MySQL assigns from left to right.
+-- Why: a success from before the failure began does not end the pause. MySQL assigns from left to right.
 UPDATE `consign_trouble`
 SET `paused_until` = IF(UTC_TIMESTAMP(6) - INTERVAL ? MICROSECOND >= `began_at`, NULL, `paused_until`),
     `succeeded_at` = GREATEST(

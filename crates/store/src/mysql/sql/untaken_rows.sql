@@ -1,9 +1,9 @@
--- Purpose: how many rows no claim takes for one reason, up to a limit, and one of them. Without a word: rows due more than a
---   day from now.
+-- Purpose: counts, up to a limit, the rows that no relay will claim for one reason, and returns an example. The flags select
+--   the reason; the default is rows that are due more than a day from now.
 -- Locks: none.
--- Index: `idx_pending`, at most LIMIT entries of one status, however many rows there are. Dates of creation are read from the rows.
--- Why: a row that is due later and was created later, too, was dated in another time zone. Those are looked for among the next
---   ones that come due. Clocks of producers may be some minutes apart, zones are half an hour apart at least.
+-- Index: `idx_pending`, at most LIMIT entries of one status. `created_at` is read from the rows.
+-- Why: `ahead` finds rows created in the future, among those due next, which indicates a wrong time zone. Producers' clocks may
+--   differ by minutes, whereas time zones differ by at least half an hour.
 SELECT COUNT(*) AS found,
     MIN(CAST(looked_at.event_id AS CHAR)) AS example -- ? !id_bytes
 -- ? id_bytes: MIN(HEX(looked_at.event_id)) AS example

@@ -1,7 +1,6 @@
--- Purpose: the first word in the status column, with `after` the next one, and whether it stands for a status.
+-- Purpose: returns the first distinct value of `status` (with `after`, the next), and whether it is a known status.
 -- Locks: none.
--- Index: `idx_pending`, one entry: however many rows have a word, only the first of them is read. See claim_select.sql about
---   the hint.
+-- Index: one entry of `idx_pending` per value. See claim_select.sql about the hint.
 SELECT /*+ INDEX(`outbox_event` `idx_pending`) */ CAST(`status` AS CHAR) AS word,
     `status` IN ('NEW', 'SENDING', 'SENT', 'DEAD', 'DISCARDED') AS known
 FROM `outbox_event`

@@ -1,6 +1,6 @@
--- Purpose: adds one column that a consumer compares by, nullable, with the type its binding has.
--- Locks: the file, for a moment.
--- Why: a decimal is kept as text, since SQLite would make it a float.
+-- Purpose: adds a nullable comparison column to the marker table, with the type of the consumer's binding.
+-- Locks: the write lock, briefly.
+-- Why: decimals are stored as text, because SQLite would convert them to floats.
 ALTER TABLE "consumed_operation" ADD COLUMN "comparison_column"
     BIGINT NULL -- ? integer
 -- ? decimal: TEXT NULL

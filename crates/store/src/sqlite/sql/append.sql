@@ -1,6 +1,6 @@
--- Purpose: appends events inside the producer's own transaction.
+-- Purpose: inserts events into the outbox, inside the producer's transaction.
 -- Locks: the database's write lock, which the producer's transaction holds.
--- Why: dates come from SQLite's clock, in UTC and in one text form that sorts by time.
+-- Why: timestamps come from SQLite's clock, as UTC text that sorts chronologically.
 INSERT INTO "outbox_event" (
     "event_id",
     "aggregate_id",

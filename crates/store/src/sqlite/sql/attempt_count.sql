@@ -1,7 +1,7 @@
--- Purpose: how often a settlement came too late; with `each` of which event, each time.
+-- Purpose: counts publish results that were rejected because the lease was lost. With `each`, lists their event ids.
 -- Locks: none.
 -- Index: `consign_attempt_outcome`; then the unique index on event_id of the outbox.
--- Why: attempts of all outboxes are in one table: where there are several, each counts those of its own rows.
+-- Why: all outboxes share this table, so with `several` only this outbox's events are counted.
 SELECT COUNT(*) -- ? !each
 -- ? each: SELECT late.event_id AS event_id
 FROM "consign_attempt" AS late

@@ -1,8 +1,8 @@
--- Purpose: which of the events named may have reached the broker, as far as the log goes back.
+-- Purpose: returns the listed events that may have reached the broker, according to the attempt log.
 -- Locks: none.
 -- Index: `consign_attempt_event`.
--- Why: a publish without an answer says so in its words; one whose lease ended, or whose settlement came too late, may
---   have been made; and a replayed event was confirmed before.
+-- Why: an event may have arrived if a publish had an unknown outcome (recorded in `detail`), if its lease expired or was lost,
+--   or if it was confirmed before a replay.
 SELECT DISTINCT "event_id" AS event_id
 FROM "consign_attempt"
 WHERE "event_id" IN (?)

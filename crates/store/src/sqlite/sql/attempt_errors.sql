@@ -1,4 +1,4 @@
--- Purpose: the error of each listed event's last attempt, for outbox tables without `last_error`.
+-- Purpose: returns the error of each listed event's last attempt, for outbox tables without `last_error`.
 -- Locks: none.
 -- Index: `consign_attempt_event`, then the primary key.
 SELECT logged."event_id" AS event_id,

@@ -1,6 +1,6 @@
--- Purpose: how the last attempts to publish an event ended, the newest first.
+-- Purpose: returns the latest publish attempts of an event, newest first.
 -- Locks: none.
--- Index: `consign_attempt_event`, in order, since it ends with the row's number.
+-- Index: `consign_attempt_event`, without a sort, because SQLite appends the rowid.
 SELECT "relay" AS relay,
     "outcome" AS outcome,
     "detail" AS detail,

@@ -1,6 +1,6 @@
--- Purpose: the oldest attempts, and whether each is old enough to go.
+-- Purpose: returns the oldest attempts, and whether each is old enough to purge.
 -- Locks: none.
--- Index: primary key, in order: attempts are numbered as they are recorded.
+-- Index: primary key, in order, since attempt ids increase over time.
 SELECT "attempt_id" AS attempt_id,
     "recorded_at" < ? AS old
 FROM "consign_attempt"

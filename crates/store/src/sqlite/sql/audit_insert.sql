@@ -1,5 +1,5 @@
--- Purpose: who did what, in the transaction that does it.
--- Locks: the write lock, held by the action.
+-- Purpose: records an operator's action, in the transaction that performs it.
+-- Locks: the write lock, held by the operator's transaction.
 INSERT INTO "consign_audit" ("at", "actor", "action", "subject", "detail")
 VALUES
 -- @row

@@ -1,9 +1,8 @@
--- Purpose: the claimed rows in full, in the claim's transaction; or any row, with its standing, for who follows an event;
---   or the next rows of a walk through the table.
--- Locks: none of its own.
+-- Purpose: reads full outbox rows: those just claimed, one event for `trace` (`followed`), or the next page of a scan.
+-- Locks: none.
 -- Index: the unique index on event_id.
--- Guards: the token, so that only rows of this very claim are read. Texts come as the bytes they are. Ages and dates
---   are computed here; the process never interprets a date.
+-- Guards: the lease token, so that only this claim's rows are read. Text is returned as raw bytes. The database computes ages
+--   and timestamps; the relay never interprets a date.
 SELECT "event_id" AS event_id,
     CAST(CAST("aggregate_id" AS TEXT) AS BLOB) AS aggregate_id,
     CAST("event_type" AS BLOB) AS event_type,

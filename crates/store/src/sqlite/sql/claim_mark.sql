@@ -1,8 +1,8 @@
--- Purpose: gives the rows just read to this claim: SENDING under its token, the lease counted from SQLite's clock.
+-- Purpose: claims the selected rows: sets SENDING, the lease token, and a lease expiry by SQLite's clock.
 -- Locks: the write lock, held by the claim.
 -- Index: the unique index on event_id.
--- Guards: `status` = 'NEW', and the caller compares the affected rows with the ids: a difference rolls back.
---   The attempts stop at 2^31 - 1, so that no counter can make a row unclaimable.
+-- Guards: `status` = 'NEW'; the caller rolls back unless every listed row changed. `attempts` is capped at 2^31 - 1, so that an
+--   overflow cannot make a row unclaimable.
 UPDATE "outbox_event"
 SET "status" = 'SENDING',
     "lease_token" = ?,

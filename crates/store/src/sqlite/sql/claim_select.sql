@@ -1,9 +1,9 @@
--- Purpose: the due rows, oldest first, with what decides how many of them one claim takes.
--- Locks: the write lock, held since BEGIN IMMEDIATE: nobody else claims, settles or appends meanwhile.
+-- Purpose: selects due events for a claim, oldest first, with the payload sizes that limit the batch.
+-- Locks: the write lock, held since BEGIN IMMEDIATE, which excludes other claims, settles and appends.
 -- Index: `idx_pending` (status, available_at, event_id), without a sort.
--- Guards: only ids of the one type that the column is for can be settled; `doctor` reports the others. The length is read without
---   reading the payload. Dates compare as text, all in UTC and in one form.
--- Why: no place to begin at: the index has no entries of rows that are gone.
+-- Guards: ids whose type differs from the column's are skipped because they cannot be updated; `doctor` reports them. The
+--   length is read without loading the payload. Timestamps compare as text, all in UTC and in one format.
+-- Why: unlike MySQL, no start position is needed, because the index keeps no entries for claimed rows.
 SELECT "event_id" AS event_id,
     octet_length("payload") AS payload_bytes,
     MIN(CAST(COALESCE("attempts", 0) AS INTEGER) + 1, 2147483647) AS attempts,

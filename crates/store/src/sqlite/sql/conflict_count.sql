@@ -1,4 +1,4 @@
--- Purpose: conflicts nobody has resolved.
+-- Purpose: counts unresolved conflicts.
 -- Locks: none.
 SELECT COUNT(*)
 FROM "consign_conflict"

@@ -1,6 +1,6 @@
--- Purpose: what came to a consumer under a key with other content than it had applied.
+-- Purpose: returns a consumer's conflicts for the listed business keys.
 -- Locks: none.
--- Index: the unique one of consumer, key and content, by its beginning.
+-- Index: a prefix of the unique index on consumer, key and content.
 SELECT "business_key" AS business_key,
     "content_digest" AS content_digest,
     "event_id" AS event_id,

@@ -1,7 +1,7 @@
--- Purpose: notes what somebody decided about a conflict.
--- Locks: the write lock, held by the action.
+-- Purpose: records an operator's resolution of a conflict.
+-- Locks: the write lock, held by the operator's transaction.
 -- Index: primary key.
--- Guards: `resolved_at`: what was decided before stands, until the same content comes again.
+-- Guards: `resolved_at`, so that an earlier resolution is not overwritten.
 UPDATE "consign_conflict"
 SET "resolved_at" = strftime('%Y-%m-%d %H:%M:%f000', 'now'),
     "resolution" = ?

@@ -1,5 +1,5 @@
--- Purpose: conflicts for people, the newest first: one of them, or those that a filter lets through.
--- Locks: none; the write lock when one is about to be resolved.
+-- Purpose: lists conflicts for operators, newest first, by id or by filter.
+-- Locks: none, or the write lock before a row is resolved.
 -- Index: primary key.
 SELECT "id" AS id,
     "consumer_name" AS consumer_name,

@@ -1,4 +1,4 @@
--- Purpose: publish attempts that came to an end, and settlements that came too late.
+-- Purpose: the attempt log: finished publish attempts, and results that were rejected because the lease was lost.
 CREATE TABLE IF NOT EXISTS "consign_attempt" (
     "attempt_id" INTEGER PRIMARY KEY AUTOINCREMENT,
     "event_id" VARCHAR(255) NOT NULL,

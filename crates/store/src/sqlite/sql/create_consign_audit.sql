@@ -1,4 +1,4 @@
--- Purpose: what people did about events and deliveries, and who; written in the transaction that did it.
+-- Purpose: the audit log of operator actions on events and messages. Each row commits together with its action.
 CREATE TABLE IF NOT EXISTS "consign_audit" (
     "id" INTEGER PRIMARY KEY AUTOINCREMENT,
     "at" TEXT NOT NULL,

@@ -1,6 +1,6 @@
--- Purpose: deliveries no consumer could process, for people to look at, and whole, so that they can be sent back.
--- Why: people name a dead delivery by its `id`; consign finds it by its content. The payload comes last,
---   since SQLite reads a row up to the last column that a statement wants.
+-- Purpose: dead letters: messages that a consumer could not process, stored in full so that they can be requeued.
+-- Why: operators refer to a dead letter by `id`. consign looks it up by its content digest. The payload comes last, because
+--   SQLite reads a row up to the last requested column.
 CREATE TABLE IF NOT EXISTS "consign_dead_delivery" (
     "id" INTEGER PRIMARY KEY AUTOINCREMENT,
     "consumer_name" VARCHAR(128) NOT NULL,

@@ -1,4 +1,4 @@
--- Purpose: the first discrepancies that the last complete run of each check found, and since when they stand, in UTC.
+-- Purpose: the first discrepancies from each check's last complete run, and when each was first seen (UTC).
 CREATE TABLE IF NOT EXISTS "consign_discrepancy" (
     "check_name" VARCHAR(200) NOT NULL,
     "line" BIGINT NOT NULL,

@@ -1,7 +1,7 @@
--- Purpose: effects of which a copy may have left, from before its first byte until the settle that records the result.
--- Why: a row without `doubtful_since` is no doubt: its copy was refused, or people gave the effect a new key. The columns from
---   `outcome` on hold an answer that came too late for its settle. Dates are in UTC, where no hour comes twice.
---   `digest` identifies the content of the request; a row without one was written before the column existed.
+-- Purpose: in-doubt HTTP calls. A row is committed before the request is sent, and deleted when its result is recorded.
+-- Why: if `doubtful_since` is NULL, the call is not in doubt: it was rejected, or an operator assigned a new key. The columns
+--   from `outcome` on store a late response. Timestamps are UTC, which has no ambiguous hours. `digest` identifies the
+--   request's content, and is NULL in rows from earlier releases.
 CREATE TABLE IF NOT EXISTS "consign_effect_doubt" (
     "event_id" VARCHAR(255) NOT NULL,
     "outbox" VARCHAR(160) NOT NULL,
@@ -22,6 +22,6 @@ CREATE TABLE IF NOT EXISTS "consign_effect_doubt" (
     "digest" VARCHAR(64) NULL,
     PRIMARY KEY ("event_id", "outbox")
 );
--- Relays that key doubts by the id alone name it in ON CONFLICT, which needs this index. A relay drops the index when two outboxes
--- first have a doubt under one id; from then on such older relays make no calls.
+-- Relays of earlier releases use ON CONFLICT on the id alone, which needs this index. It is dropped when two outboxes
+-- first have an in-doubt call with the same id; after that, those older relays make no calls.
 CREATE UNIQUE INDEX IF NOT EXISTS "consign_effect_doubt_id" ON "consign_effect_doubt" ("event_id");

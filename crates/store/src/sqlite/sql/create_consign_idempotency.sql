@@ -1,5 +1,5 @@
--- Purpose: the requests that an API has run, each written in its own business transaction, with its answer.
--- Why: callers and tokens are text, which compares byte by byte here and is what other languages bind.
+-- Purpose: the idempotency keys and stored responses of an API. Each row is written in its request's transaction.
+-- Why: callers and tokens are text, which SQLite compares byte by byte and which other languages bind by default.
 CREATE TABLE IF NOT EXISTS "consign_idempotency" (
     "caller" TEXT NOT NULL,
     "token" TEXT NOT NULL,

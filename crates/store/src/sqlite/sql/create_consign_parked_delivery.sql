@@ -1,6 +1,6 @@
--- Purpose: deliveries that wait for their next attempt, or for the step before them, instead of in front of a queue.
--- Why: payloads are kept whole, since the broker no longer has them; they come last, since SQLite reads a row up to the
---   last column that a statement wants.
+-- Purpose: parked messages, which wait here for a retry or for an earlier version instead of blocking their queue.
+-- Why: payloads are stored in full, because the broker no longer has them. They come last, because SQLite reads a row up to the
+--   last requested column.
 CREATE TABLE IF NOT EXISTS "consign_parked_delivery" (
     "id" INTEGER PRIMARY KEY AUTOINCREMENT,
     "consumer_name" VARCHAR(128) NOT NULL,

@@ -1,4 +1,4 @@
--- Purpose: how far each consumer came with each aggregate, for guards.
+-- Purpose: the latest version or state that each consumer has applied for each aggregate, used by version guards.
 CREATE TABLE IF NOT EXISTS "consign_progress" (
     "consumer_name" VARCHAR(128) NOT NULL,
     "aggregate" VARCHAR(255) NOT NULL,

@@ -1,5 +1,5 @@
--- Purpose: what each check of `consign reconcile` came to, run by run.
--- Why: dates are in UTC, since the sessions of different processes may be in different time zones.
+-- Purpose: the result of each run of each `consign reconcile` check.
+-- Why: timestamps are UTC, because processes may use different session time zones.
 CREATE TABLE IF NOT EXISTS "consign_reconcile" (
     "check_name" VARCHAR(200) NOT NULL,
     "run" BIGINT NOT NULL,

@@ -1,6 +1,6 @@
--- Purpose: the markers of transaction messages: the truth about each local transaction, and its fence.
--- Why: exactly one of COMMITTED and ROLLED_BACK can be there under a key. The message is kept until it was found in its
---   topic; it comes last, since SQLite reads a row up to the last column that a statement wants.
+-- Purpose: the markers of RocketMQ transactional messages. Each row records whether a local transaction committed.
+-- Why: the primary key allows either COMMITTED or ROLLED_BACK per transaction, never both. The message is kept until it is
+--   found in its topic. It comes last, because SQLite reads a row up to the last requested column.
 CREATE TABLE IF NOT EXISTS "consign_transaction" (
     "transaction_key" VARCHAR(255) NOT NULL,
     "state" VARCHAR(16) NOT NULL,

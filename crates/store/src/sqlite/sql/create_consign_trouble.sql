@@ -1,4 +1,4 @@
--- Purpose: work that fails whoever's it is, as all processes know it: what pauses, and where they wait for a success.
+-- Purpose: systemic failures (those that affect a whole route or consumer), shared so that all processes pause together.
 CREATE TABLE IF NOT EXISTS "consign_trouble" (
     "owner" VARCHAR(160) NOT NULL,
     "scope" VARCHAR(512) NOT NULL,

@@ -1,9 +1,8 @@
--- Purpose: the outbox with every optional column.
--- Why: text keys compare byte by byte in SQLite's BINARY collation, so that Order:42, order:42 and 'order:42 ' stay
---   three keys. Dates are text in UTC with microseconds, so that they sort by time. A payload is declared BLOB, which
---   to SQLite means "as it was written": JSON text stays text, byte by byte; a JSON column would turn 1.10 into 1.1.
---   `sequence` is the order within an aggregate; only an INTEGER PRIMARY KEY counts by itself in SQLite.
---   `consign_delay` is consign's own and never mapped: see settle_retry.sql.
+-- Purpose: the outbox table, with every optional column.
+-- Why: SQLite's BINARY collation keeps Order:42, order:42 and 'order:42 ' distinct. Timestamps are UTC text with microseconds,
+--   so they sort chronologically. The payload is declared BLOB, so it is stored unchanged; a JSON column would turn 1.10 into
+--   1.1. `sequence` orders the events of an aggregate, and is the primary key because nothing else auto-increments in SQLite.
+--   `consign_delay` is internal and never mapped; see settle_retry.sql.
 CREATE TABLE "outbox_event" (
     "sequence" INTEGER PRIMARY KEY AUTOINCREMENT,
     "event_id" VARCHAR(64) NOT NULL,

@@ -1,6 +1,6 @@
--- Purpose: whether a consumer gave a message up, why, and what was decided about it.
+-- Purpose: returns the reason and resolution of a consumer's dead letters with the listed content digests.
 -- Locks: none.
--- Index: the unique one of consumer and content.
+-- Index: the unique index on consumer and content.
 SELECT "content_digest" AS content_digest,
     "reason" AS reason,
     "last_seen_at" AS last_seen_at,

@@ -1,7 +1,7 @@
--- Purpose: puts a delivery aside that cannot be processed; the same delivery again raises the count.
+-- Purpose: stores a message as a dead letter. A duplicate increments the count.
 -- Locks: the write lock.
--- Why: the digest of message id and body is part of the key, so ON CONFLICT hides nothing here. The payload is written
---   again, since an earlier version of consign cut it.
+-- Why: the key includes the digest of message id and body, so ON CONFLICT matches only true duplicates. The payload is
+--   rewritten because earlier releases truncated it.
 INSERT INTO "consign_dead_delivery" (
     "consumer_name",
     "content_digest",

@@ -1,7 +1,7 @@
--- Purpose: notes what somebody did about a dead delivery.
--- Locks: the write lock, held by the action.
+-- Purpose: records an operator's resolution of a dead letter.
+-- Locks: the write lock, held by the operator's transaction.
 -- Index: primary key.
--- Guards: `resolved_at`: what was done before stands, until the same delivery dies again.
+-- Guards: `resolved_at`, so that an earlier resolution is not overwritten.
 UPDATE "consign_dead_delivery"
 SET "resolved_at" = strftime('%Y-%m-%d %H:%M:%f000', 'now'),
     "resolution" = ?

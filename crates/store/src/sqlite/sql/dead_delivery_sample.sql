@@ -1,6 +1,6 @@
--- Purpose: the oldest unresolved dead deliveries that have one reason.
+-- Purpose: returns the oldest unresolved dead letters with a given reason.
 -- Locks: none.
--- Index: the table, in the order of its ids.
+-- Index: primary key, in order.
 SELECT "consumer_name" AS consumer_name,
     COALESCE("message_id", "business_key") AS trace_id,
     CAST(ROUND((julianday('now') - julianday("first_seen_at")) * 86400000.0) AS INTEGER) * 1000 AS age_micros

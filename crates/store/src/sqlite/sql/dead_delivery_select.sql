@@ -1,5 +1,5 @@
--- Purpose: dead deliveries for people, the oldest first: one of them, or those that a filter lets through.
--- Locks: none; the write lock when one is about to be resolved.
+-- Purpose: lists dead letters for operators, oldest first, by id or by filter.
+-- Locks: none, or the write lock before a row is resolved.
 -- Index: primary key.
 SELECT "id" AS id,
     "consumer_name" AS consumer_name,

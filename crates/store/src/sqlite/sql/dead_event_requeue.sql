@@ -1,7 +1,7 @@
--- Purpose: gives dead events another life: due now, with all their attempts.
--- Locks: the write lock, held by the action.
+-- Purpose: requeues DEAD events: sets them to NEW, due now, with the attempt count reset.
+-- Locks: the write lock, held by the operator's transaction.
 -- Index: the unique index on event_id.
--- Guards: `status`: only a dead event comes back; the caller compares the affected rows with the ids.
+-- Guards: `status` = 'DEAD'. The caller checks the number of affected rows.
 UPDATE "outbox_event"
 SET "status" = 'NEW',
     "attempts" = 0,

@@ -1,7 +1,6 @@
--- Purpose: events for people, the oldest first: one of them, whatever its status, or the dead ones that a filter lets
---   through.
+-- Purpose: lists DEAD events for operators, oldest first, by filter. With `by_id`, returns one event of any status.
 -- Locks: none.
--- Index: `idx_pending`, its DEAD part; for one event the unique index on event_id.
+-- Index: the DEAD range of `idx_pending`, or the unique index on event_id for one event.
 SELECT "event_id" AS event_id,
     CAST("status" AS TEXT) AS status,
     CAST("event_type" AS TEXT) AS event_type,

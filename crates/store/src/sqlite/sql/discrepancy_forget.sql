@@ -1,4 +1,4 @@
--- Purpose: deletes what the run before found, in the transaction that records the next one.
+-- Purpose: deletes a check's previous discrepancies, in the transaction that records the new run.
 -- Locks: the write lock.
 -- Index: primary key.
 DELETE FROM "consign_discrepancy"

@@ -1,4 +1,4 @@
--- Purpose: records discrepancies; one that was known keeps its date.
+-- Purpose: records discrepancies. Those already known keep their `first_seen_at`.
 -- Locks: the write lock.
 INSERT INTO "consign_discrepancy" ("check_name", "line", "kind", "business_key", "event_id", "place", "detail", "first_seen_at")
 VALUES

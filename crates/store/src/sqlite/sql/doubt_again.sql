@@ -1,7 +1,7 @@
--- Purpose: a further copy of a doubtful effect is about to leave.
--- Locks: the write lock, held by the unit.
+-- Purpose: records that an in-doubt HTTP call is about to be retried.
+-- Locks: the write lock, held by the transaction.
 -- Index: primary key.
--- Guards: the token of the last copy and no answer: what the decision rested on still holds.
+-- Guards: the previous attempt's token and no recorded response, so that the decision to retry is still valid.
 UPDATE "consign_effect_doubt"
 SET "quiet_since" = strftime('%Y-%m-%d %H:%M:%f000', 'now', ?),
     "token" = ?,

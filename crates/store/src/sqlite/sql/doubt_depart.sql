@@ -1,7 +1,7 @@
--- Purpose: copies are about to leave: each effect without a doubt has one now, under its copy's token.
--- Locks: the write lock, held by the unit.
--- Guards: an existing doubt stays as it is, and so does the row of another outbox where the id alone is unique. The caller
---   reads the tokens afterwards, and then the results.
+-- Purpose: marks HTTP calls as in doubt, each with its attempt's token, just before they are sent.
+-- Locks: the write lock, held by the transaction.
+-- Guards: a row that is already in doubt is unchanged, as is another outbox's row if the id alone is the key. The caller then
+--   reads back the tokens, followed by the results.
 INSERT INTO "consign_effect_doubt" ("event_id", "outbox", "destination", "token", "quiet_since",
 -- ? digest:     "digest",
     "doubtful_since") VALUES

@@ -1,6 +1,7 @@
--- Purpose: the doubts under these ids, in any outbox; with `listed` the oldest at a destination, of which no copy is under way.
+-- Purpose: returns the in-doubt calls with these ids, in any outbox. With `listed`, returns a destination's oldest in-doubt
+--   calls that are not in flight.
 -- Locks: none.
--- Index: primary key. A list reads the table, which holds only what is not settled.
+-- Index: primary key. `listed` scans the table, which holds only unfinished calls.
 SELECT "event_id", "outbox", "destination", "effect_key", "second_reference",
 -- ? digest:     "digest",
     "outcome", "learnt_by", "status", "reference", "request_id", "body", "body_cut", "follow_up",

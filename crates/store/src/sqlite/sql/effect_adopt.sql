@@ -1,5 +1,5 @@
--- Purpose: moves the result of an event, or its doubt, from a former name of its outbox to the current one.
--- Locks: the write lock, held by the unit.
+-- Purpose: moves an HTTP call's result or in-doubt record from an outbox's former name to its current name.
+-- Locks: the write lock, held by the transaction.
 -- Index: primary key.
 UPDATE "consign_effect_result" -- ? !doubt
 -- ? doubt: UPDATE "consign_effect_doubt"

@@ -1,5 +1,5 @@
--- Purpose: deletes the results of the events named, or their doubts.
--- Locks: the write lock, held by the unit.
+-- Purpose: deletes the HTTP call results, or the in-doubt records, of the listed events.
+-- Locks: the write lock, held by the transaction.
 -- Index: primary key.
 DELETE FROM "consign_effect_result" -- ? !doubt
 -- ? doubt: DELETE FROM "consign_effect_doubt"

@@ -1,8 +1,7 @@
--- Purpose: puts events aside for good.
--- Locks: the write lock, held by the action.
+-- Purpose: discards events, so that they are never published.
+-- Locks: the write lock, held by the operator's transaction.
 -- Index: the unique index on event_id.
--- Guards: `status`: an event on its way or sent is not touched; the caller compares the affected
---   rows with the ids.
+-- Guards: only NEW and DEAD events change. The caller checks the number of affected rows.
 UPDATE "outbox_event"
 SET "status" = 'DISCARDED',
     "lease_token" = NULL,

@@ -1,7 +1,7 @@
--- Purpose: a page of the events of one status, for people.
+-- Purpose: returns a page of the events with one status, for operators.
 -- Locks: none.
--- Index: `idx_pending`, from the end of the page before.
--- Why: a page ends with a date and an id, since many events may share the date.
+-- Index: `idx_pending`, from the end of the previous page.
+-- Why: the cursor is a timestamp and an id, because many events may share a timestamp.
 SELECT listed."event_id" AS event_id,
     CAST(listed."event_type" AS TEXT) AS event_type,
     CAST(listed."aggregate_id" AS TEXT) AS aggregate_id,

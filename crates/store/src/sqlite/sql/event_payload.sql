@@ -1,4 +1,4 @@
--- Purpose: the payload of the event that was applied, for the record of a conflict with it.
+-- Purpose: returns the payload of an already applied event, to store with a conflict.
 -- Locks: none.
 -- Index: the unique index on event_id.
 SELECT substr(CAST("payload" AS BLOB), 1, ?) AS payload,

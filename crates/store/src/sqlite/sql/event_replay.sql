@@ -1,8 +1,8 @@
--- Purpose: sent events back to NEW, due now, with all their attempts: a relay publishes them again under the same ids.
--- Locks: the write lock, held by the action.
+-- Purpose: sets SENT events back to NEW, due now and with attempts reset, so that they are published with the same ids.
+-- Locks: the write lock, held by the operator's transaction.
 -- Index: the unique index on event_id.
--- Guards: `status`: only a sent event is published again; the caller compares the affected rows with the ids.
--- Why: `sent_at` stays: it tells when the event was sent first until the repeat is sent.
+-- Guards: `status` = 'SENT'. The caller checks the number of affected rows.
+-- Why: `sent_at` keeps the first send time until the replay is sent.
 UPDATE "outbox_event"
 SET "status" = 'NEW',
     "attempts" = 0,

@@ -1,7 +1,7 @@
--- Purpose: people found out that the effect of a dead event was done.
--- Locks: the write lock, held by the unit.
+-- Purpose: marks a DEAD event as SENT, after an operator confirmed that its HTTP call succeeded.
+-- Locks: the write lock, held by the transaction.
 -- Index: primary key.
--- Guards: `status`: only a dead event is resolved.
+-- Guards: `status` = 'DEAD'.
 UPDATE "outbox_event"
 SET "status" = 'SENT'
 -- ? sent_at: , "sent_at" = strftime('%Y-%m-%d %H:%M:%f000', 'now')

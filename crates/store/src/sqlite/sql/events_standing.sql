@@ -1,7 +1,7 @@
--- Purpose: which of the events named are still where a decision about them found them; without a status which are there at all.
--- Locks: the write lock, held until the decision is carried out.
+-- Purpose: returns the listed events that still have the expected status. Without a status, only checks which exist.
+-- Locks: the write lock, held until the operator's action commits.
 -- Index: the unique index on event_id.
--- Guards: `status`: what a relay took meanwhile is not decided about.
+-- Guards: `status`, so that an event that a relay has claimed in the meantime is skipped.
 SELECT "event_id" AS event_id
 FROM "outbox_event"
 WHERE "event_id" IN (?)

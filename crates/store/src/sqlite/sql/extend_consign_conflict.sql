@@ -1,6 +1,6 @@
--- Purpose: moves the conflicts that an earlier version recorded into a table with ids and room for the message.
--- Locks: the write lock, held by the migration, which takes everything back when a step fails.
--- Why: SQLite adds no counting key to a table that exists. The new table is made by create_consign_conflict.sql, as
+-- Purpose: copies the conflicts from an earlier release's table into one with ids and message columns.
+-- Locks: the write lock, held by the migration, which rolls back completely if a step fails.
+-- Why: SQLite cannot add an auto-increment key to an existing table. create_consign_conflict.sql creates the new table as
 --   "consign_conflict_next".
 -- ? !id: INSERT INTO "consign_conflict_next" (
 -- ? !id:     "consumer_name", "business_key", "content_digest", "event_id", "existing_event_id", "comparison",

@@ -1,7 +1,7 @@
--- Purpose: moves the dead deliveries that an earlier version recorded into a table with ids.
--- Locks: the write lock, held by the migration, which takes everything back when a step fails.
--- Why: SQLite adds no counting key to a table that exists. The new table is made by create_consign_dead_delivery.sql,
---   as "consign_dead_delivery_next".
+-- Purpose: copies the dead letters from an earlier release's table into one with ids.
+-- Locks: the write lock, held by the migration, which rolls back completely if a step fails.
+-- Why: SQLite cannot add an auto-increment key to an existing table. create_consign_dead_delivery.sql creates the new table as
+--   "consign_dead_delivery_next".
 -- ? !id: INSERT INTO "consign_dead_delivery_next" (
 -- ? !id:     "consumer_name", "content_digest", "business_key", "message_id", "message_type", "source", "reason",
 -- ? !id:     "headers", "payload", "payload_bytes", "count", "first_seen_at", "last_seen_at", "resolved_at", "resolution"

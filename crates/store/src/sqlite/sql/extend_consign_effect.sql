@@ -1,7 +1,7 @@
--- Purpose: keys an effect table by event id and outbox, and adds the digest of the request. It runs for both tables.
--- Locks: the write lock, held by the migration, which takes everything back when a step fails.
--- Why: SQLite cannot change a primary key. The rows are set aside, the table is created anew, and `restore` puts the rows back.
---   No table is renamed, since that fails while a view names a missing table. `digest` is the last column.
+-- Purpose: upgrades either HTTP call table: makes (event_id, outbox) the primary key and adds the request digest.
+-- Locks: the write lock, held by the migration, which rolls back completely if a step fails.
+-- Why: SQLite cannot change a primary key, so the rows are copied out, the table is recreated, and `restore` copies them back.
+--   Renaming is avoided because it fails if a view refers to a missing table. `digest` is the last column.
 -- ? !restore: CREATE TABLE "consign_effect_copy" AS SELECT * FROM "consign_effect_result";
 -- ? !restore: DROP TABLE "consign_effect_result";
 -- ? restore: INSERT INTO "consign_effect_result" SELECT *, NULL FROM "consign_effect_copy";

@@ -1,4 +1,4 @@
--- Purpose: adds the optional columns a marker table lacks, all nullable.
+-- Purpose: adds the missing optional columns to a marker table, all nullable.
 -- Locks: the write lock, held by the migration.
 -- ? !fingerprint: ALTER TABLE "consumed_operation" ADD COLUMN "fingerprint" CHAR(64) NULL;
 -- ? !applied_at: ALTER TABLE "consumed_operation" ADD COLUMN "applied_at" TEXT NULL;

@@ -1,8 +1,8 @@
--- Purpose: adds the columns an outbox lacks, all nullable: producers that exist keep working.
+-- Purpose: adds the missing columns to an outbox table, all nullable, so that existing producers keep working.
 -- Locks: the write lock, held by the migration.
--- Why: `sequence` is not among them: SQLite counts only by a primary key, which a table has from its creation. Nor can it add a
---   column with the time as its default: without a date of its own a row is due at once. Rows that exist get no status, since
---   nothing tells whether they were published; later ones are NEW.
+-- Why: `sequence` is not added, because SQLite auto-increments only a primary key. Nor can it add a column that defaults to the
+--   current time, so a row without a timestamp is due at once. Existing rows get no status, since it is unknown whether they
+--   were published; new rows default to NEW.
 -- ? !aggregate_id: ALTER TABLE "outbox_event" ADD COLUMN "aggregate_id" VARCHAR(128) NULL;
 -- ? !status: ALTER TABLE "outbox_event" ADD COLUMN "status" VARCHAR(64) NULL DEFAULT 'NEW';
 -- ? !status: UPDATE "outbox_event" SET "status" = NULL;

@@ -1,6 +1,6 @@
--- Purpose: the columns of one table, as SQLite has them.
+-- Purpose: lists the columns of a table.
 -- Locks: none.
--- Why: a key of one column that is declared INTEGER, and nothing else, numbers the rows (SQLite, "ROWIDs and the INTEGER
+-- Why: a single-column primary key auto-increments only if it is declared exactly INTEGER (SQLite, "ROWIDs and the INTEGER
 --   PRIMARY KEY").
 SELECT "name",
     "type",

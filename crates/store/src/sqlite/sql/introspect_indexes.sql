@@ -1,4 +1,4 @@
--- Purpose: the indexes of one table, their columns in order, and how those compare.
+-- Purpose: lists the indexes of a table, with their columns and collations.
 -- Locks: none.
 SELECT list."name",
     list."unique",

@@ -1,4 +1,4 @@
--- Purpose: whether a table exists, and of which kind it is.
+-- Purpose: returns whether a table exists, and its kind.
 -- Locks: none.
 SELECT "type"
 FROM pragma_table_list

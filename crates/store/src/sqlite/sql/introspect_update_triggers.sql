@@ -1,6 +1,6 @@
--- Purpose: the UPDATE triggers of one table.
+-- Purpose: lists a table's UPDATE triggers.
 -- Locks: none.
--- Why: SQLite keeps only the text of a trigger. Its event stands before the word BEGIN.
+-- Why: SQLite stores only a trigger's text, in which the event appears before the word BEGIN.
 SELECT "name" AS name,
     substr("sql", instr(upper("sql"), 'BEGIN')) AS body
 FROM sqlite_schema

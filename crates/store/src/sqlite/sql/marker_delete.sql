@@ -1,5 +1,5 @@
--- Purpose: takes a marker away, so that the operation which conflicted with it can be applied instead.
--- Locks: the write lock, held by the action.
+-- Purpose: deletes a marker, so that a message that conflicted with it can be applied instead.
+-- Locks: the write lock, held by the operator's transaction.
 -- Index: primary key.
 DELETE FROM "consumed_operation"
 WHERE "consumer_name" = ?

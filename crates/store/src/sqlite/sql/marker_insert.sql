@@ -1,6 +1,6 @@
--- Purpose: takes the keys of operations, before any business write. The unique key decides who applies each.
+-- Purpose: inserts the deduplication records before any business write. The unique key lets only one transaction win.
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
--- Guards: a plain INSERT: OR IGNORE or ON CONFLICT would hide which it was.
+-- Guards: a plain INSERT, because OR IGNORE or ON CONFLICT would hide whether a key was new.
 INSERT INTO "consumed_operation" (
     "consumer_name",
     "business_key"

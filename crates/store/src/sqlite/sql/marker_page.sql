@@ -1,8 +1,8 @@
--- Purpose: the next markers in the order of their key, and whether each is old enough to go.
+-- Purpose: returns the next markers in key order, and whether each is old enough to purge.
 -- Locks: none.
 -- Index: primary key, in order.
--- Guards: SQLite keeps whatever is written, and any number is smaller than any text: only dates in the form that
---   sorts by time can be old.
+-- Guards: only timestamps in the sortable text format count as old, because SQLite accepts any value and sorts every number
+--   before any text.
 SELECT "consumer_name" AS consumer_name,
     "business_key" AS business_key,
     CAST("applied_at" AS TEXT) AS applied_at,

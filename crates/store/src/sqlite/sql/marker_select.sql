@@ -1,7 +1,7 @@
--- Purpose: the committed markers of a consumer's keys, their comparison columns as exact text.
+-- Purpose: returns a consumer's committed markers for the listed keys, with their comparison columns as exact text.
 -- Locks: none.
 -- Index: primary key.
--- Guards: the stored names come back too, so that a collation which takes two keys for one is noticed.
+-- Guards: the stored names are returned too, to detect a collation that treats two keys as equal.
 SELECT "consumer_name" AS consumer_name,
     "business_key" AS business_key
 -- ? event_id: , CAST("event_id" AS TEXT) AS event_id

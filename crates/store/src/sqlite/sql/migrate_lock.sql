@@ -1,3 +1,3 @@
--- Purpose: one migration at a time: what others changed meanwhile is seen, and a failed step takes all back.
+-- Purpose: begins the migration's transaction, so that only one runs at a time and a failed step rolls everything back.
 -- Locks: the write lock, until migrate_unlock.sql.
 BEGIN IMMEDIATE;

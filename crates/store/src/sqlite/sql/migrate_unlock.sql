@@ -1,3 +1,3 @@
--- Purpose: ends migrate_lock.sql.
+-- Purpose: releases the lock of migrate_lock.sql.
 -- Locks: none.
 COMMIT;

@@ -1,4 +1,5 @@
--- Purpose: the earliest NEW rows of some aggregates, named by their heads, in order, with what holds them up.
+-- Purpose: returns the earliest NEW events of some aggregates in order, and whether a SENDING or DEAD event blocks them. Each
+--   aggregate is identified by its first event (the head).
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
 -- Index: the unique index on event_id for the head, then `idx_aggregate` up to LIMIT.
 -- @row UNION ALL

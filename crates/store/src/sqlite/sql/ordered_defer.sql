@@ -1,8 +1,8 @@
--- Purpose: moves rows that have to wait for others of their aggregate away from the front of the index. With `reason` it
---   moves rows whose id repeats, and records why.
+-- Purpose: postpones events that are blocked by their aggregate, so that they leave the front of the index. With `reason`,
+--   postpones rows that have a duplicate id, and records why.
 -- Locks: the write lock, held by the claim.
 -- Index: the unique index on event_id.
--- Guards: `status` = 'NEW'; a row is only ever moved later.
+-- Guards: `status` = 'NEW'. `available_at` only moves later.
 UPDATE "outbox_event"
 SET
 -- ? delay: consign_delay = COALESCE(consign_delay, IIF("last_outcome" IS NULL,

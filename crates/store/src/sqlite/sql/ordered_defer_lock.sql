@@ -1,4 +1,4 @@
--- Purpose: those rows that an ordered claim moves out of the way and that still wait.
+-- Purpose: returns the rows that ordered_defer.sql will postpone, if they are still NEW.
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
 -- Index: the unique index on event_id.
 -- Guards: `status` = 'NEW'.

@@ -1,8 +1,8 @@
--- Purpose: the rows that an ordered claim has chosen, in full, as they are once they are marked.
--- Locks: the write lock, held since BEGIN IMMEDIATE: nobody else has any of them.
+-- Purpose: returns the rows that an ordered claim chose, with the values that they will have once claimed.
+-- Locks: the write lock, held since BEGIN IMMEDIATE.
 -- Index: the unique index on event_id.
--- Guards: `status` = 'NEW'. Texts come as the bytes they are. Ages and dates are computed here; the process never interprets a
---   date.
+-- Guards: `status` = 'NEW'. Text is returned as raw bytes. The database computes ages and timestamps; the relay never
+--   interprets a date.
 SELECT "event_id" AS event_id,
     CAST(CAST("aggregate_id" AS TEXT) AS BLOB) AS aggregate_id,
     CAST("event_type" AS BLOB) AS event_type,

@@ -1,9 +1,8 @@
--- Purpose: the due rows of an ordered claim, the longest waiting first, each with what holds its aggregate up.
--- Locks: the write lock, held since BEGIN IMMEDIATE; a look before that takes none.
--- Index: `idx_pending` for the rows, then a few entries of `idx_aggregate` for each: its first entry of a status is the
---   earliest row.
--- Guards: only ids of the one type that the column is for can be settled. Rows without an aggregate are their own heads. DEAD rows
---   are looked for only when there are any.
+-- Purpose: returns due events for an ordered claim, oldest first, each with its aggregate's first event and any blocker.
+-- Locks: the write lock, held since BEGIN IMMEDIATE. The read-only check before a claim takes none.
+-- Index: `idx_pending`, then a few `idx_aggregate` entries per row, where the first entry of a status is the earliest.
+-- Guards: ids whose type differs from the column's are skipped because they cannot be updated. An event without an aggregate is
+--   its own first event. DEAD rows are searched only if any exist.
 SELECT due."event_id" AS event_id,
     COALESCE((SELECT earliest."event_id" FROM "outbox_event" AS earliest
         WHERE earliest."aggregate_id" = due."aggregate_id"

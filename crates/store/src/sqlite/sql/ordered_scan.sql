@@ -1,7 +1,8 @@
--- Purpose: what ordered_page.sql and, with the word chain, ordered_chain.sql tell, for a table without their index.
--- Locks: the write lock, held since BEGIN IMMEDIATE; a look before that takes none.
--- Index: `idx_pending`, all its unfinished rows at each claim. `doctor` says so.
--- Guards: only ids of the one type that the column is for can be settled. Rows without an aggregate are their own heads.
+-- Purpose: replaces ordered_page.sql (and with `chain`, ordered_chain.sql) on a table without `idx_aggregate`.
+-- Locks: the write lock, held since BEGIN IMMEDIATE. The read-only check before a claim takes none.
+-- Index: `idx_pending`. Every claim reads all unfinished rows, which `doctor` reports.
+-- Guards: ids whose type differs from the column's are skipped because they cannot be updated. An event without an aggregate is
+--   its own first event.
 SELECT waiting."event_id" AS event_id,
     waiting.head AS head,
     waiting.held AS held,

@@ -1,6 +1,6 @@
--- Purpose: how many leases have ended unswept.
+-- Purpose: counts SENDING rows whose lease has expired but that have not been recovered yet.
 -- Locks: none.
--- Index: `idx_pending`, its SENDING part.
+-- Index: the SENDING range of `idx_pending`.
 SELECT COUNT(*)
 FROM "outbox_event"
 WHERE "status" = 'SENDING'

@@ -1,8 +1,8 @@
--- Purpose: the ages of the first rows of a status, and which of them should be on their way.
+-- Purpose: returns the ages of the first rows of each status, and whether each is pending (should have been sent by now).
 -- Locks: none.
--- Index: `idx_pending`, the beginning of that status.
--- Why: a row nobody tried yet and that is not due is waiting as its producer wished, so it is not pending. A limit, since
---   millions may wait when somebody asks. One statement for all statuses: two would miss a row that a relay claims between them.
+-- Index: the start of each status range in `idx_pending`.
+-- Why: an untried row that is not due was delayed by its producer, so it is not pending. The limit bounds the cost of a large
+--   backlog. One statement covers all statuses, since two would miss a row that is claimed between them.
 -- @row UNION ALL
 SELECT * FROM (
 SELECT CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000

@@ -1,6 +1,6 @@
--- Purpose: the rows of one status.
+-- Purpose: counts the rows with one status.
 -- Locks: none.
--- Index: `idx_pending`, the part of that status, without touching the rows.
+-- Index: that status's range of `idx_pending`, as a covering index.
 SELECT COUNT(*)
 FROM "outbox_event"
 WHERE "status" = ?;

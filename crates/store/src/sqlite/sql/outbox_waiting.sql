@@ -1,8 +1,8 @@
--- Purpose: how many events of each type wait, or are on their way, among the first 10,000.
+-- Purpose: counts the NEW (and with `sending`, SENDING) events per type, among the first 10,000.
 -- Locks: none.
--- Index: `idx_pending`, the part of each status from its beginning.
--- Why: a limit, since millions may wait when somebody asks. One statement for both statuses: two would miss a row that a
---   relay gives back between them.
+-- Index: the start of each status range in `idx_pending`.
+-- Why: the limit bounds the cost of a large backlog. One statement covers both statuses, since two would miss a row that is
+--   released between them.
 SELECT waiting."event_type" AS event_type,
     COUNT(*) AS waiting
 FROM (

@@ -1,7 +1,7 @@
--- Purpose: lets a delivery wait here instead of in front of its queue.
+-- Purpose: stores a message for a later retry, so that it does not block its queue.
 -- Locks: the write lock.
--- Why: the digest of message id and body is part of the key, so ON CONFLICT hides nothing here: the same message waits
---   once, for its newest reason, and whoever held it under a lease no longer does.
+-- Why: the key includes the digest of message id and body, so ON CONFLICT matches only true duplicates. A message is stored
+--   once, with its latest reason, and any lease on it ends.
 INSERT INTO "consign_parked_delivery" (
     "consumer_name",
     "content_digest",

@@ -1,9 +1,8 @@
--- Purpose: gives strays, deliveries that no consumer of some process takes, to the consumer that takes their type. They are
---   due at once.
+-- Purpose: reassigns parked unhandled messages to a consumer that handles their event type, and makes them due.
 -- Locks: the write lock.
 -- Index: `consign_parked_due`, then the primary key.
--- Guards: rows under a lease that runs are somebody else's. IGNORE leaves a stray of which a copy waits for the consumer
---   already: its turn comes when that one is gone.
+-- Guards: rows with a live lease are skipped. IGNORE skips a message that is already parked for this consumer; it is reassigned
+--   after that duplicate is gone.
 UPDATE OR IGNORE "consign_parked_delivery"
 SET "consumer_name" = ?,
     "due_at" = strftime('%Y-%m-%d %H:%M:%f000', 'now')

@@ -1,6 +1,6 @@
--- Purpose: whether a message waits in the database for its consumer, and why.
+-- Purpose: returns whether the listed messages are parked for a consumer, and why.
 -- Locks: none.
--- Index: the unique one of consumer and content.
+-- Index: the unique index on consumer and content.
 SELECT "content_digest" AS content_digest,
     "detail" AS detail,
     CAST("attempts" AS INTEGER) AS attempts,

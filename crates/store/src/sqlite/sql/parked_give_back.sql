@@ -1,7 +1,7 @@
--- Purpose: ends the lease of a delivery that was not processed.
+-- Purpose: releases the lease on a parked message that was not processed.
 -- Locks: the write lock.
 -- Index: primary key.
--- Guards: the token: a row that was leased again is somebody else's.
+-- Guards: the token, so that a newer lease is not released.
 UPDATE "consign_parked_delivery"
 SET "lease_token" = NULL,
     "locked_until" = NULL

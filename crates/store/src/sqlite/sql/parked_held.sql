@@ -1,4 +1,4 @@
--- Purpose: deliveries that wait though nothing speaks against them alone, by consumer.
+-- Purpose: counts, per consumer, the HELD messages: failed messages whose cause may be systemic.
 -- Locks: none.
 SELECT "consumer_name" AS consumer_name,
     COUNT(*) AS deliveries,

@@ -1,7 +1,7 @@
--- Purpose: takes the gaps that were found to be next, before they are leased.
+-- Purpose: locks out-of-order (GAP) messages whose previous version has been applied, before they are leased.
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
 -- Index: primary key.
--- Guards: the conditions of the look once more: somebody may have leased or parked a row since.
+-- Guards: the conditions of parked_look.sql are checked again, since a row may have been leased or parked.
 SELECT "id" AS id
 FROM "consign_parked_delivery"
 WHERE "id" IN (?)

@@ -1,7 +1,7 @@
--- Purpose: makes deliveries due at once that wait though nothing speaks against them alone.
+-- Purpose: makes a consumer's HELD messages (failed, possibly for a systemic cause) due now.
 -- Locks: the write lock.
 -- Index: `idx_due`.
--- Why: a limit, since hundreds of thousands may wait. The caller comes again.
+-- Why: there may be hundreds of thousands of rows, so the caller repeats this in limited batches.
 UPDATE "consign_parked_delivery"
 SET "due_at" = strftime('%Y-%m-%d %H:%M:%f000', 'now')
 WHERE "id" IN (

@@ -1,6 +1,6 @@
--- Purpose: the parked messages of one consumer that are due first, with their last errors.
+-- Purpose: returns a consumer's parked messages that are due first, with their last errors.
 -- Locks: none.
--- Index: the one on consumer_name and due_at, at most LIMIT entries.
+-- Index: the index on consumer_name and due_at, at most LIMIT entries.
 SELECT COALESCE("message_id", "business_key") AS trace_id,
     "reason" AS reason,
     "detail" AS detail,

@@ -1,7 +1,7 @@
--- Purpose: parked deliveries whose time has come, oldest first.
+-- Purpose: selects due parked messages for leasing, oldest first.
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
 -- Index: `consign_parked_due`, in order.
--- Guards: rows under a lease that runs are somebody else's.
+-- Guards: rows with a live lease are skipped.
 SELECT "id" AS id
 FROM "consign_parked_delivery"
 WHERE "consumer_name" = ?

@@ -1,5 +1,5 @@
--- Purpose: deletes what nobody renewed in time.
+-- Purpose: deletes expired process entries.
 -- Locks: the write lock.
--- Index: none; there is a row for each process that runs.
+-- Index: none; the table has about one row per running process.
 DELETE FROM "consign_process"
 WHERE "held_until" <= strftime('%Y-%m-%d %H:%M:%f000', 'now');

@@ -1,7 +1,7 @@
--- Purpose: the holder of a subject keeps it for another while.
+-- Purpose: renews a process's entry and updates its facts.
 -- Locks: the write lock.
 -- Index: primary key.
--- Guards: `holder`.
+-- Guards: `holder`, so that only the current holder can renew.
 UPDATE "consign_process"
 SET "held_until" = strftime('%Y-%m-%d %H:%M:%f000', 'now', ?),
     "facts" = ?

@@ -1,6 +1,6 @@
--- Purpose: the first steps of aggregates.
--- Locks: the write lock, held by the unit.
--- Guards: a plain INSERT: a row that is there after all means that somebody else took the first step.
+-- Purpose: records the first version that a consumer applies for each aggregate.
+-- Locks: the write lock, held by the transaction.
+-- Guards: a plain INSERT, so that a duplicate key reveals a concurrent first version.
 INSERT INTO "consign_progress" ("version", "state", "consumer_name", "aggregate", "updated_at")
 VALUES
 -- @row

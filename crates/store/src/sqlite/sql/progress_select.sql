@@ -1,5 +1,5 @@
--- Purpose: how far a consumer came with some aggregates.
--- Locks: the write lock, held since BEGIN IMMEDIATE: nobody advances them before the unit ends.
+-- Purpose: returns the version and state that a consumer has reached for the listed aggregates.
+-- Locks: the write lock, held since BEGIN IMMEDIATE, so that no other transaction advances them.
 -- Index: primary key.
 SELECT "aggregate" AS aggregate,
     CAST("version" AS INTEGER) AS version,

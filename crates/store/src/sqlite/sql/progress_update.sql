@@ -1,7 +1,7 @@
--- Purpose: further steps of aggregates.
--- Locks: the write lock, held by the unit.
+-- Purpose: advances a consumer's version and state for several aggregates.
+-- Locks: the write lock, held by the transaction.
 -- Index: primary key.
--- Why: the rows are there, so ON CONFLICT hides nothing here; it is an UPDATE of many rows, each with values of its own.
+-- Why: the rows exist, so this upsert is just a multi-row UPDATE with different values per row.
 INSERT INTO "consign_progress" ("version", "state", "consumer_name", "aggregate", "updated_at")
 VALUES
 -- @row

@@ -1,4 +1,4 @@
--- Purpose: the date before which markers are old, once for a whole purge, so that it ends; also as an instant.
+-- Purpose: computes the cut-off for a purge, as a timestamp and as Unix time. It is computed once, so that the purge ends.
 -- Locks: none.
 SELECT moment AS applied_before,
     CAST(ROUND((julianday(moment) - 2440587.5) * 86400000.0) AS INTEGER) * 1000 AS cutoff_micros

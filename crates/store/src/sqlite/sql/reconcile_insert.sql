@@ -1,6 +1,6 @@
--- Purpose: records what a check came to.
+-- Purpose: records the result of a reconciliation run.
 -- Locks: the write lock.
--- Guards: the primary key: of two runs that end at once, one is recorded whole and the other not at all.
+-- Guards: the primary key: if two runs finish at once, one is recorded completely and the other not at all.
 INSERT INTO "consign_reconcile" (
     "check_name", "run", "finished_at", "left_keys", "right_keys", "missing", "extra", "different", "unjudged", "failure"
 )

@@ -1,4 +1,4 @@
--- Purpose: the last runs of a check, the newest first.
+-- Purpose: returns the latest runs of a reconciliation check, newest first.
 -- Locks: none.
 -- Index: primary key, backwards.
 SELECT "run" AS run,

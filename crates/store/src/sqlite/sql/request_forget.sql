@@ -1,5 +1,5 @@
--- Purpose: drops the oldest answers; with `markers` deletes the oldest markers that have none any more.
--- Locks: the write lock, held by the unit.
+-- Purpose: clears the oldest expired responses. With `markers`, deletes the oldest keys whose response is already cleared.
+-- Locks: the write lock, held by the transaction.
 -- Index: `consign_idempotency_age`, in order.
 UPDATE "consign_idempotency" SET "spent" = TRUE, "status" = NULL, "headers" = NULL, "body" = NULL -- ? !markers
 -- ? markers: DELETE FROM "consign_idempotency"

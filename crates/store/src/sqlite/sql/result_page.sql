@@ -1,7 +1,7 @@
--- Purpose: the oldest results that may go, once their events have gone.
+-- Purpose: returns the oldest HTTP call results, which can be purged once their events are gone.
 -- Locks: none.
 -- Index: `consign_effect_result_outbox`, in order.
--- Why: those that stay are of events that are dead or discarded, so there are few to skip.
+-- Why: OFFSET stays small, because only the results of dead or discarded events are kept.
 SELECT "event_id"
 FROM "consign_effect_result"
 WHERE "outbox" = ?

@@ -1,6 +1,7 @@
--- Purpose: the results under these ids, in any outbox; with `listed` the newest at a destination, those done twice or the others.
+-- Purpose: returns the HTTP call results with these ids, in any outbox. With `listed`, returns a destination's newest results,
+--   filtered by whether they were executed twice.
 -- Locks: none.
--- Index: primary key; for a list `consign_effect_result_outbox`, in order.
+-- Index: primary key; with `listed`, `consign_effect_result_outbox`, in order.
 SELECT "event_id", "outbox", "destination", "effect_key", "second_reference",
 -- ? digest:     "digest",
     "outcome", "learnt_by", "status", "reference", "request_id", "body", "body_cut", "follow_up",

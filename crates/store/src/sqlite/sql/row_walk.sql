@@ -1,8 +1,8 @@
--- Purpose: the next rows of anybody's table in the order of its key, for `consign reconcile`: whether each is meant, and its age.
+-- Purpose: returns the next page of an application table for `consign reconcile`, with each row's filter result and age.
 -- Locks: none.
--- Index: the key, from the end of the page before.
--- Why: `store/src/walk.rs` puts the table's own columns and conditions in place of the texts. What chooses rows stands among the
---   columns, so that a page costs the same however few it chooses.
+-- Index: the table's key, from the end of the previous page.
+-- Why: `store/src/walk.rs` replaces the string literals with the table's columns and conditions. The filter is in the select
+--   list, so that each page has the same cost however few rows match.
 SELECT CASE WHEN 'chosen' THEN 1 ELSE 0 END,
     NULL, -- ? !dated
 -- ? dated: CAST((julianday('now') - julianday("at")) * 86400 AS INTEGER),

@@ -1,9 +1,9 @@
--- Purpose: the next sent rows in the order in which they were due, and whether each is old enough to go.
+-- Purpose: returns the next SENT rows in `available_at` order, and whether each is old enough to purge.
 -- Locks: none.
--- Index: `idx_pending`, its SENT part, in order.
--- Guards: a row is due before it is sent, so rows that became due after the date are not looked at. Without `sent_at`
---   nothing tells better when a row was sent than when it was due. SQLite keeps whatever is written, and any number is
---   smaller than any text: only text can be old.
+-- Index: the SENT range of `idx_pending`, in order.
+-- Guards: rows that became due after the cut-off are skipped, since they were sent even later. Without `sent_at`,
+--   `available_at` is the best estimate of the send time. Only text counts as old, because SQLite accepts any value and sorts
+--   every number before any text.
 SELECT "event_id" AS event_id,
     CAST("available_at" AS TEXT) AS due_at,
     CAST("available_at" AS TEXT) AS dated, -- ? !sent_at

@@ -1,7 +1,7 @@
--- Purpose: deletes old sent rows that a page named.
+-- Purpose: deletes the old SENT rows that sent_page.sql returned.
 -- Locks: the write lock, for one batch.
 -- Index: the unique index on event_id.
--- Guards: `status` and the date, as in sent_page.sql: a row that was replayed meanwhile stays.
+-- Guards: `status` and the timestamp, as in sent_page.sql, so that a row that was replayed in the meantime is kept.
 DELETE FROM "outbox_event"
 WHERE "event_id" IN (?)
     AND "status" = 'SENT'

@@ -1,4 +1,4 @@
--- Purpose: what `doctor` reports about the file and the session.
+-- Purpose: returns the database and session settings that `doctor` checks.
 -- Locks: none.
 SELECT sqlite_version() AS version,
     (SELECT "synchronous" FROM pragma_synchronous) AS synchronous,

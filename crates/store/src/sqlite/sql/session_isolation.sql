@@ -1,3 +1,3 @@
--- Purpose: the journal mode in force, to verify that setting it had effect: some file systems cannot do it.
+-- Purpose: returns the journal mode, to verify that WAL is on. Some file systems do not support it.
 -- Locks: none.
 PRAGMA journal_mode;

@@ -1,3 +1,3 @@
--- Purpose: a longer wait for the write lock for a migration, which runs once and must come through.
+-- Purpose: raises the busy timeout for a migration, which runs once and must get the write lock.
 -- Locks: none.
 PRAGMA busy_timeout = 30000;

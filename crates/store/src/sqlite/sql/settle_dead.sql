@@ -1,7 +1,7 @@
--- Purpose: rows given up.
--- Locks: the write lock, held by the settle.
+-- Purpose: marks claimed events as DEAD.
+-- Locks: the write lock, held by the transaction that records publish results.
 -- Index: the unique index on event_id.
--- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed.
 UPDATE "outbox_event"
 SET "status" = 'DEAD',
     "lease_token" = NULL,

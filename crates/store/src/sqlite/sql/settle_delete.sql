@@ -1,7 +1,7 @@
--- Purpose: rows whose publish was proved, in an outbox that keeps no sent rows.
--- Locks: the write lock, held by the settle.
+-- Purpose: deletes events that the destination confirmed, in an outbox that keeps no sent rows.
+-- Locks: the write lock, held by the transaction that records publish results.
 -- Index: the unique index on event_id.
--- Guards: `status` and `lease_token`, as in settle_sent.sql: a row that was swept, claimed again or settled stays.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are deleted.
 DELETE FROM "outbox_event"
 WHERE "event_id" IN (?)
     AND "status" = 'SENDING'

@@ -1,5 +1,5 @@
--- Purpose: where rows stand, when a settle changed fewer of them than it must: which are owned, which are fenced.
--- Locks: the write lock, held until the settle's end, so that the answer stays true.
+-- Purpose: after a settle changed too few rows, shows which rows the claim still holds.
+-- Locks: the write lock, held until the transaction ends, so that the result stays true.
 -- Index: the unique index on event_id.
 SELECT "event_id" AS event_id,
     CAST("status" AS TEXT) AS status,

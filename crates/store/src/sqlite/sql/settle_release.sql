@@ -1,8 +1,8 @@
--- Purpose: rows given back untried, or tried at a destination that was at fault; the claim's attempt is returned.
--- Locks: the write lock, held by the settle.
+-- Purpose: returns claimed events to NEW without counting the attempt: they were not tried, or the destination was at fault.
+-- Locks: the write lock, held by the transaction that records publish results.
 -- Index: the unique index on event_id.
--- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched. The attempts
---   are computed from the row, never from a number read earlier.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed. `attempts` is computed from
+--   the row, never from an earlier read.
 UPDATE "outbox_event"
 SET "status" = 'NEW',
 -- ? delay: consign_delay = COALESCE(consign_delay, IIF("last_outcome" IS NULL,

@@ -1,9 +1,9 @@
--- Purpose: rows to publish again later; the attempt counts.
--- Locks: the write lock, held by the settle.
+-- Purpose: schedules failed events for a retry. The attempt counts.
+-- Locks: the write lock, held by the transaction that records publish results.
 -- Index: the unique index on event_id.
--- Guards: `status` and `lease_token`: a row that was swept, claimed again or settled is not touched.
--- Why: `consign_delay` saves the delay that the producer asked for, before a relay first overwrites `available_at`. An event's
---   age for the retry policy does not include that delay.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed.
+-- Why: `consign_delay` saves the producer's requested delay before a relay first overwrites `available_at`, because the retry
+--   policy excludes that delay from an event's age.
 UPDATE "outbox_event"
 SET "status" = 'NEW',
 -- ? delay: consign_delay = COALESCE(consign_delay, IIF("last_outcome" IS NULL,

@@ -1,7 +1,7 @@
--- Purpose: swept rows that reached the attempts cap.
--- Locks: the write lock, held by the sweep.
+-- Purpose: marks events as DEAD whose lease expired and that have reached the attempt limit.
+-- Locks: the write lock, held by the transaction that recovers expired leases.
 -- Index: the unique index on event_id.
--- Guards: `status`, and the caller compares the affected rows with the ids.
+-- Guards: `status`. The caller checks the number of affected rows.
 UPDATE "outbox_event"
 SET "status" = 'DEAD',
     "lease_token" = NULL,

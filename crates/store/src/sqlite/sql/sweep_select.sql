@@ -1,9 +1,10 @@
--- Purpose: claimed rows whose lease has ended.
+-- Purpose: selects SENDING rows whose lease has expired, for recovery.
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
--- Index: `idx_pending`, its status part: only rows in flight are read.
--- Guards: a claimed row without an end was written by something else and would stay for ever.
--- Why: a claim leaves `last_outcome` as it was, so it still tells what the claim before this one came to. A table without
---   it cannot tell, and its rows count as swept before.
+-- Index: the SENDING range of `idx_pending`.
+-- Guards: a SENDING row without an expiry was written by another program, and is included because it would otherwise stay
+--   forever.
+-- Why: a claim does not change `last_outcome`, so it still shows the previous attempt's result. In a table without that column,
+--   every row counts as recovered before.
 SELECT "event_id" AS event_id,
     CAST(COALESCE("attempts", 0) AS INTEGER) AS attempts,
     CAST(ROUND((julianday('now') - julianday("created_at")) * 86400000.0) AS INTEGER) * 1000

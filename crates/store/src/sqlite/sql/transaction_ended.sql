@@ -1,7 +1,7 @@
--- Purpose: markers old enough to be forgotten whose transactions are over: confirmed, or rolled back.
--- Locks: none of its own.
--- Index: `consign_transaction_open`, a range for each kind.
--- Guards: the ages. A rollback marker is never put off, so that its date is the one it was made at.
+-- Purpose: returns the markers of confirmed or rolled-back transactions that are old enough to purge.
+-- Locks: none.
+-- Index: `consign_transaction_open`, one range per UNION branch.
+-- Guards: the ages. A rollback marker is never postponed, so its `due_at` is its creation time.
 SELECT "transaction_key" AS transaction_key
 FROM (
     SELECT "transaction_key"

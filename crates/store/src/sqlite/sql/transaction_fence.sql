@@ -1,6 +1,6 @@
--- Purpose: the rollback marker of a transaction that is not there after its time: the answer and the fence in one write.
--- Locks: the write lock. While a local transaction holds it this waits, up to the busy timeout.
--- Guards: the primary key, never a SELECT before: a local transaction may commit in between.
+-- Purpose: inserts a ROLLED_BACK marker for a transaction that did not commit in time, which also stops it from committing.
+-- Locks: the write lock. If a local transaction holds it, this waits up to the busy timeout.
+-- Guards: the primary key. A prior SELECT would not be enough, because the transaction could commit in between.
 INSERT INTO "consign_transaction" (
     "transaction_key",
     "state",

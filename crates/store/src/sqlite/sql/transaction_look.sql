@@ -1,7 +1,7 @@
--- Purpose: the committed marker of one key, and the time.
+-- Purpose: returns the state of a transaction's marker and the current time, to answer the broker's check-back.
 -- Locks: none.
 -- Index: primary key.
--- Guards: one statement in a snapshot of its own.
+-- Guards: it runs alone, and so reads a fresh snapshot.
 SELECT (
         SELECT "state"
         FROM "consign_transaction"

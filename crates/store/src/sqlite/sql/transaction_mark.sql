@@ -1,6 +1,6 @@
--- Purpose: the marker of a local transaction, inserted in this transaction itself.
--- Locks: the file's write lock, which the local transaction holds until it ends; a fence waits for it.
--- Guards: the primary key: a rollback marker refuses it.
+-- Purpose: inserts the COMMITTED marker of a transactional message, inside the producer's local transaction.
+-- Locks: the write lock, until that transaction ends. transaction_fence.sql waits for it.
+-- Guards: the primary key. A rollback marker makes this fail.
 INSERT INTO "consign_transaction" (
     "transaction_key",
     "state",

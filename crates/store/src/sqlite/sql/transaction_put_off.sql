@@ -1,4 +1,4 @@
--- Purpose: puts off the next look at the transactions just read.
+-- Purpose: postpones the next verification of the selected transactions.
 -- Locks: the write lock, held since BEGIN IMMEDIATE.
 -- Index: primary key.
 UPDATE "consign_transaction"

@@ -1,6 +1,6 @@
--- Purpose: how many committed transactions are not confirmed, and since when the oldest of them.
+-- Purpose: returns the number of committed but unconfirmed transactions, and the age of the oldest.
 -- Locks: none.
--- Index: `consign_transaction_open`, which has all columns that are read.
+-- Index: `consign_transaction_open`, as a covering index.
 SELECT COUNT(*) AS unconfirmed,
     CAST(ROUND((julianday('now') - julianday(MIN("created_at"))) * 86400000.0) AS INTEGER) * 1000 AS oldest_micros
 FROM "consign_transaction"

@@ -1,7 +1,6 @@
--- Purpose: committed transactions whose message nobody has found in its topic, and which are due for a look, oldest first.
--- Locks: the write lock, held since BEGIN IMMEDIATE, until they are put off in the same transaction.
+-- Purpose: selects committed transactions whose message has not been found yet and that are due for a check, oldest first.
+-- Locks: the write lock, held until transaction_put_off.sql has postponed the rows in the same transaction.
 -- Index: `consign_transaction_open`, in order.
--- Guards: none needed: nobody else writes.
 SELECT "transaction_key" AS transaction_key,
     "topic" AS topic,
     "event_id" AS event_id,

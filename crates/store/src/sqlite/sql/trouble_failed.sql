@@ -1,8 +1,8 @@
--- Purpose: work fails in a scope, and may pause.
+-- Purpose: records a systemic failure of a route or consumer, and optionally pauses it.
 -- Locks: the write lock.
 -- Index: primary key.
--- Why: trouble after a success is new trouble. A failure that asks for no pause ends none, and news of a pause that comes after
---   the success that ended it begins none.
+-- Why: a failure after a success starts a new incident. A report without a pause does not end an existing pause, and a pause
+--   that is reported after the success that ended it is ignored.
 INSERT INTO "consign_trouble" ("owner", "scope", "reason", "began_at", "failed_at", "paused_until")
 VALUES (
     ?, ?, ?,

@@ -1,4 +1,4 @@
--- Purpose: forgets trouble that nobody spoke of for an hour.
+-- Purpose: deletes systemic failures that have not been reported for an hour.
 -- Locks: the write lock.
 -- Index: primary key.
 DELETE FROM "consign_trouble"

@@ -1,7 +1,7 @@
--- Purpose: one process tries whether the trouble is over, and the others go on waiting.
+-- Purpose: extends a pause that has ended, so that one process sends a probe while the others keep waiting.
 -- Locks: the write lock.
 -- Index: primary key.
--- Guards: `paused_until`: who changes the row is the one.
+-- Guards: `paused_until`, so that only one process changes the row. That process sends the probe.
 UPDATE "consign_trouble"
 SET "paused_until" = strftime('%Y-%m-%d %H:%M:%f000', 'now', ?)
 WHERE "owner" = ?

@@ -1,7 +1,7 @@
--- Purpose: work succeeded in a scope that is in trouble.
+-- Purpose: records a success on a route or consumer that has a systemic failure, and ends its pause.
 -- Locks: the write lock.
 -- Index: primary key.
--- Why: a success from before the trouble ends no pause.
+-- Why: a success from before the failure began does not end the pause.
 UPDATE "consign_trouble"
 SET "paused_until" = CASE
         WHEN strftime('%Y-%m-%d %H:%M:%f000', 'now', ?) >= "began_at" THEN NULL

@@ -1,9 +1,9 @@
--- Purpose: how many rows no claim takes for one reason, up to a limit, and one of them. Without a word: rows due more than a
---   day from now.
+-- Purpose: counts, up to a limit, the rows that no relay will claim for one reason, and returns an example. The flags select
+--   the reason; the default is rows that are due more than a day from now.
 -- Locks: none.
--- Index: `idx_pending`, at most LIMIT entries of one status, however many rows there are. Dates of creation are read from the rows.
--- Why: SQLite keeps whatever is written. An id of another type than the column's cannot be settled. A date of another form sorts before
---   all others (a number) or behind those of its day (with a T). See the file of the same name for MySQL about `ahead`.
+-- Index: `idx_pending`, at most LIMIT entries of one status. `created_at` is read from the rows.
+-- Why: SQLite accepts any value. An id of the wrong type cannot be updated. A numeric timestamp sorts before all others, and
+--   one with a T sorts after the rest of its day. See the MySQL file of this name about `ahead`.
 SELECT COUNT(*) AS found,
     MIN(CAST(looked_at.event_id AS TEXT)) AS example -- ? !id_bytes
 -- ? id_bytes: MIN(hex(looked_at.event_id)) AS example
