@@ -46,8 +46,7 @@ pub trait Interpret<Tx>: Send + Sync {
     /// Returns the consumer's name, which is part of the key of every deduplication record.
     fn name(&self) -> &str;
 
-    /// Parses a message. Returns the reason as an error if the message can never be processed; such a message
-    /// becomes a dead letter.
+    /// Parses a message. An error means that the message can never be processed and becomes a dead letter.
     fn interpret(&self, message: &Message) -> Result<(Operation, Self::Handler), String>;
 }
 
@@ -222,8 +221,7 @@ where
             let idle = self.working.is_empty() && self.lanes.idle();
             let wanted = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
             let limit = if probe_at.is_some() { 1 } else { self.worker.settings.batch };
-            // Not biased: a parked delivery may be due again and again while it waits for a message that is
-            // still in the broker's queue.
+            // Not biased: a parked delivery may stay due while it waits for a message still at the broker.
             tokio::select! {
                 Some(finished) = self.working.next(), if !self.working.is_empty() => self.finished(finished),
                 delivery = source.next(), if !ended && (wanted || !full && source.holds_up_others()) => match delivery {
@@ -240,8 +238,7 @@ where
                     }
                     None => ended = true,
                 },
-                // Take already leased deliveries even while paused, and park them again. Otherwise their
-                // leases would keep them from other processes.
+                // Take leased deliveries even while paused, to park them again for other processes.
                 (delivery, until) = parked.next(limit), if !stopping && (wanted || !full && parked.holds_some()) => {
                     self.accept_parked(delivery, until);
                 }

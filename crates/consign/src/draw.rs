@@ -2,8 +2,7 @@
 
 use consign_core::time::Draw;
 
-/// Reads every random value directly from the operating system, so that a cloned virtual machine or a forked
-/// process never repeats a lease token.
+/// Reads each random value from the operating system, so a cloned VM or a fork never repeats a lease token.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemDraw;
 

@@ -40,8 +40,7 @@ impl Effects {
         Self { provider, doubts: outbox.doubts(), clock }
     }
 
-    /// Makes the call. Runs as its own task, so that a response is recorded even after the relay stops
-    /// waiting.
+    /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting.
     async fn attempt(self, attempt: Attempt, deadline: Instant, relay: oneshot::Sender<Outcome>) {
         let outcome = attempt.run(&mut self.provider.talk(&attempt.event, deadline), &self.doubts).await;
         if let Err(Outcome::Confirmed(Proof::Answered(ending)) | Outcome::Declined { ending, .. }) =

@@ -16,11 +16,9 @@ use crate::shutdown::Shutdown;
 pub use self::report as tell;
 
 const CHECK_EVERY: Duration = Duration::from_mins(10);
-/// How often a persistent problem is logged again.
 const LOG_EVERY: Duration = Duration::from_hours(1);
 
-/// Runs `check` every ten minutes until shutdown. Logs each finding under the name `outbox`, and again every
-/// hour while it persists.
+/// Runs `check` every ten minutes until shutdown, and logs each finding for `outbox` at most once an hour.
 pub async fn report<F>(outbox: &str, check: impl Fn() -> F, mut stop: Shutdown)
 where
     F: Future<Output = Result<Vec<Finding>, StoreError>>,

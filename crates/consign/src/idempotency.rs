@@ -50,8 +50,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{IdempotencyLayer as OnceLayer, IdempotencyService as OnceService};
 
-/// Deletes expired responses and idempotency keys in small batches, until shutdown. Any number of processes
-/// may run this at the same time.
+/// Deletes expired responses and keys in small batches until shutdown. Several processes may run this.
 pub async fn purge<D: Backend>(requests: Idempotency<D>, mut shutdown: Shutdown) {
     loop {
         let began = Instant::now();

@@ -120,7 +120,6 @@ pub use consign_store::mysql::Inbox as MySqlInbox;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::Inbox as SqliteInbox;
 
-/// The default of [`Keyed::timeout`].
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A message with its deserialized payload.
@@ -160,8 +159,7 @@ impl<D: consign_store::Backend> BuildConsumer<Self> for consign_store::Inbox<D> 
     }
 }
 
-/// Starts building a consumer with payload type `T` and transaction type `Tx`. Never rename a consumer: its
-/// name is part of every deduplication record.
+/// Starts building a consumer for payloads of type `T`. Never change `name`: it is part of every marker.
 pub fn consumer<Tx, T>(name: &str) -> Unkeyed<Tx, T> {
     Unkeyed { name: name.into(), types: PhantomData }
 }
@@ -225,8 +223,7 @@ impl<Tx, T> Keyed<Tx, T> {
         self
     }
 
-    /// Sets the handler's time limit (default 30 s). On timeout, the transaction rolls back and the message
-    /// fails.
+    /// Sets the handler's time limit (default 30 s). A timeout rolls back and fails the message.
     #[must_use]
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;

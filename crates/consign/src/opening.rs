@@ -14,7 +14,6 @@ use crate::shutdown::Shutdown;
 const PAUSE: Duration = Duration::from_millis(250);
 /// Maximum retry delay, and so the longest idle time after the database recovers.
 const PAUSE_MAX: Duration = Duration::from_secs(4);
-/// Minimum interval between log lines about the outage.
 const LOG_EVERY: Duration = Duration::from_mins(1);
 
 /// Retries `open` with backoff until it succeeds, since a database or broker often starts later than its

@@ -1,5 +1,4 @@
-//! Shares an ordered outbox between relays. Aggregates are divided into partitions, and each relay leases
-//! some.
+//! Shares an ordered outbox between relays, each of which leases some partitions of the aggregates.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +108,6 @@ mod tests {
     use super::*;
     use crate::shutdown::shutdown;
 
-    /// Records whether the relay holds its partitions.
     #[derive(Default)]
     struct Share(AtomicBool);
 

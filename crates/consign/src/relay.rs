@@ -303,8 +303,7 @@ where
     }
 }
 
-/// Suggests checking credentials only once the circuit opens: a firewall can return the same statuses for
-/// individual events.
+/// Suggests new credentials only for an open circuit: a firewall can return these statuses for single events.
 fn circuit_advice(why: &str) -> &'static str {
     if [401, 403, 407].iter().any(|status| why == answer_reason(*status, "", &[])) {
         "; if no event succeeds, correct `auth` or `auth_file` and send SIGHUP"

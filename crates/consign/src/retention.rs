@@ -13,11 +13,9 @@ pub use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 #[doc(hidden)]
 pub use self::{RetentionPeriods as Spans, purge as forget};
 
-/// Interval between purge passes.
 pub(crate) const PURGE_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of rows deleted in one batch.
 pub const STEP_ROWS_MAX: u32 = 1_000;
-/// Minimum pause between batches.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 /// Ratio of a pause to the preceding batch, so that purging uses at most a fifth of one connection's time.
 const PAUSE_FACTOR: u32 = 4;

@@ -57,14 +57,12 @@ pub struct Consign<DB: Supported> {
     consumers: Vec<((String, Subscription), Start<DB>)>,
 }
 
-/// The transaction type that handlers receive.
 type Tx<DB> = consign_store::Transaction<<DB as Supported>::Backend>;
 
 /// Starts a consumer once its source is open.
 type Start<DB> =
     Box<dyn FnOnce(ConsumerContext<DB>, AnySource) -> BoxFuture<'static, ConsumerEnd> + Send + Sync>;
 
-/// State shared by all consumers.
 struct ConsumerContext<DB: Supported> {
     inbox: Arc<Inbox<consign_store::Inbox<DB::Backend>>>,
     clock: ProcessClock,
@@ -113,8 +111,8 @@ pub enum StartError {
 }
 
 impl<DB: Supported> Consign<DB> {
-    /// Creates a builder for the database of `pool`. consign opens its own connections, so it never competes
-    /// with the service for the pool.
+    /// Creates a builder for the database of `pool`. consign opens its own connections and never drains the
+    /// pool.
     pub fn new(pool: &Pool<DB>) -> Self {
         let named = |table| Identifier::table(table).expect("the default table names are valid");
         Self {
@@ -157,8 +155,7 @@ impl<DB: Supported> Consign<DB> {
         self
     }
 
-    /// Uses RabbitMQ. Events are published to the topic exchange `exchange`, with their type as the routing
-    /// key.
+    /// Uses RabbitMQ. Events go to the topic exchange `exchange`, with their type as the routing key.
     #[cfg(feature = "rabbitmq")]
     pub fn rabbitmq(self, url: &str, exchange: impl Into<String>) -> Self {
         Self { broker: Some(Broker::RabbitMq(url.parse().map(Box::new), exchange.into())), ..self }
@@ -294,7 +291,6 @@ impl<DB: Supported> Consign<DB> {
 
 const NO_SHUTDOWN_YET: &str = "shutdown cannot be requested before `start` returns";
 
-/// Routes every event to `destination`, with its event type as the route key.
 fn by_type(destination: DestinationName) -> RouteTable {
     let key = Template::parse("{event_type}").expect("the constant template is valid");
     let rule = Rule { event_type: "*".into(), destination: destination.clone(), key, retry: None };

@@ -55,7 +55,6 @@ fn operation(order: usize) -> Operation {
     }
 }
 
-/// Formats the median and the 99th percentile.
 fn spread(mut durations: Vec<Duration>) -> String {
     durations.sort_unstable();
     format!("p50 {:?} p99 {:?}", durations[durations.len() / 2], durations[durations.len() * 99 / 100])

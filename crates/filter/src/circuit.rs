@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use consign_core::time::Monotonic;
 
-/// Number of consecutive failures that opens the circuit.
 const FAILURES_TO_OPEN: u32 = 3;
 /// How long the circuit first stays open. Each failed probe doubles the time.
 const PAUSE_BASE: Duration = Duration::from_secs(5);

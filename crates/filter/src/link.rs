@@ -29,7 +29,6 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// Returns true if the connection must be replaced.
     fn spoils_connection(&self) -> bool {
         match self {
             // The connection may be half open, which later requests would not detect either.
@@ -94,7 +93,6 @@ impl Link {
         })
     }
 
-    /// Returns the current connection attempt, starting one if there is none.
     fn attempt(&self) -> Attempt {
         let mut slot = self.slot();
         let start = || {

@@ -25,8 +25,7 @@ const PREFIX_BYTES_MAX: usize = 64;
 pub struct FilterOptions {
     /// `redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE]`; `rediss://` is TLS with the server's certificate verified.
     pub url: String,
-    /// The prefix of every Redis key: 1 to 64 bytes of printable ASCII. Use a different prefix for each
-    /// application that shares the server.
+    /// The Redis key prefix: 1 to 64 printable ASCII bytes, different for each application on the server.
     pub prefix: String,
     /// How long an operation stays cached, rounded up to whole seconds. It must cover the longest retry plus
     /// the replay horizon; see [`check_ttl`](consign_core::filter::check_ttl).
@@ -121,7 +120,6 @@ impl FilterOptions {
         }
     }
 
-    /// Reads `ca_file` and checks that it contains at least one certificate.
     fn authorities(&self) -> Result<Option<Vec<u8>>, FilterError> {
         let Some(file) = &self.ca_file else { return Ok(None) };
         let unusable = |reason: String| FilterError::Authority { file: file.clone(), reason };

@@ -84,8 +84,7 @@ impl RepeatFilter for RedisFilter {
     }
 }
 
-/// Compares a stored digest with the operation's digest under every comparison version. A value that is not a
-/// well-formed digest yields `Unknown`.
+/// Compares a stored digest under every comparison version. A malformed digest yields `Unknown`.
 fn compare(operation: &Operation, stored: &[u8]) -> Hint {
     const DIGITS: usize = 64;
     let is_digit = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');

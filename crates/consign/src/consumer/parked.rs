@@ -13,15 +13,12 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::clock::ProcessClock;
 
-/// How long a process leases a parked delivery. If the handler takes longer, the delivery is processed again
-/// and detected as a duplicate.
+/// Lease on a parked delivery. If the handler takes longer, the redelivery is detected as a duplicate.
 const LEASE: Duration = Duration::from_mins(1);
 /// Initial polling interval. It doubles after each poll that finds nothing.
 const IDLE_MIN: Duration = Duration::from_millis(50);
-/// Maximum polling interval, and so the longest delay for a delivery parked by another process or an
-/// operator.
+/// Maximum polling interval, and so the longest delay for a delivery that another process parked.
 const IDLE_MAX: Duration = Duration::from_secs(1);
-/// Polling interval while the table of parked deliveries does not exist.
 const IDLE_WITHOUT_TABLE: Duration = Duration::from_secs(30);
 
 /// A query for due deliveries, spawned so that it cannot be cancelled.
@@ -78,7 +75,6 @@ impl<S: Parking + 'static> ParkedSource<S> {
         }
     }
 
-    /// Returns true if some leased deliveries have not been handed to the consumer yet.
     pub(super) fn holds_some(&self) -> bool {
         !self.ready.is_empty()
     }

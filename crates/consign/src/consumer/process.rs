@@ -224,7 +224,7 @@ fn log_parked(consumer: &str, key: &str, reason: ParkReason, detail: &str, attem
              message of its type succeeds"
         ),
         ParkReason::Held => {
-            tracing::debug!(consumer, key, reason = detail, "message failed and is held for retry")
+            tracing::debug!(consumer, key, reason = detail, "message failed and is held for retry");
         }
     }
 }

@@ -9,8 +9,7 @@ use tokio::time::Instant;
 const FAILING_FOR: Duration = Duration::from_secs(20);
 /// A consumer is also stalled when it has worked for this long without completing a delivery.
 const BUSY_FOR: Duration = Duration::from_secs(40);
-/// Failures expire after this long. A waiting delivery is retried at least once a minute, so a longer silence
-/// means that another process completed it.
+/// Retries are at most a minute apart, so a longer silence means that another process completed the delivery.
 const FAILURES_EXPIRE_AFTER: Duration = Duration::from_secs(70);
 const ERROR_BYTES_MAX: usize = 300;
 
@@ -52,7 +51,6 @@ impl Progress {
         Some(format!("no progress for {} s while messages wait: {reason}", duration.as_secs()))
     }
 
-    /// Records the start of a batch.
     pub(super) fn began(&self) {
         self.state().busy_since.get_or_insert_with(Instant::now);
     }
@@ -68,7 +66,6 @@ impl Progress {
         }
     }
 
-    /// Records a failed delivery that will be retried.
     pub(super) fn failed(&self, error: &str) {
         let (mut state, last) = (self.state(), Instant::now());
         // During an outage one batch keeps running, and its retries may be minutes apart.

@@ -33,8 +33,8 @@ const LOGGED_TYPES_MAX: usize = 100;
 /// Where and for how long messages are parked when no consumer handles their event type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnhandledPolicy {
-    /// The name under which the messages are parked. It must be the same in every process that reads the
-    /// queue, and differ from all consumer names.
+    /// The name to park them under: the same in every process that reads the queue, and not a consumer's
+    /// name.
     pub name: String,
     /// How long a message waits for a consumer before it is dead-lettered.
     pub patience: Duration,
@@ -57,7 +57,6 @@ pub struct SharedQueue<Q: Source, S> {
     stage: watch::Sender<Stage>,
 }
 
-/// The shutdown progress of a shared queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Open,
@@ -67,7 +66,6 @@ enum Stage {
     Closed,
 }
 
-/// A consumer registered with the queue.
 #[derive(Debug)]
 struct Subscriber<R> {
     consumer: String,
@@ -116,8 +114,7 @@ where
         SharedSource { deliveries, stop, stage, unfinished }
     }
 
-    /// Dispatches deliveries until a consumer stops or `shutdown` is requested. Returns when every consumer
-    /// has closed its source.
+    /// Dispatches deliveries until shutdown or until a consumer stops, then waits for all consumers to close.
     pub async fn run(mut self, mut shutdown: Shutdown) {
         let wake = Arc::<Wake>::default();
         let mut overdue = ParkedSource::new(Arc::clone(&self.store), &self.policy.name, wake, self.clock);
@@ -171,7 +168,6 @@ where
         self.stage.send_replace(Stage::Closed);
     }
 
-    /// Returns the index of the consumer that handles the message's event type.
     fn subscriber(&self, message: &Message) -> Option<usize> {
         let event_type = message.message_type.as_ref()?;
         self.subscribers.iter().position(|subscriber| subscriber.event_types.contains(event_type))
@@ -257,8 +253,7 @@ where
     }
 }
 
-/// Reserves channel capacity for one delivery. Returns `None` if the consumer has ended, and never resolves
-/// if no consumer is given.
+/// Reserves capacity for one delivery, or returns `None` if the consumer ended. Pending without a consumer.
 async fn capacity<R>(subscriber: Option<&Subscriber<R>>) -> Option<mpsc::Permit<'_, Delivery<R>>> {
     match subscriber {
         Some(subscriber) => subscriber.deliveries.reserve().await.ok(),

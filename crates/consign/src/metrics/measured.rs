@@ -21,7 +21,6 @@ use super::{Counter, Gauge, Histogram, Registry};
 
 const RESULTS: [&str; 5] = ["sent", "retried", "released", "dead", "fenced"];
 const OUTCOMES: [&str; 5] = ["confirmed", "unroutable", "rejected", "refused", "unknown"];
-/// The index of `unknown` in `OUTCOMES`.
 const UNKNOWN: usize = 4;
 
 /// Wraps the store and destinations of the relay for `outbox`, so that they record metrics in `registry`.

@@ -56,8 +56,7 @@ pub struct TraceContext {
 }
 
 impl TraceContext {
-    /// Parses `traceparent` from the headers, if it is well-formed and of version 00 (W3C Trace Context,
-    /// 3.2).
+    /// Parses the `traceparent` header, if it is well-formed and of version 00 (W3C Trace Context, 3.2).
     pub fn among(headers: &[(String, String)]) -> Option<Self> {
         let (_, header) = headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("traceparent"))?;
         let mut parts = header.strip_prefix("00-").filter(|_| header.len() == 55)?.split('-');

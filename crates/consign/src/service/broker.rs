@@ -20,7 +20,6 @@ use crate::clock::ProcessClock;
 use crate::opening::patiently;
 use crate::shutdown::Shutdown;
 
-/// The broker as configured in the builder.
 pub(super) enum Broker {
     /// Connection options and the name of the topic exchange.
     #[cfg(feature = "rabbitmq")]
@@ -75,7 +74,6 @@ impl Broker {
 }
 
 impl Open {
-    /// Returns the destination name used in the relay's log.
     pub(super) const fn name(&self) -> &'static str {
         match self {
             #[cfg(feature = "rabbitmq")]
@@ -99,7 +97,6 @@ impl Open {
         }
     }
 
-    /// Creates a source that reads `queue` with at most `prefetch` unacknowledged deliveries.
     pub(super) fn source(&self, queue: &str, prefetch: NonZeroU16) -> AnySource {
         match self {
             #[cfg(feature = "rabbitmq")]

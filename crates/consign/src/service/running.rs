@@ -13,9 +13,8 @@ use crate::dialect::Supported;
 use crate::shutdown::ShutdownTrigger;
 use crate::wakeup::Wakeup;
 
-/// A running relay and its consumers. Dropping this starts a graceful shutdown, which continues for as long
-/// as the tokio runtime exists.
-#[must_use = "dropping it asks its parts to end"]
+/// A running relay and its consumers. Dropping this starts a graceful shutdown in the background.
+#[must_use = "dropping this shuts down the relay and the consumers"]
 #[derive(Debug)]
 pub struct Running<DB: Supported> {
     outbox: Outbox<DB::Backend>,
@@ -45,7 +44,6 @@ pub struct Halted {
     pub reason: String,
 }
 
-/// The result of a background task.
 #[derive(Debug)]
 pub(super) enum Ended {
     Relay(Totals),

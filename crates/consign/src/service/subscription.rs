@@ -47,7 +47,6 @@ impl Subscription {
     }
 }
 
-/// Subscriptions with the names of their consumers.
 pub(super) type Subscriptions = Vec<(String, Subscription)>;
 
 /// Rejects consumers that would share deduplication records or compete for the same messages.

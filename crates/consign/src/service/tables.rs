@@ -15,7 +15,6 @@ use crate::retention::Keeping;
 pub(super) struct Tables {
     pub(super) outbox: OutboxMapping,
     pub(super) markers: MarkerMapping,
-    /// Whether to create missing tables.
     pub(super) creates: bool,
 }
 

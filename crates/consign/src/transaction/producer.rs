@@ -70,8 +70,7 @@ pub enum CommitFailed {
         /// The database error.
         error: StoreError,
     },
-    /// COMMIT got no response. Nothing was reported to the broker; its check-back is answered from the
-    /// marker.
+    /// COMMIT got no response, so the broker was not notified. Its check-back is answered from the marker.
     #[error("the commit of transaction {key} has an unknown outcome: {error}")]
     Unknown {
         /// The transaction key.
@@ -208,9 +207,8 @@ impl<M, H> Shared<M, H> {
     }
 }
 
-/// A half message that the broker has stored. If this is dropped, a check-back rolls the message back once
-/// the maximum transaction duration has passed.
-#[must_use = "a half message that nobody ends is asked about"]
+/// A stored half message. If dropped, a check-back discards it after the maximum transaction duration.
+#[must_use = "commit or roll back the half message, or the broker must resolve it by a check-back"]
 pub struct Prepared<M, H: HalfMessages> {
     local: local::Prepared<H::Half>,
     message: TransactionMessage,
@@ -276,7 +274,7 @@ where
 }
 
 /// A half message whose marker has been inserted in the caller's open transaction.
-#[must_use = "a half message that nobody ends is asked about"]
+#[must_use = "commit or roll back the half message, or the broker must resolve it by a check-back"]
 pub struct Marked<M, H: HalfMessages> {
     local: local::Marked<H::Half>,
     producer: TransactionProducer<M, H>,

@@ -21,8 +21,7 @@ const MODE: u32 = 0o660;
 const RETRY: Duration = Duration::from_secs(1);
 /// Maximum number of packets read before pausing for [`FLOOD_PAUSE`].
 const PACKETS_PER_TURN: u32 = 64;
-/// Limits the CPU cost of a flood. Packets that overflow the socket are dropped; the rest still wake the
-/// relay.
+/// Limits the CPU cost of a flood. Excess packets are dropped, but the rest still wake the relay.
 const FLOOD_PAUSE: Duration = Duration::from_millis(1);
 
 /// Why the wake-up socket cannot be opened.

@@ -22,8 +22,7 @@ enum Socket {
 }
 
 impl Notifier {
-    /// Creates a notifier for `address`. The relay need not be listening yet. Fails if no socket can be
-    /// created.
+    /// Creates a notifier and its socket. The relay need not be listening at `address` yet.
     pub fn new(address: Address) -> io::Result<Self> {
         let socket = match address {
             Address::Unix(path) => {
@@ -50,8 +49,7 @@ impl Notifier {
         Self { outbox: name.into(), ..self }
     }
 
-    /// Sends a wake-up. Call this after COMMIT, never before. It never blocks or fails: if the packet is
-    /// lost, the relay finds the events by polling.
+    /// Sends a wake-up; call it after COMMIT. Never blocks or fails: if the packet is lost, the relay polls.
     pub fn notify(&self) {
         let packet = self.outbox.as_bytes();
         let _ = match self.socket.as_ref() {

@@ -28,7 +28,6 @@ pub fn operation(consumer: &str, key: &str, amount: &str) -> Operation {
     }
 }
 
-/// Returns options with a random key prefix.
 pub fn options(url: &str) -> FilterOptions {
     let mut bits = [0; 8];
     getrandom::fill(&mut bits).unwrap();

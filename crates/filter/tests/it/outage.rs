@@ -18,8 +18,7 @@ fn filter(server: &PrivateServer) -> RedisFilter {
     RedisFilter::new(FilterOptions { deadline: SHORT, ..options(&server.url()) }).unwrap()
 }
 
-/// Requests hints until the circuit opens, and asserts that each is `Unknown` and arrives within the
-/// deadline.
+/// Requests hints until the circuit opens. Each must be `Unknown` and arrive within the deadline.
 async fn query_until_circuit_opens(filter: &RedisFilter, operation: &Operation) {
     let before = filter.totals();
     for failures in 1..=3 {
@@ -140,8 +139,7 @@ async fn full_server_still_answers() {
     assert_eq!(connections(&mut connection).await, before, "the filter must not reconnect");
 }
 
-/// After a failover the old primary rejects writes. The filter reconnects, since the host name may have
-/// moved.
+/// After a failover the old primary rejects writes, and its host name may point to the new one.
 #[tokio::test(flavor = "multi_thread")]
 async fn demoted_primary_causes_a_reconnect() {
     let server = PrivateServer::start();

@@ -11,7 +11,6 @@ use tempfile::TempDir;
 
 use crate::operations::PATIENCE;
 
-/// Reads a variable that `cargo xtask test` sets.
 pub fn variable(name: &str) -> String {
     std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: run the tests with cargo xtask test"))
 }
@@ -21,7 +20,6 @@ pub fn shared() -> String {
     variable("CONSIGN_TEST_REDIS_URL")
 }
 
-/// Opens a connection that is independent of the filter's.
 pub async fn connect(url: &str) -> MultiplexedConnection {
     let client = redis::Client::open(url).unwrap();
     // The redis crate's default timeouts (0.5 s per reply, 1 s to connect) are too short here.
