@@ -1,8 +1,9 @@
-//! An API that makes one order for one intent, however often a client sends it.
+//! An idempotent HTTP API: a client can retry a request any number of times, and only one order is created.
 //!
 //!     cargo run --release -p consign --example order_api
 //!
-//! It needs no server: its tables are in a SQLite file. `ORDER_API_FOLDER` and `ORDER_API_LISTEN` say where, and at which address.
+//! The data is in a SQLite file. Set `ORDER_API_FOLDER` and `ORDER_API_LISTEN` to change its folder and the
+//! listen address.
 
 use std::{env, error::Error, fs};
 
@@ -10,7 +11,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, request::Parts};
 use axum::response::Response;
 use axum::{Extension, Json, Router, routing::post};
-use consign::once::{self, Begun, Call, Once, OnceLayer, OnceSettings, respond};
+use consign::idempotency::{self, Begun, Call, Idempotency, IdempotencyLayer, IdempotencySettings, respond};
 use consign::outbox::{NewEvent, OutboxMapping};
 use consign::sqlite::{Creation, Database, Outbox, Schema};
 use serde_json::json;
@@ -20,7 +21,7 @@ const TABLE: &str =
 
 #[derive(Clone)]
 struct Shop {
-    once: Once<Database>,
+    requests: Idempotency<Database>,
     outbox: Outbox,
 }
 
@@ -29,12 +30,12 @@ struct NewOrder {
     amount: i64,
 }
 
-/// Marker, order, event and answer commit together, or none of them does.
+/// Commits the idempotency key, the order, its event and the response in one transaction.
 async fn create_order(shop: Shop, call: Call, order: NewOrder) -> Result<Response, Box<dyn Error>> {
     let insert = sqlx::query("INSERT INTO purchase_order (caller, amount) VALUES (?, ?)")
         .bind(call.caller())
         .bind(order.amount);
-    let mut run = match shop.once.begin(call).await? {
+    let mut run = match shop.requests.begin(call).await? {
         Begun::Run(run) => run,
         Begun::Replayed(answer) => return Ok(respond::replayed(answer)),
         Begun::Refused(refusal) => return Ok(respond::refused(&refusal)),
@@ -54,7 +55,7 @@ async fn orders(
     create_order(shop, call, order).await.unwrap_or_else(|error| respond::failed(&*error))
 }
 
-/// A real shop asks its authentication. This one believes a header.
+/// Identifies the caller. This example trusts a header; a real service would use its authentication.
 fn caller(request: &Parts) -> Option<String> {
     request.headers.get("x-user").map_or(Some("guest"), |name| name.to_str().ok()).map(str::to_owned)
 }
@@ -70,11 +71,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     sqlx::query(TABLE).execute(&mut *tx).await?;
     tx.commit().await?;
 
-    let once = Once::new(database.clone(), OnceSettings::default());
+    let requests = Idempotency::new(database.clone(), IdempotencySettings::default());
     let (_trigger, shutdown) = consign::shutdown::shutdown();
-    tokio::spawn(once::forget(once.clone(), shutdown));
-    let shop = Shop { once, outbox: Outbox::new(database, OutboxMapping::default(), "shop") };
-    let app = Router::new().route("/orders", post(orders)).layer(OnceLayer::new(caller)).with_state(shop);
+    tokio::spawn(idempotency::purge(requests.clone(), shutdown));
+    let shop = Shop { requests, outbox: Outbox::new(database, OutboxMapping::default(), "shop") };
+    let app =
+        Router::new().route("/orders", post(orders)).layer(IdempotencyLayer::new(caller)).with_state(shop);
 
     let address = env::var("ORDER_API_LISTEN").unwrap_or_else(|_| "127.0.0.1:3000".into());
     let listener = tokio::net::TcpListener::bind(&address).await;

@@ -1,9 +1,8 @@
-//! Randomness of the operating system.
+//! Random numbers for lease tokens and retry jitter.
 
 use consign_core::time::Draw;
 
-/// Draws every token and every jitter from the operating system, at the moment it is needed: a copied virtual
-/// machine or a forked process can never repeat a token.
+/// Reads each random value from the operating system, so a cloned VM or a fork never repeats a lease token.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemDraw;
 
@@ -11,7 +10,7 @@ impl Draw for SystemDraw {
     fn bits(&mut self) -> [u8; 16] {
         let mut bits = [0; 16];
         getrandom::fill(&mut bits)
-            .expect("an operating system without randomness cannot lease anything safely");
+            .expect("the operating system provides no random numbers, which lease tokens require");
         bits
     }
 }
