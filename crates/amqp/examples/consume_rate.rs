@@ -1,7 +1,7 @@
-//! Measures how many messages a second one consumer takes and acknowledges.
+//! Measures how many messages per second one consumer receives and acknowledges.
 //!
 //! `cargo run --release --example consume_rate -- amqp://guest:guest@localhost/ classic 100000 500 100`
-//! (uri, queue type, messages, prefetch, deliveries that are acknowledged in one turn).
+//! (URI, queue type, messages, prefetch, acks per batch).
 
 use std::error::Error;
 use std::num::NonZeroU16;
@@ -21,13 +21,14 @@ const WINDOW: usize = 1000;
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = std::env::args().skip(1);
-    let options: ConnectOptions = arguments.next().ok_or("the first argument is an amqp uri")?.parse()?;
+    let options: ConnectOptions =
+        arguments.next().ok_or("the first argument must be an AMQP URI")?.parse()?;
     let kind = arguments.next().unwrap_or_else(|| "classic".to_owned());
     let messages: usize = arguments.next().map_or(Ok(100_000), |text| text.parse())?;
     let prefetch: NonZeroU16 = arguments.next().as_deref().unwrap_or("500").parse()?;
-    let turn: usize = arguments.next().map_or(Ok(100), |text| text.parse())?;
-    if turn > usize::from(prefetch.get()) {
-        return Err("a turn longer than the prefetch never ends".into());
+    let batch: usize = arguments.next().map_or(Ok(100), |text| text.parse())?;
+    if batch > usize::from(prefetch.get()) {
+        return Err("the ack batch must not be larger than the prefetch".into());
     }
 
     let connection = Connection::open(&options).await?;
@@ -37,24 +38,24 @@ async fn main() -> Result<(), Box<dyn Error>> {
     fill(&connection, messages).await?;
 
     let mut consumer = connection.open_consumer(QUEUE, ConsumeOptions::new(prefetch)).await?;
-    let mut held: Vec<DeliveryHandle> = Vec::with_capacity(turn);
+    let mut held: Vec<DeliveryHandle> = Vec::with_capacity(batch);
     let start = Instant::now();
     for number in 1..=messages {
         let delivery = consumer.next().await.ok_or("the consumer ended")?;
         held.push(delivery.handle);
-        if held.len() == turn || number == messages {
+        if held.len() == batch || number == messages {
             for handle in held.drain(..) {
                 handle.ack()?;
             }
         }
     }
-    // The broker answers behind everything that came before on this channel.
+    // The broker confirms the cancel only after it has processed all earlier acks on this channel.
     consumer.cancel().await?;
     let seconds = start.elapsed().as_secs_f64();
     #[expect(clippy::cast_precision_loss, reason = "a count of messages is far below 2^52")]
     let rate = messages as f64 / seconds;
     println!(
-        "{kind}, {messages} messages, prefetch {prefetch}, {turn} acks a turn: {rate:.0}/s, {}",
+        "{kind}, {messages} messages, prefetch {prefetch}, {batch} acks per batch: {rate:.0}/s, {}",
         connection.server().version
     );
     drop(consumer);
@@ -63,7 +64,6 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Publishes this many messages, with confirms.
 async fn fill(connection: &Connection, messages: usize) -> Result<(), Box<dyn Error>> {
     let publisher = connection.open_publisher().await?;
     let deadline = Instant::now() + Duration::from_mins(5);

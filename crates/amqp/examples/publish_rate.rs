@@ -1,7 +1,7 @@
-//! Measures how many confirmed messages a second one channel publishes to a quorum queue.
+//! Measures how many confirmed messages per second one channel publishes to a quorum queue.
 //!
 //! `cargo run --release --example publish_rate -- amqp://guest:guest@localhost/ 200000 128 256`
-//! (uri, messages, window, bytes of a body).
+//! (URI, messages, publishes in flight, body size in bytes).
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -16,7 +16,8 @@ use tokio::time::Instant;
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = std::env::args().skip(1);
-    let options: ConnectOptions = arguments.next().ok_or("the first argument is an amqp uri")?.parse()?;
+    let options: ConnectOptions =
+        arguments.next().ok_or("the first argument must be an AMQP URI")?.parse()?;
     let messages: usize = arguments.next().map_or(Ok(200_000), |text| text.parse())?;
     let window: usize = arguments.next().map_or(Ok(128), |text| text.parse())?;
     let body = Bytes::from(vec![b'x'; arguments.next().map_or(Ok(256), |text| text.parse())?]);

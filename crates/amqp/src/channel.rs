@@ -1,4 +1,4 @@
-//! Channels for management: declaring, binding, inspecting, fetching single messages.
+//! Management channels, which declare, bind and inspect queues and exchanges, and fetch single messages.
 
 use std::sync::Arc;
 
@@ -16,23 +16,23 @@ impl From<TooLong> for ChannelError {
     }
 }
 
-/// What an exchange is declared to be.
+/// The settings with which an exchange is declared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExchangeDeclaration {
-    /// `direct`, `topic`, `fanout`, `headers`, or a type a plugin brings.
+    /// `direct`, `topic`, `fanout`, `headers`, or a type provided by a plugin.
     pub kind: String,
-    /// Whether it survives a restart of the broker.
+    /// Whether the exchange survives a broker restart.
     pub durable: bool,
-    /// Whether it goes when its last binding goes.
+    /// Whether the exchange is deleted when its last binding is removed.
     pub auto_delete: bool,
     /// Whether only other exchanges can publish to it.
     pub internal: bool,
-    /// Further arguments.
+    /// Additional arguments, such as `alternate-exchange`.
     pub arguments: FieldTable,
 }
 
 impl ExchangeDeclaration {
-    /// A durable exchange of this kind.
+    /// Returns the declaration of a durable exchange of the given type.
     pub fn durable(kind: impl Into<String>) -> Self {
         Self {
             kind: kind.into(),
@@ -44,41 +44,41 @@ impl ExchangeDeclaration {
     }
 }
 
-/// What a queue is declared to be.
+/// The settings with which a queue is declared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QueueDeclaration {
-    /// Whether it survives a restart of the broker.
+    /// Whether the queue survives a broker restart.
     pub durable: bool,
-    /// Whether only this connection may use it, and it goes with the connection.
+    /// Whether the queue is private to this connection and deleted when the connection closes.
     pub exclusive: bool,
-    /// Whether it goes when its last consumer goes.
+    /// Whether the queue is deleted when its last consumer disconnects.
     pub auto_delete: bool,
-    /// Further arguments, such as `x-queue-type`.
+    /// Additional arguments, such as `x-queue-type`.
     pub arguments: FieldTable,
 }
 
 impl QueueDeclaration {
-    /// A durable, shared queue with these arguments.
+    /// Returns the declaration of a durable, non-exclusive queue.
     pub fn durable(arguments: FieldTable) -> Self {
         Self { durable: true, exclusive: false, auto_delete: false, arguments }
     }
 }
 
-/// A queue as the broker describes it.
+/// The status of a queue, as reported by the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueStatus {
-    /// Its name, chosen by the broker if the declared name was empty.
+    /// The queue's name, which the broker generates if the declared name was empty.
     pub name: String,
-    /// Messages ready for delivery.
+    /// The number of messages that are ready for delivery.
     pub messages: u32,
     pub consumers: u32,
 }
 
-/// A channel for management. A soft error closes it: further calls return the same
-/// [`ChannelError::Closed`], and the caller opens another one.
+/// A management channel. An error such as 404 closes it: later calls return the same
+/// [`ChannelError::Closed`], and the caller must open a new channel.
 ///
-/// Dropping a call's future is safe; the request may still take effect. Calls have no deadline of their
-/// own: heartbeats bound a dead connection, the caller bounds a slow broker.
+/// Dropping a call's future is safe, but the request may still take effect. Calls have no timeout. Heartbeats
+/// detect a broken connection, and the caller must add a timeout for a slow broker.
 #[derive(Debug)]
 pub struct Channel {
     lease: Arc<ChannelLease>,
@@ -89,12 +89,12 @@ impl Channel {
         Self { lease: Arc::new(lease) }
     }
 
-    /// Identity of the channel.
+    /// Returns the channel's id.
     pub fn id(&self) -> ChannelId {
         self.lease.id
     }
 
-    /// Why the channel ended; `None` while it is open.
+    /// Returns why the channel closed, or `None` while it is open.
     pub fn ended(&self) -> Option<ChannelError> {
         self.lease.ended()
     }
@@ -113,7 +113,7 @@ impl Channel {
             .map(drop)
     }
 
-    /// Checks that an exchange exists; fails with 404 if not. Nothing about it is compared.
+    /// Checks that an exchange exists, without comparing its settings. Fails with 404 if it does not.
     pub async fn exchange_declare_passive(&self, name: &str) -> Result<(), ChannelError> {
         let flags = [true, false, false, false, false];
         let names = [("exchange", name), ("exchange type", "")];
@@ -145,7 +145,7 @@ impl Channel {
         self.declare(method::EXCHANGE_BIND, &names, Some(&[false]), Some(arguments), expects).await.map(drop)
     }
 
-    /// Removes a binding between exchanges; one that does not exist is fine.
+    /// Removes a binding between exchanges. Succeeds if the binding does not exist.
     pub async fn exchange_unbind(
         &self,
         destination: &str,
@@ -170,7 +170,7 @@ impl Channel {
         self.queue_status(name, &flags, &declaration.arguments).await
     }
 
-    /// Describes a queue; fails with 404 if there is none. Nothing about it is compared.
+    /// Returns a queue's status, without comparing its settings. Fails with 404 if the queue does not exist.
     pub async fn queue_declare_passive(&self, name: &str) -> Result<QueueStatus, ChannelError> {
         self.queue_status(name, &[true, false, false, false, false], &FieldTable::new()).await
     }
@@ -206,7 +206,7 @@ impl Channel {
         self.declare(method::QUEUE_BIND, &names, Some(&[false]), Some(arguments), expects).await.map(drop)
     }
 
-    /// Removes a binding of a queue; one that does not exist is fine.
+    /// Removes a binding of a queue. Succeeds if the binding does not exist.
     pub async fn queue_unbind(
         &self,
         queue: &str,
@@ -227,9 +227,9 @@ impl Channel {
         counted(&reply)
     }
 
-    /// Deletes a queue and returns how many messages went with it. With `if_unused` fails with 406
-    /// while it has consumers, with `if_empty` while it has messages. Quorum queues know neither:
-    /// `RabbitMQ` then closes the whole connection with 540.
+    /// Deletes a queue and returns the number of deleted messages. Fails with 406 if `if_unused` is set and
+    /// the queue has consumers, or if `if_empty` is set and it has messages. Quorum queues support neither
+    /// flag, and `RabbitMQ` then closes the whole connection with 540.
     pub async fn queue_delete(
         &self,
         name: &str,
@@ -243,7 +243,7 @@ impl Channel {
         counted(&reply)
     }
 
-    /// Fetches one message of a queue, if there is one; it must be acknowledged like any delivery.
+    /// Fetches one message from a queue, if there is one. The message must be acknowledged like any delivery.
     pub async fn get(&self, queue: &str) -> Result<Option<Delivery>, ChannelError> {
         let names = [("queue", queue)];
         let expects = &[method::BASIC_GET_OK, method::BASIC_GET_EMPTY];
@@ -277,8 +277,7 @@ fn counted(reply: &Reply) -> Result<u32, ChannelError> {
     }
 }
 
-/// The session matches answers with calls by method number, so this answer has another shape only if
-/// a caller in this crate names the wrong one.
+/// Indicates a bug in this crate: the session only accepts the reply methods that the caller listed.
 fn unexpected(method: &Incoming) -> ChannelError {
-    ChannelError::Closed { code: 0, text: format!("method {} answers another call", method.id()) }
+    ChannelError::Closed { code: 0, text: format!("unexpected reply method {}", method.id()) }
 }

@@ -1,4 +1,4 @@
-//! What handles ask of the connection's task.
+//! The commands that handles send to the connection's task.
 
 use std::ops::RangeInclusive;
 use std::sync::{Arc, OnceLock};
@@ -12,7 +12,7 @@ use crate::method::{Content, Incoming, MethodId, Origin};
 use crate::request::Frames;
 use crate::verdict::Verdict;
 
-/// One request to the connection's task. Requests are served in the order they were sent.
+/// A request to the connection's task. Commands are processed in the order sent.
 #[derive(Debug)]
 pub(crate) enum Command {
     OpenChannel {
@@ -20,22 +20,22 @@ pub(crate) enum Command {
     },
     Call(Call),
     Publish(Publish),
-    /// An ack, which shares a frame with others where it may.
+    /// An ack, which may be combined with others into one frame.
     Ack {
         key: ChannelKey,
         tag: u64,
     },
-    /// A refusal or a return of these deliveries.
-    GiveBack {
+    /// A nack or reject of the given deliveries.
+    Nack {
         key: ChannelKey,
         tags: RangeInclusive<u64>,
         frame: Bytes,
     },
-    /// The return of every delivery that is not settled.
-    ReturnAll {
+    /// Requeues every unsettled delivery.
+    RequeueAll {
         key: ChannelKey,
     },
-    /// A method without an answer.
+    /// A method that has no reply.
     Send {
         key: ChannelKey,
         frame: Bytes,
@@ -48,14 +48,13 @@ pub(crate) enum Command {
     },
 }
 
-/// A channel within its connection. Numbers are used again, serials never are.
+/// Identifies a channel within its connection. Channel numbers are reused, but serials are not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ChannelKey {
     pub(crate) number: u16,
     pub(crate) serial: u64,
 }
 
-/// The answer to a call.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) method: Incoming,
@@ -64,18 +63,17 @@ pub(crate) struct Reply {
 
 pub(crate) type ReplySender = oneshot::Sender<Result<Reply, ChannelError>>;
 
-/// A method that has an answer.
+/// A method that expects a reply.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) key: ChannelKey,
     pub(crate) frame: Bytes,
     pub(crate) expects: &'static [MethodId],
-    /// Where deliveries go, when the method is `basic.consume`.
+    /// The receiver of deliveries, if the method is `basic.consume`.
     pub(crate) sink: Option<Sink>,
     pub(crate) reply: ReplySender,
 }
 
-/// A message on its way out.
 #[derive(Debug)]
 pub(crate) struct Publish {
     pub(crate) key: ChannelKey,
@@ -85,25 +83,25 @@ pub(crate) struct Publish {
     pub(crate) reply: oneshot::Sender<Verdict>,
 }
 
-/// Where a consumer's deliveries go.
+/// The session's link to a consumer.
 #[derive(Debug)]
 pub(crate) struct Sink {
-    /// Unbounded, but the session lets at most `prefetch` unsettled deliveries through.
+    /// The channel is unbounded, but the session admits at most `prefetch` unsettled deliveries.
     pub(crate) deliveries: mpsc::UnboundedSender<(Origin, Content)>,
     pub(crate) prefetch: u16,
-    /// With this many bytes unsettled nothing more is read.
+    /// Reading pauses while this many body bytes are unsettled.
     pub(crate) bytes_max: usize,
     pub(crate) end: Arc<OnceLock<ConsumerEnd>>,
 }
 
-/// A channel number that was given out; `opened` resolves when the server agreed.
+/// A newly allocated channel. `opened` resolves when the server confirms it.
 #[derive(Debug)]
 pub(crate) struct OpenedChannel {
     pub(crate) lease: ChannelLease,
     pub(crate) opened: oneshot::Receiver<Result<Reply, ChannelError>>,
 }
 
-/// The right to use a channel; the last owner's drop closes it.
+/// Ownership of a channel. Dropping the lease closes the channel.
 #[derive(Debug)]
 pub(crate) struct ChannelLease {
     pub(crate) id: ChannelId,
@@ -115,7 +113,6 @@ pub(crate) struct ChannelLease {
 }
 
 impl ChannelLease {
-    /// Why the channel ended, if it did.
     pub(crate) fn ended(&self) -> Option<ChannelError> {
         self.end.borrow().clone()
     }
@@ -124,15 +121,15 @@ impl ChannelLease {
         self.end.borrow().is_none()
     }
 
-    /// The reason to give when the task no longer takes requests.
+    /// Returns the error to report when the connection's task no longer accepts commands.
     pub(crate) fn lost(&self) -> ChannelError {
         self.ended().unwrap_or_else(|| ChannelError::Closed {
             code: 0,
-            text: "the task of the connection is gone".to_owned(),
+            text: "the connection's task has stopped".to_owned(),
         })
     }
 
-    /// Sends a method and waits for its answer.
+    /// Sends a method and waits for its reply.
     pub(crate) async fn call(
         &self,
         frame: Bytes,
@@ -140,8 +137,11 @@ impl ChannelLease {
         sink: Option<Sink>,
     ) -> Result<Reply, ChannelError> {
         if frame.len() > self.frame_max {
-            let text =
-                format!("it takes {} bytes, a frame of this connection {}", frame.len(), self.frame_max);
+            let text = format!(
+                "the request needs {} bytes, but the connection's frame limit is {}",
+                frame.len(),
+                self.frame_max
+            );
             return Err(ChannelError::Invalid(text));
         }
         if let Some(reason) = self.ended() {
@@ -158,7 +158,7 @@ impl ChannelLease {
 
 impl Drop for ChannelLease {
     fn drop(&mut self) {
-        // Fails only when the task is gone, and the channel with it.
+        // Sending fails only if the task has stopped, in which case the channel is already closed.
         drop(self.commands.send(Command::CloseChannel { key: self.key }));
     }
 }

@@ -1,29 +1,29 @@
-//! Which publish a confirm or a return belongs to. Pure: no socket, no clock.
+//! Matches the broker's confirms and returns to publishes.
 //!
-//! A return carries no delivery tag. The broker sends it before the confirm of the same message, so at
-//! the moment a confirm arrives, every return that can concern it has arrived. Returns are paired by
-//! message id: one marks *every* outstanding publish with its id. Marking too many is safe, because a
-//! returned message is published again; marking too few would lose one.
+//! A return has no delivery tag, so it is matched by message id and marks *every* outstanding publish with
+//! that id. Marking too many is safe, because a returned message is published again; marking too few would
+//! lose a message. The broker sends a message's return before its confirm, so the confirm decides the
+//! verdict.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
-/// Timed-out publishes remembered at most. A broker that owes more confirms than this is not going to
-/// send them, and its channel is given up.
+/// Maximum number of timed-out publishes to track. Beyond it, the broker is considered stuck and the channel
+/// is closed.
 pub(crate) const MAX_TOMBSTONES: usize = 8192;
 
-/// The peer said something about publishes that cannot be true.
+/// Broker behaviour that makes the channel's confirms unreliable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Violation {
     #[error("the broker returned a message that is not outstanding on this channel")]
     UnmatchedReturn,
     #[error("the broker confirmed tag {tag}, which is not outstanding on this channel")]
     UnmatchedConfirm { tag: u64 },
-    #[error("the broker owes confirms for more than {MAX_TOMBSTONES} timed-out publishes on this channel")]
+    #[error("the broker has not confirmed more than {MAX_TOMBSTONES} timed-out publishes on this channel")]
     TooManyTombstones,
 }
 
-/// What a confirm says about one publish.
+/// The result of a confirmed publish.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Settled {
     Acked { tag: NonZeroU64 },
@@ -34,13 +34,13 @@ pub(crate) enum Settled {
 #[derive(Debug)]
 struct Outstanding<W> {
     message_id: String,
-    /// Who waits for the verdict; gone when the deadline has passed. What remains is a tombstone: it
-    /// takes the late confirm, so that this confirm cannot settle or scandalise anything else.
+    /// `None` once the deadline has passed. The entry then remains as a tombstone, so that a late confirm is
+    /// neither applied to another publish nor treated as a violation.
     waiter: Option<W>,
     returned: Option<(u16, String)>,
 }
 
-/// The publishes of one channel that wait for a confirm.
+/// The unconfirmed publishes of one channel.
 #[derive(Debug)]
 pub(crate) struct Confirms<W> {
     last_tag: u64,
@@ -53,12 +53,12 @@ impl<W> Confirms<W> {
         Self { last_tag: 0, outstanding: BTreeMap::new(), tombstones: 0 }
     }
 
-    /// Publishes without a confirm, timed-out ones included.
+    /// Returns the number of unconfirmed publishes, including timed-out ones.
     pub(crate) fn in_flight(&self) -> usize {
         self.outstanding.len()
     }
 
-    /// Takes note of a publish whose first byte went out; the tag is its position on the channel.
+    /// Registers a publish whose first byte was written, and returns its delivery tag.
     pub(crate) fn register(&mut self, message_id: String, waiter: W) -> NonZeroU64 {
         let tag = NonZeroU64::MIN.saturating_add(self.last_tag);
         self.last_tag = tag.get();
@@ -67,10 +67,11 @@ impl<W> Confirms<W> {
         tag
     }
 
-    /// A message came back. To be called when its content is complete, before any later frame of the channel.
+    /// Records a returned message. Must be called once its content is complete, before the channel's next
+    /// frame.
     pub(crate) fn on_return(&mut self, message_id: &str, code: u16, text: &str) -> Result<(), Violation> {
         let mut matched = false;
-        // A scan instead of an index: returns are rare, publishes are not.
+        // Returns are rare, so a scan is cheaper than updating an index on every publish.
         for outstanding in self.outstanding.values_mut() {
             if outstanding.message_id == message_id {
                 matched = true;
@@ -80,7 +81,6 @@ impl<W> Confirms<W> {
         if matched { Ok(()) } else { Err(Violation::UnmatchedReturn) }
     }
 
-    /// A positive confirm.
     pub(crate) fn on_ack(
         &mut self,
         tag: u64,
@@ -90,7 +90,6 @@ impl<W> Confirms<W> {
         self.confirm(tag, multiple, true, settle)
     }
 
-    /// A negative confirm.
     pub(crate) fn on_nack(
         &mut self,
         tag: u64,
@@ -107,7 +106,7 @@ impl<W> Confirms<W> {
         positive: bool,
         mut settle: impl FnMut(W, Settled),
     ) -> Result<(), Violation> {
-        // Tag zero means all that is outstanding, and only together with `multiple`.
+        // Tag 0 means all outstanding publishes, and is valid only with `multiple`.
         let last = if tag == 0 && multiple { self.last_tag } else { tag };
         if tag != 0 && !self.outstanding.contains_key(&tag) || tag == 0 && !multiple {
             return Err(Violation::UnmatchedConfirm { tag });
@@ -147,19 +146,19 @@ impl<W> Confirms<W> {
         settle(waiter, settled);
     }
 
-    /// The deadline of a publish passed. Returns who waited, unless its confirm was faster.
+    /// Marks a publish as timed out and returns its waiter, unless it was already confirmed.
     pub(crate) fn on_deadline(&mut self, tag: NonZeroU64) -> Option<W> {
         let waiter = self.outstanding.get_mut(&tag.get())?.waiter.take()?;
         self.tombstones += 1;
         Some(waiter)
     }
 
-    /// Fails when more timed-out publishes are remembered than a living broker would leave.
+    /// Fails if there are more than `MAX_TOMBSTONES` timed-out publishes.
     pub(crate) fn check_tombstones(&self) -> Result<(), Violation> {
         if self.tombstones > MAX_TOMBSTONES { Err(Violation::TooManyTombstones) } else { Ok(()) }
     }
 
-    /// The channel ended. Returns everyone who still waits, in the order of their publishes.
+    /// Returns the remaining waiters in publish order, when the channel closes.
     pub(crate) fn on_close(self) -> impl Iterator<Item = W> {
         self.outstanding.into_values().filter_map(|outstanding| outstanding.waiter)
     }

@@ -25,23 +25,24 @@ mod transport;
 
 use driver::Driver;
 
-/// Incarnation of the next connection that does not bring its own.
+/// The incarnation number of the next connection whose options do not set one.
 static NEXT_INCARNATION: AtomicU64 = AtomicU64::new(1);
 
-/// What the server said about itself.
+/// The properties that the server announced in the handshake.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerInfo {
     /// Product name, such as `RabbitMQ`.
     pub product: String,
     /// Version, such as `4.1.0`.
     pub version: String,
-    /// Name of the cluster; empty when not told.
+    /// The cluster name, or empty if the server did not send one.
     pub cluster_name: String,
-    /// Names of the capabilities it has.
+    /// The names of the server's enabled capabilities.
     pub capabilities: BTreeSet<String>,
 }
 
-/// A connection. Clones share it; it is closed when the last handle of any kind is dropped.
+/// An AMQP connection. Clones share it. It closes when the last clone, channel and delivery handle is
+/// dropped.
 #[derive(Clone, Debug)]
 pub struct Connection {
     commands: mpsc::UnboundedSender<Command>,
@@ -57,17 +58,17 @@ struct Shared {
 }
 
 impl Connection {
-    /// Opens a connection: resolves, connects, secures, authenticates, all within
-    /// [`ConnectOptions::connection_timeout`]. Must run on a tokio runtime.
+    /// Connects, negotiates TLS and authenticates within [`ConnectOptions::connection_timeout`]. Must be
+    /// called on a tokio runtime.
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
         let within = options.patience();
         let deadline = Instant::now() + within;
-        let stream = in_time(deadline, within, "connecting", transport::connect(options)).await?;
+        let stream = with_deadline(deadline, within, "connecting", transport::connect(options)).await?;
         match &options.tls {
             None => Self::establish(stream, options, deadline).await,
             Some(tls) => {
                 let secured = transport::secure(stream, options, tls);
-                let stream = in_time(deadline, within, "the tls handshake", secured).await?;
+                let stream = with_deadline(deadline, within, "the tls handshake", secured).await?;
                 Self::establish(stream, options, deadline).await
             }
         }
@@ -82,8 +83,8 @@ impl Connection {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let within = options.patience();
-        let shaken = handshake::shake(&mut stream, options);
-        let agreed = in_time(deadline, within, "the amqp handshake", shaken).await?;
+        let negotiation = handshake::perform(&mut stream, options);
+        let agreed = with_deadline(deadline, within, "the amqp handshake", negotiation).await?;
         let incarnation =
             options.incarnation.unwrap_or_else(|| NEXT_INCARNATION.fetch_add(1, Ordering::Relaxed));
         let settings = Settings {
@@ -101,22 +102,22 @@ impl Connection {
         Ok(Self { commands, shared: Arc::new(shared) })
     }
 
-    /// Incarnation number: another one for each connection.
+    /// Returns the incarnation number, which distinguishes this connection from earlier and later ones.
     pub fn incarnation(&self) -> u64 {
         self.shared.incarnation
     }
 
-    /// What the server said about itself.
+    /// Returns the server's properties.
     pub fn server(&self) -> &ServerInfo {
         &self.shared.server
     }
 
-    /// Whether the broker refuses publishes (`connection.blocked`), and its reason.
+    /// Watches `connection.blocked`. The value is the broker's reason while it blocks publishing.
     pub fn blocked(&self) -> watch::Receiver<Option<String>> {
         self.shared.blocked.clone()
     }
 
-    /// Whether the connection has not ended.
+    /// Returns whether the connection is still open.
     pub fn is_open(&self) -> bool {
         self.shared.closed.borrow().is_none()
     }
@@ -128,12 +129,12 @@ impl Connection {
         reason.unwrap_or_else(task_gone)
     }
 
-    /// Closes the connection and waits until it has ended, at most `within`.
+    /// Closes the connection and waits at most `within` for it to end.
     ///
-    /// Publishes not yet written are [`NotSent`](crate::NotSent); confirms that arrive before the
-    /// server's answer still count.
+    /// Unwritten publishes end as [`NotSent`](crate::NotSent). Confirms that arrive before the server's reply
+    /// still count.
     pub async fn close(&self, within: Duration) -> CloseReason {
-        // When the task is gone the reason is already there.
+        // If the task has already stopped, `closed` returns its reason.
         drop(self.commands.send(Command::Close { deadline: Instant::now() + within }));
         self.closed().await
     }
@@ -177,7 +178,7 @@ impl Connection {
     }
 }
 
-async fn in_time<T>(
+async fn with_deadline<T>(
     deadline: Instant,
     after: Duration,
     stage: &'static str,
@@ -186,9 +187,9 @@ async fn in_time<T>(
     timeout_at(deadline, work).await.unwrap_or(Err(ConnectError::Timeout { after, stage }))
 }
 
-/// The reason when the runtime dropped the connection's task.
+/// Returns the close reason for a task that the runtime dropped.
 fn task_gone() -> CloseReason {
-    CloseReason { code: 0, text: "the task of the connection is gone".to_owned(), by: ClosedBy::Network }
+    CloseReason { code: 0, text: "the connection's task has stopped".to_owned(), by: ClosedBy::Network }
 }
 
 #[cfg(test)]

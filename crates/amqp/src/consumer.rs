@@ -1,4 +1,4 @@
-//! Consuming: deliveries and the handles that settle them.
+//! Consumers, their deliveries, and the handles that acknowledge or reject a delivery.
 
 use std::fmt;
 use std::num::{NonZeroU16, NonZeroU64};
@@ -14,24 +14,24 @@ use crate::properties::{Properties, UndecodableProperties};
 use crate::request::{Declaration, cancel, fixed_method, give_back};
 use crate::table::FieldTable;
 
-/// How to consume from a queue.
+/// Options of a [`Consumer`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConsumeOptions {
-    /// Most unsettled deliveries at a time.
+    /// Maximum number of unsettled deliveries.
     pub prefetch: NonZeroU16,
-    /// With this many bytes of unsettled bodies the connection reads nothing more, until some are settled: it bounds the memory
-    /// that a consumer can take, to within one message. A connection that others use, too, should have no such limit.
+    /// The connection stops reading while this many body bytes are unsettled, which bounds memory use to
+    /// within one message. Do not set a limit on a shared connection.
     pub bytes_max: usize,
-    /// Consumer tag; empty lets the broker choose.
+    /// The consumer tag. If empty, the broker generates one.
     pub consumer_tag: String,
-    /// Whether to be the only consumer of the queue.
+    /// Whether to request exclusive access to the queue.
     pub exclusive: bool,
-    /// Further arguments, such as `x-priority`.
+    /// Additional arguments, such as `x-priority`.
     pub arguments: FieldTable,
 }
 
 impl ConsumeOptions {
-    /// A shared consumer with this prefetch and a tag the broker chooses.
+    /// Returns options for a non-exclusive consumer with a generated tag.
     pub fn new(prefetch: NonZeroU16) -> Self {
         Self {
             prefetch,
@@ -43,7 +43,7 @@ impl ConsumeOptions {
     }
 }
 
-/// A consumer on a channel of its own.
+/// A consumer with its own channel.
 #[derive(Debug)]
 pub struct Consumer {
     lease: Arc<ChannelLease>,
@@ -62,7 +62,7 @@ impl Consumer {
         let mut qos = bytes::BytesMut::with_capacity(7);
         qos.put_u32(0);
         qos.put_u16(options.prefetch.get());
-        // Not global: the limit is for each consumer. Brokers refuse the other kind since 4.3.
+        // global = false applies the limit per consumer. RabbitMQ 4.3 rejects a global limit.
         qos.put_u8(0);
         let qos = fixed_method(channel, method::BASIC_QOS, &qos);
         lease.call(qos, &[method::BASIC_QOS_OK], None).await?;
@@ -89,20 +89,20 @@ impl Consumer {
         Ok(Self { lease: Arc::new(lease), tag, deliveries, end })
     }
 
-    /// The consumer tag in use.
+    /// Returns the consumer tag.
     pub fn tag(&self) -> &str {
         &self.tag
     }
 
-    /// Identity of the channel.
+    /// Returns the channel's id.
     pub fn id(&self) -> ChannelId {
         self.lease.id
     }
 
-    /// The next delivery, or `None` when there will be no more; [`ended`](Self::ended) tells why.
+    /// Waits for the next delivery. Returns `None` when the consumer has [`ended`](Self::ended). Cancel safe.
     ///
-    /// Deliveries that wait here when the channel ends are not given out: their handles would be lost,
-    /// and the broker delivers them again. Cancel safe.
+    /// Buffered deliveries are discarded when the channel closes, because they can no longer be acknowledged
+    /// and the broker redelivers them.
     pub async fn next(&mut self) -> Option<Delivery> {
         let (origin, content) = self.deliveries.recv().await?;
         if !self.lease.is_open() {
@@ -113,48 +113,48 @@ impl Consumer {
         Some(Delivery::new(Arc::clone(&self.lease), origin, &content))
     }
 
-    /// Why there are no more deliveries; `None` while the consumer is active.
+    /// Returns why the consumer ended, or `None` while it is active.
     pub fn ended(&self) -> Option<ConsumerEnd> {
         self.end.get().cloned().or_else(|| self.lease.ended().map(ConsumerEnd::Channel))
     }
 
-    /// Stops new deliveries. Handles already given out stay valid, and [`next`](Self::next) still gives what came before.
-    /// What is not settled goes back to its place in the queue when the channel closes, which it does when the consumer
-    /// and the last handle are dropped.
+    /// Stops new deliveries. Existing handles stay valid, and [`next`](Self::next) still returns buffered
+    /// deliveries. When the consumer and its last handle are dropped, the channel closes and unsettled
+    /// messages return to their positions in the queue.
     pub async fn cancel(&mut self) -> Result<(), ChannelError> {
         if self.end.get().is_none() {
             let frame = cancel(self.lease.id.number, &self.tag, false)?;
             self.lease.call(frame, &[method::BASIC_CANCEL_OK], None).await?;
-            // A server-sent cancel may have come first; then its word stands.
+            // If the server cancelled the consumer first, keep that reason.
             let _ = self.end.set(ConsumerEnd::CancelledByClient);
             self.deliveries.close();
         }
         Ok(())
     }
 
-    /// Keeps nothing of what the broker sends from now on, so that it takes no memory; the broker still holds it.
+    /// Discards further deliveries to save memory. They stay unacknowledged on the broker.
     pub fn keep_no_more(&mut self) {
         self.deliveries.close();
     }
 
-    /// The name that [`cancel`](Self::cancel) had when there were two ways to stop.
+    /// An alias of [`cancel`](Self::cancel), kept for compatibility.
     pub async fn cancel_holding(&mut self) -> Result<(), ChannelError> {
         self.cancel().await
     }
 
-    /// Returns everything that is not settled in one step, by `basic.nack`: no handle may be settled any more.
+    /// Requeues all unsettled deliveries with a single `basic.nack`. Their handles must not be used
+    /// afterwards.
     ///
-    /// One step, since a quorum queue takes only some dozens of settlements at a time from one channel; the broker
-    /// keeps the rest, and forgets it when the channel closes.
+    /// A single nack is needed because a quorum queue accepts only a few dozen settlements at a time from one
+    /// channel. The broker buffers the rest and discards them when the channel closes.
     pub fn give_back(self) {
-        drop(self.lease.commands.send(Command::ReturnAll { key: self.lease.key }));
+        drop(self.lease.commands.send(Command::RequeueAll { key: self.lease.key }));
     }
 }
 
 impl Drop for Consumer {
     fn drop(&mut self) {
-        // Handles may outlive the consumer and keep its channel open: the broker must not go on
-        // delivering into the void.
+        // Handles can keep the channel open after the consumer is dropped, so stop further deliveries.
         if self.lease.is_open()
             && self.end.get().is_none()
             && let Ok(frame) = cancel(self.lease.id.number, &self.tag, true)
@@ -164,20 +164,20 @@ impl Drop for Consumer {
     }
 }
 
-/// One message from a queue.
+/// A message received from a queue.
 #[derive(Debug)]
 pub struct Delivery {
-    /// The means to settle it.
+    /// The handle that acknowledges or rejects the message.
     pub handle: DeliveryHandle,
-    /// Exchange it was published to.
+    /// The exchange to which the message was published.
     pub exchange: String,
-    /// Routing key it was published with.
+    /// The routing key with which the message was published.
     pub routing_key: String,
-    /// Whether it may have been delivered before.
+    /// Whether the message may have been delivered before.
     pub redelivered: bool,
-    /// Consumer tag; empty for a fetched message.
+    /// The consumer tag, or empty for a message fetched with `basic.get`.
     pub consumer_tag: String,
-    /// Properties; undecodable ones spoil this delivery only.
+    /// The message's properties. A decoding error affects only this delivery.
     pub properties: Result<Properties, UndecodableProperties>,
     pub body: Bytes,
 }
@@ -197,11 +197,11 @@ impl Delivery {
     }
 }
 
-/// Identity of a delivery, for display and logs.
+/// Identifies a delivery in logs and messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct DeliveryId {
     pub channel: ChannelId,
-    /// The delivery tag on it.
+    /// The delivery tag on that channel.
     pub tag: NonZeroU64,
 }
 
@@ -211,20 +211,20 @@ impl fmt::Display for DeliveryId {
     }
 }
 
-/// The delivery can no longer be settled: its channel is gone, and the broker delivers it again.
+/// The delivery cannot be settled because its channel is closed. The broker will redeliver the message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("delivery {id} cannot be settled, {reason}")]
+#[error("cannot settle delivery {id}: {reason}")]
 pub struct HandleLost {
     pub id: DeliveryId,
-    /// Why its channel ended.
+    /// Why the channel closed.
     pub reason: ChannelError,
 }
 
-/// The means to settle one delivery, once, on the channel it came from.
+/// A handle that settles (acknowledges or rejects) one delivery on the channel that received it.
 ///
-/// Settling queues a frame and returns; AMQP gives no answer. What is queued on one channel reaches the broker
-/// in the order of the calls. Dropping the handle settles nothing: the delivery stays with this consumer until
-/// the channel closes, then goes back to the queue.
+/// Settling only queues a frame, because AMQP sends no reply. A channel's frames reach the broker in call
+/// order. If the handle is dropped, the message stays unacknowledged until the channel closes and is then
+/// requeued.
 #[derive(Debug)]
 #[must_use]
 pub struct DeliveryHandle {
@@ -233,37 +233,37 @@ pub struct DeliveryHandle {
 }
 
 impl DeliveryHandle {
-    /// Identity of the delivery.
+    /// Returns the delivery's id.
     pub fn id(&self) -> DeliveryId {
         DeliveryId { channel: self.lease.id, tag: self.tag }
     }
 
-    /// Whether the channel it came from is still open.
+    /// Returns whether the delivery's channel is still open.
     pub fn is_valid(&self) -> bool {
         self.lease.is_open()
     }
 
-    /// Tells the broker that the message is done with.
+    /// Acknowledges the message.
     ///
-    /// Acks that wait for the socket together share a frame as far as every earlier delivery is settled. None
-    /// of them waits for another to come.
+    /// Acks that are queued at the same time share a frame if all earlier deliveries are settled. An ack is
+    /// never delayed to wait for others.
     pub fn ack(self) -> Result<(), HandleLost> {
         self.settle(|key, tag| Command::Ack { key, tag })
     }
 
-    /// Refuses the message; with `requeue` it goes back to the queue, else it is dead-lettered or dropped.
+    /// Rejects the message with `basic.nack`. Without `requeue`, the broker dead-letters or drops it.
     pub fn nack(self, requeue: bool) -> Result<(), HandleLost> {
         self.give_back(method::BASIC_NACK, requeue)
     }
 
-    /// Like [`nack`](Self::nack), by the method of the AMQP standard.
+    /// Like [`nack`](Self::nack), but uses the standard `basic.reject` method.
     pub fn reject(self, requeue: bool) -> Result<(), HandleLost> {
         self.give_back(method::BASIC_REJECT, requeue)
     }
 
     fn give_back(self, id: method::MethodId, requeue: bool) -> Result<(), HandleLost> {
         let frame = give_back(self.lease.id.number, id, self.tag.get(), requeue);
-        self.settle(|key, tag| Command::GiveBack { key, tags: tag..=tag, frame })
+        self.settle(|key, tag| Command::Nack { key, tags: tag..=tag, frame })
     }
 
     fn settle(self, command: impl FnOnce(ChannelKey, u64) -> Command) -> Result<(), HandleLost> {

@@ -1,10 +1,10 @@
-//! Why a connection did not open, why it ended, and why a call failed.
+//! Errors and close reasons of connections, channels and consumers.
 
 use std::fmt;
 use std::io;
 use std::time::Duration;
 
-/// A connection that could not be opened. Never contains credentials.
+/// An error while opening a connection. It never contains the password.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConnectError {
@@ -29,64 +29,65 @@ pub enum ConnectError {
         address: String,
         source: io::Error,
     },
-    /// The connection was not usable in time.
-    #[error("connection was not usable within {after:?}, it hung at: {stage}")]
+    /// The connection was not established in time.
+    #[error("connection timed out after {after:?} (stage: {stage})")]
     Timeout {
-        /// The configured limit.
+        /// The configured timeout.
         after: Duration,
-        /// What was going on.
+        /// The step that was in progress.
         stage: &'static str,
     },
-    /// The TLS settings do not load, or the TLS handshake failed.
+    /// The TLS settings are invalid, or the TLS handshake failed.
     #[error("tls failed: {0}")]
     Tls(String),
-    /// The user or the password was refused (403).
+    /// The server rejected the user name or password (403).
     #[error("authentication as {user} was refused: {text}")]
     AuthenticationRefused { user: String, text: String },
-    /// The virtual host does not exist or is not open to this user (530).
+    /// The virtual host does not exist, or the user has no access to it (530).
     #[error("virtual host {virtual_host} was refused: {text}")]
     VirtualHostRefused {
-        /// The virtual host asked for.
+        /// The requested virtual host.
         virtual_host: String,
         text: String,
     },
-    /// The server knows no way to authenticate that this side has.
+    /// The client and the server have no authentication mechanism in common.
     #[error(
-        "the server takes only {offered} for authentication: let it offer PLAIN, or EXTERNAL together with a client certificate"
+        "the server supports only {offered} for authentication: enable PLAIN, or use EXTERNAL with a client \
+         certificate"
     )]
     Mechanism {
-        /// Its mechanisms, in its own words.
+        /// The mechanisms that the server offers, separated by spaces.
         offered: String,
     },
-    /// The server closed the connection for another reason, such as a limit of connections.
+    /// The server closed the connection for another reason, such as a connection limit.
     #[error("the server closed the connection during the handshake: {code} {text}")]
     Closed {
         /// The AMQP reply code.
         code: u16,
         text: String,
     },
-    /// The peer does not speak AMQP 0-9-1 as it should.
-    #[error("the peer broke the protocol: {0}")]
+    /// The peer violated AMQP 0-9-1.
+    #[error("AMQP protocol error: {0}")]
     Protocol(String),
 }
 
-/// Who ended a connection.
+/// The party that ended a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClosedBy {
-    /// This side, on purpose or because the peer broke the protocol.
+    /// The client, on request or after a protocol error.
     Client,
     /// The server, with a close method.
     Server,
-    /// Nobody said so: the socket failed, or heartbeats stopped.
+    /// Neither party: the socket failed, or heartbeats stopped.
     Network,
 }
 
 /// Why a connection ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CloseReason {
-    /// The AMQP reply code; 200 for a wanted end, 0 when no close method was seen.
+    /// The AMQP reply code: 200 for a requested close, and 0 if there was no close method.
     pub code: u16,
-    /// What happened, in words.
+    /// A description of the reason.
     pub text: String,
     pub by: ClosedBy,
 }
@@ -94,7 +95,7 @@ pub struct CloseReason {
 impl fmt::Display for CloseReason {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let by = match self.by {
-            ClosedBy::Client => "closed by this side",
+            ClosedBy::Client => "closed by the client",
             ClosedBy::Server => "closed by the server",
             ClosedBy::Network => "lost",
         };
@@ -110,24 +111,24 @@ impl fmt::Display for CloseReason {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ChannelError {
-    /// The channel was closed: by the server because of a soft error such as 404, 403 or 406, or by this side.
+    /// The channel was closed, either by the server after an error such as 404, 403 or 406, or by the client.
     #[error("channel was closed: {code} {text}")]
     Closed {
         /// The AMQP reply code.
         code: u16,
-        /// The words of whoever closed it.
+        /// The reply text.
         text: String,
     },
-    /// The whole connection is gone.
-    #[error("connection is gone: {0}")]
+    /// The channel's connection has ended.
+    #[error("connection ended: {0}")]
     ConnectionLost(CloseReason),
-    /// The request cannot be expressed in AMQP; nothing was sent and the channel is still good.
+    /// AMQP cannot encode the request. Nothing was sent, and the channel is still usable.
     #[error("request is invalid: {0}")]
     Invalid(String),
 }
 
 impl ChannelError {
-    /// The AMQP reply code, when the channel was closed with one.
+    /// Returns the AMQP reply code, if the channel was closed with one.
     pub fn code(&self) -> Option<u16> {
         match self {
             Self::Closed { code, .. } => Some(*code),
@@ -136,7 +137,7 @@ impl ChannelError {
     }
 }
 
-/// Identity of a channel: the incarnation of its connection and its number there.
+/// Identifies a channel by its connection's incarnation number and its channel number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ChannelId {
     /// Incarnation number of the connection.
@@ -155,12 +156,13 @@ impl fmt::Display for ChannelId {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConsumerEnd {
     /// [`Consumer::cancel`](crate::Consumer::cancel) was called. Outstanding handles stay valid.
-    #[error("consumer was cancelled by this side")]
+    #[error("consumer was cancelled by the client")]
     CancelledByClient,
-    /// The broker cancelled it: the queue was deleted or moved. Outstanding handles stay valid.
+    /// The broker cancelled the consumer because the queue was deleted or moved. Outstanding handles stay
+    /// valid.
     #[error("consumer was cancelled by the server")]
     CancelledByServer,
-    /// Channel or connection ended. Outstanding handles are lost.
+    /// The channel or connection ended. Outstanding handles are invalid.
     #[error(transparent)]
     Channel(ChannelError),
 }

@@ -1,10 +1,10 @@
-//! Cutting the byte stream into frames.
+//! Splits the incoming byte stream into frames.
 
 use bytes::{Buf, Bytes, BytesMut};
 
 use crate::request::{FRAME_BODY, FRAME_END, FRAME_HEADER, FRAME_HEARTBEAT, FRAME_METHOD, FRAME_OVERHEAD};
 
-/// A breach of the protocol that ends the connection, with the AMQP reply code for it.
+/// A protocol violation that ends the connection, with its AMQP reply code.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub(crate) struct Fatal {
@@ -13,23 +13,22 @@ pub(crate) struct Fatal {
 }
 
 impl Fatal {
-    /// 501: a frame that is malformed.
+    /// 501: a malformed frame.
     pub(crate) fn frame(text: impl Into<String>) -> Self {
         Self { code: 501, text: text.into() }
     }
 
-    /// 502: a method whose arguments do not decode.
+    /// 502: a method whose arguments cannot be decoded.
     pub(crate) fn syntax(text: impl Into<String>) -> Self {
         Self { code: 502, text: text.into() }
     }
 
-    /// 505: a frame that has no place here.
+    /// 505: a frame that is not allowed in the current state.
     pub(crate) fn unexpected(text: impl Into<String>) -> Self {
         Self { code: 505, text: text.into() }
     }
 }
 
-/// What a frame carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FrameKind {
     Method,
@@ -45,7 +44,8 @@ pub(crate) struct Frame {
     pub(crate) payload: Bytes,
 }
 
-/// Takes the first frame off `buffer`, if it is complete. `frame_max` counts the whole frame.
+/// Removes the first frame from `buffer` if it is complete. `frame_max` includes the frame's header and end
+/// byte.
 pub(crate) fn decode(buffer: &mut BytesMut, frame_max: usize) -> Result<Option<Frame>, Fatal> {
     let Some((header, _)) = buffer.split_first_chunk::<7>() else {
         return Ok(None);
@@ -61,7 +61,9 @@ pub(crate) fn decode(buffer: &mut BytesMut, frame_max: usize) -> Result<Option<F
     let length = u32::from_be_bytes([header[3], header[4], header[5], header[6]]) as usize;
     let total = length.saturating_add(FRAME_OVERHEAD);
     if total > frame_max {
-        return Err(Fatal::frame(format!("a frame takes {total} bytes, agreed are {frame_max}")));
+        return Err(Fatal::frame(format!(
+            "a frame has {total} bytes, but the negotiated limit is {frame_max}"
+        )));
     }
     if buffer.len() < total {
         buffer.reserve(total - buffer.len());
@@ -69,7 +71,7 @@ pub(crate) fn decode(buffer: &mut BytesMut, frame_max: usize) -> Result<Option<F
     }
     let mut frame = buffer.split_to(total);
     if frame[total - 1] != FRAME_END {
-        return Err(Fatal::frame("a frame does not end with its end mark"));
+        return Err(Fatal::frame("a frame lacks its end byte"));
     }
     frame.advance(7);
     frame.truncate(length);
@@ -82,7 +84,7 @@ mod tests {
     use crate::request::HEARTBEAT;
 
     #[test]
-    fn frames_come_out_whole_whatever_the_pieces() {
+    fn frames_are_decoded_from_single_bytes() {
         let mut buffer = BytesMut::new();
         let wire = [HEARTBEAT, &[3, 0, 7, 0, 0, 0, 2, b'h', b'i', FRAME_END], HEARTBEAT].concat();
         let mut frames = Vec::new();
@@ -98,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_frames_are_refused() {
+    fn malformed_frames_are_rejected() {
         let code = |bytes: &[u8]| decode(&mut BytesMut::from(bytes), 4096).unwrap_err().code;
         assert_eq!(code(&[4, 0, 0, 0, 0, 0, 0, FRAME_END]), 501);
         assert_eq!(code(&[1, 0, 0, 0, 0, 0, 0, 0xCD]), 501);

@@ -1,4 +1,4 @@
-//! Everything that reads what a broker, or somebody in its place, sends.
+//! Fuzz targets for all code that parses input from the network.
 
 use std::num::NonZeroU64;
 
@@ -15,7 +15,7 @@ use crate::wire::{Reader, put_table};
 
 const FRAME_MAX: usize = 4096;
 
-/// The wire of a few frames, most of them right.
+/// Generates a few frames, most of them valid.
 fn wire(source: &mut Source) -> Vec<u8> {
     let mut wire = Vec::new();
     for _ in 0..=source.below(4) {
@@ -33,7 +33,8 @@ fn wire(source: &mut Source) -> Vec<u8> {
     source.mutated(&wire)
 }
 
-/// What comes out of a wire that arrives in pieces, up to the first mistake.
+/// Decodes input that arrives in pieces. Returns the frames before the first error, and whether there was no
+/// error.
 fn frames(pieces: &[&[u8]]) -> (Vec<Frame>, bool) {
     let (mut buffer, mut frames) = (BytesMut::new(), Vec::new());
     for piece in pieces {
@@ -45,13 +46,14 @@ fn frames(pieces: &[&[u8]]) -> (Vec<Frame>, bool) {
                 Err(_) => return (frames, false),
             }
         }
-        // A length is believed up to what was agreed, and the buffer grows by doubling at most.
+        // The decoder reserves at most the negotiated frame size, and the buffer at most doubles when it
+        // grows.
         assert!(buffer.capacity() <= 4 * FRAME_MAX, "{} bytes are reserved", buffer.capacity());
     }
     (frames, true)
 }
 
-/// Frames do not depend on the pieces they arrive in, and no length makes the buffer grow beyond what was agreed.
+/// Decoding does not depend on how the input is split, and a forged length cannot exhaust memory.
 #[test]
 fn frame_decoding() {
     run("frame_decoding", |source| {
@@ -62,7 +64,7 @@ fn frame_decoding() {
     });
 }
 
-/// A method is read or refused.
+/// Decoding a method never panics.
 #[test]
 fn method_decoding() {
     const METHODS: [(u16, u16); 16] = [
@@ -89,7 +91,7 @@ fn method_decoding() {
         payload.extend(source.bytes(80));
         let payload = source.mutated(&payload);
         if let Ok(method) = Incoming::decode(&payload) {
-            // What is kept of it is never more than came.
+            // The decoded size is bounded by the input size.
             assert!(format!("{method:?}").len() <= 2000 + 60 * payload.len());
         }
     });
@@ -115,7 +117,7 @@ fn value(source: &mut Source, depth: usize) -> FieldValue {
         },
         5 => FieldValue::Text(source.text(20, &["text"])),
         6 => {
-            // Bytes that are UTF-8 could as well have been a text, which they are read as in a long string.
+            // Bytes have their own type tag, so they round-trip even if they are valid UTF-8.
             FieldValue::Bytes(source.bytes(20).into())
         }
         7 => FieldValue::Timestamp(source.bits()),
@@ -124,7 +126,7 @@ fn value(source: &mut Source, depth: usize) -> FieldValue {
     }
 }
 
-/// A header table comes back as it was written.
+/// Header tables survive a round trip.
 #[test]
 fn header_tables() {
     run("header_tables", |source| {
@@ -140,7 +142,7 @@ fn header_tables() {
     });
 }
 
-/// Properties come back as they were written; of broken ones, the message id is told alike by both readers.
+/// Properties survive a round trip. For mutated input, both decoders find the same message id.
 #[test]
 fn message_properties() {
     run("message_properties", |source| {
@@ -173,7 +175,7 @@ fn message_properties() {
     });
 }
 
-/// Every publish gets one verdict, and it is the one that a naive book-keeper comes to.
+/// Every publish gets exactly one verdict, which matches a simple reference model.
 #[test]
 fn confirms_and_returns() {
     run("confirms_and_returns", |source| {
@@ -263,7 +265,7 @@ fn confirms_and_returns() {
     });
 }
 
-/// An address is read or refused, and neither message nor options show the password.
+/// Parsing a URI never panics, and neither the error nor the debug output shows the password.
 #[test]
 fn broker_addresses() {
     const SECRET: &str = "s3cr3tcanary";

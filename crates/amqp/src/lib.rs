@@ -1,13 +1,15 @@
-//! A thin AMQP 0-9-1 client on tokio: publishing with confirms, and consuming.
+//! A small AMQP 0-9-1 client for tokio, with publisher confirms and consumers.
 //!
-//! It exists because the published clients pair a returned message with whichever confirm comes next.
-//! Here every publish gets a [`Verdict`] of its own, and [`Verdict::Acked`] is given only when the
-//! broker acknowledged exactly this publish and returned no message with its message id.
+//! Other Rust clients attach a returned message to whichever confirm arrives next. Here every publish gets
+//! its own [`Verdict`], and [`Verdict::Acked`] means that the broker confirmed this publish and returned no
+//! message with its id.
 //!
-//! One task per [`Connection`] owns the socket and all state. Handles ([`Channel`], [`Publisher`],
-//! [`Consumer`], [`DeliveryHandle`]) talk to it through a queue. Nothing reconnects and nothing is
-//! retried: when a connection ends, every waiting call ends with the reason, and the caller opens a
-//! new connection, which carries a new incarnation number.
+//! Each [`Connection`] has one task that owns the socket. [`Channel`], [`Publisher`], [`Consumer`] and
+//! [`DeliveryHandle`] send commands to it. The client never reconnects or retries: when a connection ends,
+//! all pending calls fail, and the caller opens a new connection with a new incarnation number.
+//!
+//! Modules: `connection` does the I/O, `session` and `confirms` hold the protocol state, and `frame`,
+//! `method`, `request`, `properties` and `wire` encode and decode.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -25,8 +27,8 @@
 //!     body: "{}".into(),
 //! };
 //! match publisher.publish(publication, Instant::now() + Duration::from_secs(15)).await {
-//!     Verdict::Acked { tag } => println!("the broker took it as {tag}"),
-//!     verdict => println!("not proven: {verdict:?}"),
+//!     Verdict::Acked { tag } => println!("confirmed with tag {tag}"),
+//!     verdict => println!("not confirmed: {verdict:?}"),
 //! }
 //! # Ok(())
 //! # }

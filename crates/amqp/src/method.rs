@@ -1,4 +1,4 @@
-//! Methods the server may send, and the numbers of all methods in use.
+//! AMQP method ids, and decoding of the methods that a server sends.
 
 use std::fmt;
 use std::num::NonZeroU64;
@@ -8,7 +8,6 @@ use bytes::Bytes;
 use crate::table::FieldTable;
 use crate::wire::{Reader, WireError};
 
-/// Class and method number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MethodId {
     pub(crate) class: u16,
@@ -81,7 +80,7 @@ method_ids! {
     CONFIRM_SELECT_OK = 85, 11;
 }
 
-/// Where a delivered or fetched message comes from.
+/// The routing details of a delivered or fetched message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
     pub(crate) consumer_tag: String,
@@ -91,7 +90,7 @@ pub(crate) struct Origin {
     pub(crate) routing_key: String,
 }
 
-/// A method from the server.
+/// A method sent by the server.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Incoming {
     Start {
@@ -151,7 +150,7 @@ pub(crate) enum Incoming {
         tag: u64,
         multiple: bool,
     },
-    /// An answer whose arguments, if any, say nothing of use.
+    /// A reply whose arguments the client does not need.
     Done(MethodId),
 }
 
@@ -243,7 +242,6 @@ impl Incoming {
         })
     }
 
-    /// The number of the method.
     pub(crate) fn id(&self) -> MethodId {
         match self {
             Self::Start { .. } => CONNECTION_START,
@@ -278,7 +276,7 @@ fn decode_origin(consumer_tag: String, reader: &mut Reader<'_>) -> Result<Origin
     })
 }
 
-/// A message that came in: the raw property flags and list, and the body.
+/// The raw properties (including their flags) and the body of a received message.
 #[derive(Clone, Debug)]
 pub(crate) struct Content {
     pub(crate) properties: Bytes,

@@ -20,7 +20,7 @@ const USER_ID: u16 = 1 << 4;
 const APP_ID: u16 = 1 << 3;
 const CLUSTER_ID: u16 = 1 << 2;
 
-/// The standard properties of a message. Texts are at most 255 bytes each.
+/// The standard properties of a message. Each string is limited to 255 bytes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Properties {
     /// MIME type of the body.
@@ -35,11 +35,11 @@ pub struct Properties {
     pub priority: Option<u8>,
     /// Identifier of the request this message answers.
     pub correlation_id: Option<String>,
-    /// Queue for answers.
+    /// The queue to which replies should be sent.
     pub reply_to: Option<String>,
     /// Time to live in milliseconds, as decimal text.
     pub expiration: Option<String>,
-    /// Identifier of the message; returns are paired with publishes by it.
+    /// The message id, which is used to match returns to publishes.
     pub message_id: Option<String>,
     /// Seconds since the Unix epoch.
     pub timestamp: Option<u64>,
@@ -51,13 +51,13 @@ pub struct Properties {
     pub app_id: Option<String>,
 }
 
-/// Properties of one delivery that do not decode; the connection is not affected.
+/// The properties of a delivery cannot be decoded. The connection is not affected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the properties of the delivery do not decode: {reason}")]
+#[error("cannot decode the delivery's properties: {reason}")]
 pub struct UndecodableProperties {
-    /// What is wrong with the bytes.
+    /// The decoding error.
     pub reason: String,
-    /// The property flags and the property list as they came.
+    /// The raw property flags and property list.
     pub raw: Bytes,
 }
 
@@ -106,7 +106,6 @@ impl Properties {
         Ok(())
     }
 
-    /// Decodes property flags and list.
     pub(crate) fn decode(raw: &Bytes) -> Result<Self, UndecodableProperties> {
         Self::parse(raw)
             .map_err(|error| UndecodableProperties { reason: error.to_string(), raw: raw.clone() })
@@ -135,7 +134,7 @@ impl Properties {
         properties.kind = text(&mut reader, KIND)?;
         properties.user_id = text(&mut reader, USER_ID)?;
         properties.app_id = text(&mut reader, APP_ID)?;
-        // Reserved by the protocol, once called the cluster id: read so that the end can be checked.
+        // The reserved field (formerly the cluster id) is read only so that trailing bytes can be detected.
         text(&mut reader, CLUSTER_ID)?;
         if !reader.is_empty() {
             return Err(WireError::Other("bytes follow the last property"));
@@ -143,9 +142,8 @@ impl Properties {
         Ok(properties)
     }
 
-    /// The message id alone, read past a header table whose content may not decode.
-    ///
-    /// A return must be paired even when a field type in its headers is unknown here.
+    /// Extracts the message id without decoding the headers, so that a return can be matched even if its
+    /// headers contain an unknown field type.
     pub(crate) fn message_id_of(raw: &[u8]) -> Result<Option<String>, WireError> {
         let mut reader = Reader::new(raw);
         let flags = read_flags(&mut reader)?;
@@ -170,7 +168,7 @@ impl Properties {
     }
 }
 
-/// The flag word; AMQP allows further words, which the basic class does not define.
+/// Reads the property flags. AMQP allows continuation words, but the basic class defines none.
 fn read_flags(reader: &mut Reader<'_>) -> Result<u16, WireError> {
     let flags = reader.u16()?;
     if flags & 0b11 != 0 {

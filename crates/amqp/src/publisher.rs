@@ -1,4 +1,4 @@
-//! Publishing with one verdict for each message.
+//! Publishes messages and returns a verdict for each.
 
 use std::sync::Arc;
 
@@ -15,13 +15,13 @@ use crate::verdict::{NotSent, Verdict};
 /// A message to publish. It is always sent with the mandatory flag, and must have a message id.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Publication {
-    /// Exchange; empty for the default exchange.
+    /// The exchange, or empty for the default exchange.
     pub exchange: String,
     /// Routing key, at most 255 bytes.
     pub routing_key: String,
-    /// Properties; `message_id` must be set and not empty.
+    /// The properties. `message_id` must be set and not empty.
     pub properties: Properties,
-    /// Body. Large bodies are not copied.
+    /// The body. Large bodies are sent without copying.
     pub body: Bytes,
 }
 
@@ -37,17 +37,17 @@ impl Publisher {
         Self { lease: Arc::new(lease) }
     }
 
-    /// Identity of the channel; with the tag of [`Verdict::Acked`] it names the confirm.
+    /// Returns the channel's id. Together with the tag in [`Verdict::Acked`], it identifies a confirm.
     pub fn id(&self) -> ChannelId {
         self.lease.id
     }
 
-    /// Whether publishes can still be accepted. A blocked connection counts as open.
+    /// Returns whether the channel is open. A blocked connection counts as open.
     pub fn is_open(&self) -> bool {
         self.lease.is_open()
     }
 
-    /// Why the channel ended; `None` while it is open.
+    /// Returns why the channel closed, or `None` while it is open.
     pub fn ended(&self) -> Option<ChannelError> {
         self.lease.ended()
     }
@@ -63,8 +63,8 @@ impl Publisher {
 
     /// Publishes one message.
     ///
-    /// The message is queued by this call, in call order, before the future is polled; the future only
-    /// waits for the verdict and may be dropped. The verdict comes by `deadline`, give or take scheduling.
+    /// The message is queued immediately, in call order. The returned future only waits for the verdict and
+    /// may be dropped. It resolves by `deadline`, apart from scheduling delays.
     pub fn publish(
         &self,
         publication: Publication,
@@ -76,7 +76,8 @@ impl Publisher {
             match queued {
                 Err(reason) => Verdict::NotSent { reason },
                 Ok(verdict) => verdict.await.unwrap_or_else(|_| Verdict::ConnectionLost {
-                    // Only when the runtime dropped the task: how much was in flight is not known.
+                    // The runtime dropped the connection's task, so the number of in-flight publishes is
+                    // unknown.
                     reason: lease.lost().to_string(),
                     in_flight: usize::MAX,
                 }),
@@ -91,7 +92,7 @@ impl Publisher {
     ) -> Result<oneshot::Receiver<Verdict>, NotSent> {
         let Publication { exchange, routing_key, mut properties, body } = publication;
         if properties.message_id.as_deref().is_none_or(str::is_empty) {
-            return Err(NotSent::Invalid("message_id is missing, returns are paired by it".to_owned()));
+            return Err(NotSent::Invalid("message_id is required to match returns to publishes".to_owned()));
         }
         let ChannelLease { id, frame_max, .. } = *self.lease;
         let frames = request::publish(id.number, frame_max, &exchange, &routing_key, &properties, &body)

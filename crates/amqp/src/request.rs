@@ -1,4 +1,4 @@
-//! Frames this side sends.
+//! Encodes the frames that the client sends.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -12,11 +12,9 @@ pub(crate) const FRAME_HEADER: u8 = 2;
 pub(crate) const FRAME_BODY: u8 = 3;
 pub(crate) const FRAME_HEARTBEAT: u8 = 8;
 pub(crate) const FRAME_END: u8 = 0xCE;
-/// Bytes of a frame that are not payload: seven in front, one behind.
+/// Bytes per frame besides the payload: a seven-byte header and the end byte.
 pub(crate) const FRAME_OVERHEAD: usize = 8;
-/// Greeting of the protocol.
 pub(crate) const PROTOCOL_HEADER: &[u8] = b"AMQP\x00\x00\x09\x01";
-/// The whole heartbeat frame.
 pub(crate) const HEARTBEAT: &[u8] = &[FRAME_HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_END];
 
 /// Bodies up to this size are copied behind their header; larger ones are chained without a copy.
@@ -24,7 +22,6 @@ const COPY_LIMIT: usize = 16 * 1024;
 
 type Written = Result<(), TooLong>;
 
-/// Builds one method frame.
 pub(crate) fn method_frame(
     channel: u16,
     id: MethodId,
@@ -39,12 +36,12 @@ pub(crate) fn method_frame(
     Ok(buffer.freeze())
 }
 
-/// A method without arguments.
+/// Encodes a method that has no arguments.
 pub(crate) fn bare_method(channel: u16, id: MethodId) -> Bytes {
     fixed_method(channel, id, &[])
 }
 
-/// A method whose arguments are already encoded and of a size that always fits.
+/// Encodes a method from pre-encoded arguments that always fit in a frame.
 pub(crate) fn fixed_method(channel: u16, id: MethodId, arguments: &[u8]) -> Bytes {
     method_frame(channel, id, |buffer| {
         buffer.put_slice(arguments);
@@ -72,24 +69,23 @@ fn put_frame(
     Ok(())
 }
 
-/// The longest start of `text` that fits a short string.
-fn cut(text: &str) -> &str {
+/// Truncates `text` to the 255 bytes of a short string, at a character boundary.
+fn truncate(text: &str) -> &str {
     let end = (0..=text.len().min(255)).rev().find(|end| text.is_char_boundary(*end));
     &text[..end.unwrap_or(0)]
 }
 
-/// `connection.close` or `channel.close` (by `id`) with a reason cut to what fits.
+/// Encodes `connection.close` or `channel.close`, truncating the reply text if necessary.
 pub(crate) fn close(channel: u16, id: MethodId, code: u16, text: &str) -> Bytes {
     method_frame(channel, id, |buffer| {
         buffer.put_u16(code);
-        put_short(buffer, "a reply text", cut(text))?;
+        put_short(buffer, "a reply text", truncate(text))?;
         buffer.put_u32(0);
         Ok(())
     })
     .expect("the text was cut to what fits")
 }
 
-/// `basic.cancel` for a consumer.
 pub(crate) fn cancel(channel: u16, consumer_tag: &str, no_wait: bool) -> Result<Bytes, TooLong> {
     method_frame(channel, method::BASIC_CANCEL, |buffer| {
         put_short(buffer, "consumer_tag", consumer_tag)?;
@@ -98,13 +94,12 @@ pub(crate) fn cancel(channel: u16, consumer_tag: &str, no_wait: bool) -> Result<
     })
 }
 
-/// The answer to a cancel from the server.
 pub(crate) fn cancel_ok(channel: u16, consumer_tag: &str) -> Bytes {
-    let write = |buffer: &mut BytesMut| put_short(buffer, "consumer_tag", cut(consumer_tag));
+    let write = |buffer: &mut BytesMut| put_short(buffer, "consumer_tag", truncate(consumer_tag));
     method_frame(channel, method::BASIC_CANCEL_OK, write).expect("the tag was cut to what fits")
 }
 
-/// Appends `basic.ack` of one delivery or, with `multiple`, of all up to it.
+/// Appends a `basic.ack` for `tag` or, with `multiple`, for all deliveries up to `tag`.
 pub(crate) fn put_ack(buffer: &mut BytesMut, channel: u16, tag: u64, multiple: bool) {
     put_frame(buffer, FRAME_METHOD, channel, |buffer| {
         buffer.put_u16(method::BASIC_ACK.class);
@@ -116,17 +111,17 @@ pub(crate) fn put_ack(buffer: &mut BytesMut, channel: u16, tag: u64, multiple: b
     .expect("no argument of this method has a length limit");
 }
 
-/// `basic.nack` or `basic.reject` of one delivery.
+/// Encodes a `basic.nack` or `basic.reject` for one delivery.
 pub(crate) fn give_back(channel: u16, id: MethodId, tag: u64, requeue: bool) -> Bytes {
     let mut arguments = BytesMut::with_capacity(9);
     arguments.put_u64(tag);
-    // Bits share an octet: reject has `requeue`, nack has `multiple, requeue`.
+    // The flags share one octet: reject has `requeue`, and nack has `multiple` followed by `requeue`.
     arguments.put_u8(if id == method::BASIC_NACK { u8::from(requeue) << 1 } else { u8::from(requeue) });
     fixed_method(channel, id, &arguments)
 }
 
-/// `basic.nack` for this delivery and all before it, back to the queue.
-pub(crate) fn return_up_to(channel: u16, tag: u64) -> Bytes {
+/// Encodes a `basic.nack` that requeues all deliveries up to `tag`.
+pub(crate) fn requeue_up_to(channel: u16, tag: u64) -> Bytes {
     const MULTIPLE: u8 = 1;
     const REQUEUE: u8 = 1 << 1;
     let mut arguments = BytesMut::with_capacity(9);
@@ -135,7 +130,6 @@ pub(crate) fn return_up_to(channel: u16, tag: u64) -> Bytes {
     fixed_method(channel, method::BASIC_NACK, &arguments)
 }
 
-/// The arguments of `connection.start-ok`.
 pub(crate) fn start_ok(client: &FieldTable, mechanism: &str, response: &[u8]) -> Result<Bytes, TooLong> {
     method_frame(0, method::CONNECTION_START_OK, |buffer| {
         put_table(buffer, client)?;
@@ -145,15 +139,14 @@ pub(crate) fn start_ok(client: &FieldTable, mechanism: &str, response: &[u8]) ->
     })
 }
 
-/// A method whose arguments are names, flags and a table, in the shape all declarations share.
+/// A method with the layout that all declarations share: names, flags and an argument table.
 pub(crate) struct Declaration<'a> {
     pub(crate) channel: u16,
     pub(crate) id: MethodId,
-    /// Short strings in order, after the reserved short.
+    /// The short strings that follow the reserved 16-bit field.
     pub(crate) names: &'a [(&'static str, &'a str)],
-    /// Bits in order; `None` when the method has none.
+    /// The flag bits in order, if the method has any.
     pub(crate) flags: Option<&'a [bool]>,
-    /// The arguments; `None` when the method has none.
     pub(crate) arguments: Option<&'a FieldTable>,
 }
 
@@ -176,23 +169,23 @@ impl Declaration<'_> {
     }
 }
 
-/// A message ready for the wire: the first bytes, then the parts that are not copied.
+/// An encoded message: a buffer with the first frames, followed by chunks that share the body's memory.
 #[derive(Debug)]
 pub(crate) struct Frames {
     pub(crate) head: Bytes,
     pub(crate) rest: Vec<Bytes>,
 }
 
-/// Why a message cannot be framed: it is the message's own fault.
+/// The reason why a message cannot be encoded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unframeable {
     #[error(transparent)]
     TooLong(#[from] TooLong),
-    #[error("the properties take {length} bytes, a header frame of this connection holds {limit}")]
+    #[error("the properties need {length} bytes, but a header frame on this connection holds {limit}")]
     Header { length: usize, limit: usize },
 }
 
-/// Frames of `basic.publish` with the mandatory flag, content header and body.
+/// Encodes `basic.publish` with the mandatory flag, the content header and the body.
 pub(crate) fn publish(
     channel: u16,
     frame_max: usize,
@@ -236,7 +229,7 @@ pub(crate) fn publish(
     Ok(chain_body(channel, payload_max, head, body))
 }
 
-/// Splits a body at the frame limit; its bytes are shared, not copied.
+/// Splits a body into frames without copying it.
 fn chain_body(channel: u16, payload_max: usize, mut head: BytesMut, body: &Bytes) -> Frames {
     let parts = body.len().div_ceil(payload_max);
     let mut rest = Vec::with_capacity(parts * 2);

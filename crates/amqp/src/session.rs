@@ -1,5 +1,5 @@
-//! The state of a connection after its handshake. No socket in here: bytes written and frames read are
-//! reported to it, and it says what to write and when to wake it.
+//! The protocol state of a connection after the handshake. It does no I/O: the driver reports reads, writes
+//! and time, and the session returns the bytes to write and its next deadline.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
@@ -26,42 +26,40 @@ use channel::{ChannelState, Waiter};
 use deadlines::Deadlines;
 use output::{Output, Queued};
 
-/// Time to write the last frame of a connection that has ended.
-const FAREWELL: Duration = Duration::from_secs(1);
+/// Timeout for writing the last frames of a connection that has ended.
+const FINAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What was agreed in the handshake.
+/// The parameters negotiated in the handshake.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Settings {
     pub(crate) incarnation: u64,
     /// Largest frame either side may send, in bytes.
     pub(crate) frame_max: usize,
     pub(crate) channel_max: u16,
-    /// Zero: no heartbeats.
+    /// The heartbeat interval. Zero disables heartbeats.
     pub(crate) heartbeat: Duration,
 }
 
-/// How far the connection is.
 #[derive(Debug)]
 enum Phase {
     Open,
-    /// This side sent `connection.close` and waits for the answer until then.
+    /// The client sent `connection.close` and waits for the reply until this deadline.
     Closing(Instant),
-    /// It has ended; what is left to write may be written until then.
+    /// The connection has ended. Remaining output may be written until this deadline.
     Ended(Instant),
 }
 
-/// The state of a connection.
 #[derive(Debug)]
 pub(crate) struct Session {
     settings: Settings,
-    /// For the leases of new channels; weak, so that the session does not keep itself alive.
+    /// The sender for new channel leases. It is weak so that the session does not keep itself alive.
     handles: mpsc::WeakUnboundedSender<Command>,
     phase: Phase,
     channels: BTreeMap<u16, ChannelState>,
     last_number: u16,
     last_serial: u64,
     output: Output,
-    /// Numbers of channels on which acks wait.
+    /// The channels that have pending acks.
     acking: BTreeSet<u16>,
     deadlines: Deadlines,
     blocked: watch::Sender<Option<String>>,
@@ -97,7 +95,6 @@ impl Session {
         }
     }
 
-    /// Largest frame agreed, in bytes.
     pub(crate) fn frame_max(&self) -> usize {
         self.settings.frame_max
     }
@@ -106,24 +103,23 @@ impl Session {
         &self.output
     }
 
-    /// Whether frames from the server still matter.
     pub(crate) fn is_reading(&self) -> bool {
         !matches!(self.phase, Phase::Ended(_))
     }
 
-    /// Whether frames from the server may wait, because a consumer holds enough and nobody needs an answer.
+    /// Returns whether reading should pause: a consumer has reached its byte limit and no reply is awaited.
     pub(crate) fn is_full(&self) -> bool {
         matches!(self.phase, Phase::Open)
             && self.channels.values().any(ChannelState::is_full)
             && !self.channels.values().any(ChannelState::is_waiting)
     }
 
-    /// Whether there is nothing left to do.
+    /// Returns whether the connection has ended and its output is written or has timed out.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
-        matches!(self.phase, Phase::Ended(farewell) if self.output.is_empty() || farewell <= now)
+        matches!(self.phase, Phase::Ended(deadline) if self.output.is_empty() || deadline <= now)
     }
 
-    /// When to call [`on_time`](Self::on_time) next.
+    /// Returns the time at which [`on_time`](Self::on_time) must be called next.
     pub(crate) fn next_wake(&self) -> Option<Instant> {
         let phase = match self.phase {
             Phase::Open => None,
@@ -132,17 +128,17 @@ impl Session {
         let heartbeat = self.settings.heartbeat;
         let beating = !heartbeat.is_zero() && self.is_reading();
         let silent = beating.then(|| self.last_read + heartbeat * 2);
-        // While something waits to be written it serves as the heartbeat as soon as it goes.
+        // Pending output makes a heartbeat unnecessary, because any write counts as one.
         let beat = (beating && self.output.is_empty()).then(|| self.last_write + heartbeat / 2);
         [phase, silent, beat, self.deadlines.first()].into_iter().flatten().min()
     }
 
-    /// Does what is due.
+    /// Handles publish deadlines, the close timeout and heartbeats.
     pub(crate) fn on_time(&mut self, now: Instant) {
         self.expire(now);
         match self.phase {
             Phase::Closing(deadline) if deadline <= now => {
-                self.finish(wanted("the server did not answer the close in time"), now);
+                self.finish(requested_close("the server did not answer the close in time"), now);
             }
             _ => {}
         }
@@ -151,19 +147,19 @@ impl Session {
             return;
         }
         if self.is_full() {
-            // What the server says meanwhile waits in the socket.
+            // Reading is paused, so the server's heartbeats are waiting in the socket.
             self.last_read = now;
         }
         if self.last_read + heartbeat * 2 <= now {
             let seconds = (heartbeat * 2).as_secs();
-            let text = format!("not a byte from the server for two heartbeats ({seconds} s)");
+            let text = format!("the server missed two heartbeats ({seconds} s without data)");
             self.finish(CloseReason { code: 0, text, by: ClosedBy::Network }, now);
         } else if self.output.is_empty() && self.last_write + heartbeat / 2 <= now {
             self.output.push(Bytes::from_static(HEARTBEAT));
         }
     }
 
-    /// Gives the verdict on publishes whose deadline has come.
+    /// Fails the publishes whose deadline has passed.
     fn expire(&mut self, now: Instant) {
         let mut unwritten = HashSet::new();
         let blocked = self.blocked.borrow().is_some();
@@ -184,21 +180,21 @@ impl Session {
             }
         }
         if !unwritten.is_empty() {
-            let reason = "the deadline passed before it could be written";
+            let reason = "the deadline passed before the message could be written";
             self.refuse_queued(reason, |queued| unwritten.contains(&queued.due.1));
         }
         if let Some((number, violation)) = exhausted {
-            self.give_up(number, &violation.to_string());
+            self.abort_channel(number, &violation.to_string());
         }
     }
 
-    /// The socket took `written` bytes.
+    /// Records that the socket accepted `written` bytes.
     pub(crate) fn on_written(&mut self, written: usize, now: Instant) {
         self.last_write = now;
         let mut started = std::mem::take(&mut self.started);
         self.output.advance(written, &mut started);
         for Queued { key, message_id, due, reply } in started.drain(..) {
-            // Publishes of a channel that ended were taken back then.
+            // If the channel has closed, its unwritten publishes were already cancelled.
             let channel = self.channels.get_mut(&key.number).filter(|channel| channel.key == key);
             if let Some(confirms) = channel.and_then(|channel| channel.confirms.as_mut()) {
                 let tag = confirms.register(message_id, Waiter { reply, due });
@@ -208,22 +204,21 @@ impl Session {
         self.started = started;
     }
 
-    /// The socket gave some bytes.
     pub(crate) fn on_read(&mut self, now: Instant) {
         self.last_read = now;
     }
 
-    /// The socket failed or ended.
+    /// Records that the socket failed or was closed.
     pub(crate) fn on_lost(&mut self, text: String, now: Instant) {
         match self.phase {
             Phase::Open => self.finish(CloseReason { code: 0, text, by: ClosedBy::Network }, now),
-            Phase::Closing(_) => self.finish(wanted("closed without the server's answer"), now),
+            Phase::Closing(_) => self.finish(requested_close("closed without a reply from the server"), now),
             Phase::Ended(_) => {}
         }
         self.output.clear_all();
     }
 
-    /// All handles are gone, or one of them asked to close.
+    /// Starts a graceful close, on request or because all handles were dropped.
     pub(crate) fn start_close(&mut self, deadline: Instant) {
         if matches!(self.phase, Phase::Open) {
             self.refuse_queued("the connection is being closed", |_| true);
@@ -233,17 +228,16 @@ impl Session {
         }
     }
 
-    /// Serves a request of a handle.
     pub(crate) fn command(&mut self, command: Command, now: Instant) {
         if !matches!(self.phase, Phase::Open) {
-            // Deliveries can still be settled while the close is on its way, but nobody would answer.
+            // The connection is closing, so the server would not process further commands.
             self.refuse(command);
             return;
         }
         match command {
             Command::OpenChannel { reply } => self.open_channel(reply),
             Command::Call(call) => {
-                // Without a channel the call is dropped; its lease knows why the channel ended.
+                // If the channel is closed, drop the call. The caller gets the reason from its lease.
                 let number = call.key.number;
                 if let Some(frame) = self.open_channel_mut(call.key).map(|channel| channel.called(call)) {
                     self.send(number, frame);
@@ -255,15 +249,15 @@ impl Session {
                     self.acking.insert(key.number);
                 }
             }
-            Command::GiveBack { key, tags, frame } => {
+            Command::Nack { key, tags, frame } => {
                 if let Some(frames) =
                     self.open_channel_mut(key).map(|channel| channel.give_back(tags, &frame))
                 {
                     self.output.push(frames);
                 }
             }
-            Command::ReturnAll { key } => {
-                if let Some(frames) = self.open_channel_mut(key).map(ChannelState::return_all) {
+            Command::RequeueAll { key } => {
+                if let Some(frames) = self.open_channel_mut(key).map(ChannelState::requeue_all) {
                     self.output.push(frames);
                 }
             }
@@ -274,34 +268,34 @@ impl Session {
             }
             Command::CloseChannel { key } => {
                 if self.open_channel_mut(key).is_some() {
-                    self.close_channel(key.number, 200, "closed by this side");
+                    self.close_channel(key.number, 200, "closed by the client");
                 }
             }
             Command::Close { deadline } => self.start_close(deadline),
         }
     }
 
-    /// Answers a request that came too late.
+    /// Fails a command that arrived after the connection started closing.
     pub(crate) fn refuse(&self, command: Command) {
         let reason = self.closed.borrow().clone();
-        let reason = reason.unwrap_or_else(|| wanted("the connection is being closed"));
+        let reason = reason.unwrap_or_else(|| requested_close("the connection is being closed"));
         match command {
             Command::OpenChannel { reply } => drop(reply.send(Err(ChannelError::ConnectionLost(reason)))),
             Command::Call(call) => drop(call.reply.send(Err(ChannelError::ConnectionLost(reason)))),
             Command::Publish(publish) => {
-                drop(publish.reply.send(Verdict::unavailable(format!("connection is gone: {reason}"))));
+                drop(publish.reply.send(Verdict::unavailable(format!("connection ended: {reason}"))));
             }
             Command::Ack { .. }
-            | Command::GiveBack { .. }
-            | Command::ReturnAll { .. }
+            | Command::Nack { .. }
+            | Command::RequeueAll { .. }
             | Command::Send { .. }
             | Command::CloseChannel { .. }
             | Command::Close { .. } => {}
         }
     }
 
-    /// Hands the acks that wait to the output. To be called when the socket may take something: until then
-    /// more of them may come and share a frame.
+    /// Moves pending acks to the output. Call it only when the socket is writable, so that more acks can be
+    /// combined.
     pub(crate) fn flush_acks(&mut self) {
         while let Some(number) = self.acking.pop_first() {
             self.flush_acks_of(number);
@@ -314,8 +308,7 @@ impl Session {
         }
     }
 
-    /// Appends a frame of a channel, behind the acks that wait on it: the broker sees a channel's frames in
-    /// the order in which they were asked for.
+    /// Queues a frame after the channel's pending acks, so that the broker sees them in call order.
     fn send(&mut self, number: u16, frame: Bytes) {
         self.flush_acks_of(number);
         self.output.push(frame);
@@ -344,11 +337,11 @@ impl Session {
         self.channels.insert(number, state);
         let id = ChannelId { incarnation: self.settings.incarnation, number };
         let lease = ChannelLease { id, key, frame_max: self.settings.frame_max, commands, end };
-        // If nobody waits any more, the lease is dropped here and closes the channel again.
+        // If the caller stopped waiting, the lease is dropped here, which closes the channel.
         drop(reply.send(Ok(OpenedChannel { lease, opened })));
     }
 
-    /// The next number that is free, so that a number is used again as late as possible.
+    /// Returns the next free channel number, rotating so that numbers are reused as late as possible.
     fn free_number(&self) -> Option<u16> {
         let after = (self.last_number..self.settings.channel_max).map(|number| number + 1);
         let before = 1..=self.last_number;
@@ -364,10 +357,12 @@ impl Session {
         let blocked = self.blocked.borrow().as_ref().map(|reason| blocked_text(reason));
         let refusal = match self.open_channel_mut(key) {
             None => Some("the channel is closed".to_owned()),
-            Some(channel) if channel.confirms.is_none() => Some("the channel has no confirms".to_owned()),
+            Some(channel) if channel.confirms.is_none() => {
+                Some("the channel is not in confirm mode".to_owned())
+            }
             Some(_) if blocked.is_some() => blocked,
             Some(channel) if !channel.flowing => Some(FLOW_STOPPED.to_owned()),
-            Some(_) if deadline <= now => Some("its deadline has passed already".to_owned()),
+            Some(_) if deadline <= now => Some("the deadline has already passed".to_owned()),
             Some(_) => None,
         };
         if let Some(refusal) = refusal {
@@ -380,15 +375,14 @@ impl Session {
         self.output.push_publish(frames, Queued { key, message_id, due, reply });
     }
 
-    /// Gives back the publishes that `unwanted` picks, if nothing of them was written.
+    /// Fails the unwritten publishes that match `unwanted` as not sent.
     fn refuse_queued(&mut self, reason: &str, unwanted: impl Fn(&Queued) -> bool) {
-        for queued in self.output.take_back(unwanted) {
+        for queued in self.output.cancel_unwritten(unwanted) {
             self.deadlines.remove(queued.due);
             drop(queued.reply.send(Verdict::unavailable(reason)));
         }
     }
 
-    /// Closes a channel from this side.
     fn close_channel(&mut self, number: u16, code: u16, text: &str) {
         self.flush_acks_of(number);
         self.end_channel(number, &ChannelError::Closed { code, text: text.to_owned() });
@@ -398,12 +392,12 @@ impl Session {
         }
     }
 
-    /// Closes a channel whose peer broke the rules, without a word of what is outstanding on it.
-    fn give_up(&mut self, number: u16, text: &str) {
-        self.close_channel(number, 505, &format!("channel given up: {text}"));
+    /// Closes a channel after a protocol violation. The outcome of its outstanding publishes is unknown.
+    fn abort_channel(&mut self, number: u16, text: &str) {
+        self.close_channel(number, 505, &format!("the client aborted the channel: {text}"));
     }
 
-    /// Tells everyone on a channel that it has ended.
+    /// Fails all pending operations of a channel.
     fn end_channel(&mut self, number: u16, reason: &ChannelError) {
         self.refuse_queued(&reason.to_string(), |queued| queued.key.number == number);
         if let Some(channel) = self.channels.get_mut(&number) {
@@ -411,23 +405,23 @@ impl Session {
         }
     }
 
-    /// The peer broke the protocol: says so and ends.
+    /// Ends the connection after a protocol violation, and sends the reason to the server.
     pub(crate) fn fail(&mut self, fatal: Fatal, now: Instant) {
         let Fatal { code, text } = fatal;
         let close = request::close(0, method::CONNECTION_CLOSE, code, &text);
-        let text = format!("the peer broke the protocol: {text}");
+        let text = format!("AMQP protocol error: {text}");
         self.finish(CloseReason { code, text, by: ClosedBy::Client }, now);
         self.output.push(close);
     }
 
-    /// Ends the connection for everyone.
+    /// Ends the connection and fails the pending operations of all channels.
     fn finish(&mut self, reason: CloseReason, now: Instant) {
         if matches!(self.phase, Phase::Ended(_)) {
             return;
         }
-        self.phase = Phase::Ended(now + FAREWELL);
+        self.phase = Phase::Ended(now + FINAL_WRITE_TIMEOUT);
         self.closed.send_replace(Some(reason.clone()));
-        self.refuse_queued(&format!("connection is gone: {reason}"), |_| true);
+        self.refuse_queued(&format!("connection ended: {reason}"), |_| true);
         self.output.clear_unwritten();
         let reason = ChannelError::ConnectionLost(reason);
         for channel in self.channels.values_mut() {
@@ -437,20 +431,18 @@ impl Session {
     }
 }
 
-const FLOW_STOPPED: &str = "the broker stopped the flow of this channel";
+const FLOW_STOPPED: &str = "the broker paused publishing on this channel (channel.flow)";
 
 fn blocked_text(reason: &str) -> String {
     format!("the broker blocks publishing: {reason}")
 }
 
-/// The reason of an end this side asked for.
-fn wanted(text: &str) -> CloseReason {
+fn requested_close(text: &str) -> CloseReason {
     CloseReason { code: 200, text: text.to_owned(), by: ClosedBy::Client }
 }
 
-/// What a frame from the server means.
 impl Session {
-    /// Takes one frame. Frames must be given in the order of the wire.
+    /// Processes one frame. Frames must be passed in the order received.
     pub(crate) fn on_frame(&mut self, frame: &Frame, now: Instant) -> Result<(), Fatal> {
         match (frame.kind, frame.channel) {
             (FrameKind::Heartbeat, 0) => Ok(()),

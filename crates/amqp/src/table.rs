@@ -39,7 +39,7 @@ pub enum FieldValue {
 }
 
 impl FieldValue {
-    /// The text, when this is a text value.
+    /// Returns the value if it is text.
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Self::Text(text) => Some(text),
@@ -47,7 +47,7 @@ impl FieldValue {
         }
     }
 
-    /// The integer, when this is an integer value.
+    /// Returns the value if it is an integer.
     pub fn as_int(&self) -> Option<i64> {
         match self {
             Self::Int(value) => Some(*value),
@@ -55,7 +55,7 @@ impl FieldValue {
         }
     }
 
-    /// The boolean, when this is a boolean value.
+    /// Returns the value if it is a boolean.
     pub fn as_bool(&self) -> Option<bool> {
         match self {
             Self::Bool(value) => Some(*value),
@@ -63,7 +63,7 @@ impl FieldValue {
         }
     }
 
-    /// The nested table, when this is a table value.
+    /// Returns the value if it is a table.
     pub fn as_table(&self) -> Option<&FieldTable> {
         match self {
             Self::Table(table) => Some(table),
@@ -134,30 +134,30 @@ impl From<Vec<FieldValue>> for FieldValue {
 
 /// An ordered map from keys (at most 255 bytes each) to [`FieldValue`]s.
 ///
-/// The order of the wire is kept. Keys are unique when the table is built with
-/// [`insert`](Self::insert); a table that came from a broker may repeat a key, and then the first wins.
+/// [`insert`](Self::insert) keeps keys unique. A table from a broker may repeat a key; the first entry then
+/// wins.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FieldTable {
     entries: Vec<(String, FieldValue)>,
 }
 
 impl FieldTable {
-    /// An empty table.
+    /// Creates an empty table.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Whether there is no entry.
+    /// Returns whether the table has no entries.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// Number of entries.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// The value of `key`.
+    /// Returns the value of `key`.
     pub fn get(&self, key: &str) -> Option<&FieldValue> {
         self.entries.iter().find(|(name, _)| name == key).map(|(_, value)| value)
     }
@@ -171,7 +171,7 @@ impl FieldTable {
         }
     }
 
-    /// The table with `key` set; for building in one expression.
+    /// Sets `key` and returns the table, for chaining.
     #[must_use]
     pub fn with(mut self, key: impl Into<String>, value: impl Into<FieldValue>) -> Self {
         self.insert(key, value);
@@ -184,19 +184,19 @@ impl FieldTable {
         Some(self.entries.remove(index).1)
     }
 
-    /// The entries in order.
+    /// Iterates over the entries in order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &FieldValue)> {
         self.entries.iter().map(|(key, value)| (key.as_str(), value))
     }
 
-    /// Appends an entry as it came from the wire.
+    /// Appends a decoded entry without checking for a duplicate key.
     pub(crate) fn push(&mut self, key: String, value: FieldValue) {
         self.entries.push((key, value));
     }
 }
 
 impl<K: Into<String>, V: Into<FieldValue>> FromIterator<(K, V)> for FieldTable {
-    /// As if each entry was inserted, and in a time that grows with their number only.
+    /// Equivalent to inserting each entry, but takes linear time.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
         let entries: Vec<(String, FieldValue)> =
             entries.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
@@ -222,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_from_entries_is_the_one_that_inserting_them_gives() {
+    fn collecting_entries_equals_inserting_them() {
         let entries = [("a", 1), ("b", 2), ("a", 3), ("c", 4), ("b", 5)];
         let mut inserted = FieldTable::new();
         for (key, value) in entries {

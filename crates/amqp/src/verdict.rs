@@ -1,55 +1,56 @@
-//! What became of a publish.
+//! The result of a publish.
 
 use std::num::NonZeroU64;
 
-/// Why a message was not sent. Not one byte of it was handed to the socket.
+/// The reason why no byte of a message was written to the socket.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotSent {
-    /// The message is at fault: it cannot be expressed in AMQP on this connection.
+    /// The message cannot be encoded in AMQP on this connection.
     #[error("message is invalid: {0}")]
     Invalid(String),
-    /// The connection is at fault: closed, blocked, stopped by flow control, or too slow.
+    /// The connection is closed, blocked, paused by flow control, or too slow.
     #[error("broker is unavailable: {0}")]
     Unavailable(String),
 }
 
-/// What became of a publish.
+/// The result of a publish.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The broker took responsibility, and returned no message with this message id.
+    /// The broker confirmed the message and returned no message with the same id.
     Acked {
         /// Delivery tag on the publisher's channel.
         tag: NonZeroU64,
     },
-    /// The broker could not route it (312), or another message with the same id on this channel.
+    /// The broker could not route this message (312), or another message with the same id on this channel.
     Returned {
         /// The AMQP reply code.
         code: u16,
         text: String,
     },
-    /// The broker refused responsibility.
+    /// The broker rejected the message with `basic.nack`.
     Nacked,
-    /// Provably nothing was sent.
+    /// No byte of the message was sent.
     NotSent {
-        /// Whose fault it is.
+        /// Whether the message or the connection was the cause.
         reason: NotSent,
     },
-    /// The deadline passed after at least one byte was handed to the socket; the broker may have it.
+    /// The deadline passed after at least one byte was written. The broker may have the message.
     TimedOut {
-        /// Whether the broker was refusing publishes (`connection.blocked` or `channel.flow`) then.
+        /// Whether the broker was blocking publishes (`connection.blocked` or `channel.flow`) at the
+        /// deadline.
         blocked: bool,
     },
-    /// The channel ended while the publish was outstanding; the broker may have it.
+    /// The channel closed before the confirm arrived. The broker may have the message.
     ChannelClosed {
         /// The AMQP reply code.
         code: u16,
-        /// The words of whoever closed it.
+        /// The reply text.
         text: String,
         /// Publishes without a confirm on this channel, including this one and timed-out ones.
         in_flight: usize,
     },
-    /// The connection ended while the publish was outstanding; the broker may have it.
+    /// The connection ended before the confirm arrived. The broker may have the message.
     ConnectionLost {
         reason: String,
         /// Publishes without a confirm on this channel, including this one and timed-out ones.

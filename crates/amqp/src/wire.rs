@@ -4,10 +4,10 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::table::{FieldTable, FieldValue};
 
-/// Nesting allowed in a received table; deeper ones are refused instead of recursing without bound.
+/// Maximum nesting depth of a received table, which bounds recursion.
 const MAX_DEPTH: usize = 32;
 
-/// Bytes that do not decode.
+/// A decoding error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WireError {
     #[error("{0} ends too early")]
@@ -22,7 +22,7 @@ pub(crate) enum WireError {
     Other(&'static str),
 }
 
-/// A value that cannot be expressed on the wire.
+/// A value that exceeds AMQP's length limit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} is {length} bytes long, the limit is {limit}")]
 pub(crate) struct TooLong {
@@ -31,7 +31,7 @@ pub(crate) struct TooLong {
     pub(crate) limit: usize,
 }
 
-/// Takes primitives off the front of a byte slice.
+/// Reads AMQP primitives from a byte slice.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
@@ -81,13 +81,14 @@ impl<'a> Reader<'a> {
         self.take(length, "a short string")
     }
 
-    /// A short string that must be UTF-8.
+    /// Reads a short string that must be valid UTF-8.
     pub(crate) fn short(&mut self) -> Result<String, WireError> {
         let bytes = self.short_bytes()?;
         str::from_utf8(bytes).map(str::to_owned).map_err(|_| WireError::NotUtf8)
     }
 
-    /// A short string of a method: brokers do not validate names, so odd bytes must not be fatal.
+    /// Reads a short string, replacing invalid UTF-8. Brokers do not validate names, so that must not be
+    /// fatal.
     pub(crate) fn short_lossy(&mut self) -> Result<String, WireError> {
         Ok(String::from_utf8_lossy(self.short_bytes()?).into_owned())
     }
@@ -176,7 +177,6 @@ pub(crate) fn put_long(buffer: &mut BytesMut, field: &'static str, bytes: &[u8])
     Ok(())
 }
 
-/// Appends a table; `field` names it in errors.
 pub(crate) fn put_table(buffer: &mut BytesMut, table: &FieldTable) -> Result<(), TooLong> {
     put_sized(buffer, |buffer| {
         for (key, value) in table.iter() {
@@ -187,7 +187,7 @@ pub(crate) fn put_table(buffer: &mut BytesMut, table: &FieldTable) -> Result<(),
     })
 }
 
-/// Appends what `write` appends, with its length in front.
+/// Appends the output of `write`, prefixed with its 32-bit length.
 fn put_sized(
     buffer: &mut BytesMut,
     write: impl FnOnce(&mut BytesMut) -> Result<(), TooLong>,

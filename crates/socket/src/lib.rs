@@ -1,4 +1,5 @@
-//! The way to a broker: TCP with keepalive and without delay, to whichever address of a host answers, and TLS over it.
+//! TCP and TLS connections to brokers and HTTP providers. [`connect`] opens a socket with keepalive and
+//! `TCP_NODELAY`, and [`Tls`] secures it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,10 +14,11 @@ mod tls;
 pub use tls::{Tls, TlsError, TlsOptions};
 pub use tokio_rustls::client::TlsStream;
 
-/// How long an address may be silent before the next one is tried beside it (RFC 8305, section 5).
+/// Delay before the next address is tried in parallel (Happy Eyeballs, RFC 8305, section 5).
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
-/// Connects to the first of the addresses that answers. One that drops packets is still being tried while the ones behind it are.
+/// Connects to whichever address responds first. Attempts are staggered, so an unresponsive address does not
+/// block the others.
 pub async fn connect(mut candidates: impl Iterator<Item = SocketAddr>) -> io::Result<TcpStream> {
     let mut last = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
     let mut attempts = JoinSet::new();
@@ -43,15 +45,15 @@ async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
 }
 
 #[cfg(test)]
-mod strangers {
+mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
 
-    /// Far less than the two minutes for which the system tries a silent address.
+    /// Much shorter than the system's connect timeout of two minutes.
     const SOON: Duration = Duration::from_secs(30);
 
-    /// An address whose listener takes no more connections: further ones get no answer, as behind a firewall.
+    /// Returns an address that drops connection attempts like a firewall, because its listen backlog is full.
     async fn silent() -> (SocketAddr, Vec<TcpStream>, TcpListener) {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
@@ -64,9 +66,9 @@ mod strangers {
         (address, waiting, listener)
     }
 
-    /// M8: a host with a dead IPv6 address, or the first of several nodes is powered off.
+    /// Models a host with a broken IPv6 address, or a cluster whose first node is powered off.
     #[tokio::test]
-    async fn an_address_that_drops_packets_does_not_hide_the_one_behind_it() {
+    async fn an_unresponsive_address_does_not_block_the_next() {
         let (silent, _waiting, _listener) = silent().await;
         let alive = TcpListener::bind("127.0.0.3:0").await.unwrap();
         let address = alive.local_addr().unwrap();
@@ -79,7 +81,7 @@ mod strangers {
     }
 
     #[tokio::test]
-    async fn nobody_at_any_address_is_the_error_of_the_last() {
+    async fn the_last_error_is_returned_when_all_addresses_fail() {
         let closed = TcpListener::bind("127.0.0.3:0").await.unwrap().local_addr().unwrap();
 
         let refused = timeout(SOON, connect([closed, closed].into_iter())).await.unwrap().unwrap_err();

@@ -1,4 +1,4 @@
-//! TLS: the files are read once, names and chains are always verified.
+//! TLS for clients. Files are read once, and the server's name and certificate chain are always verified.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -28,16 +28,16 @@ pub struct TlsOptions {
     pub server_name: Option<String>,
 }
 
-/// Why a connection cannot be made secure.
+/// An error in the TLS settings or the handshake.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(String);
 
-/// The settings, ready for connections.
+/// A TLS connector with its certificates loaded.
 #[derive(Clone)]
 pub struct Tls {
     connector: TlsConnector,
-    /// The name to verify, when it is not the host's.
+    /// The name to verify instead of the host name.
     server_name: Option<String>,
 }
 
@@ -48,18 +48,19 @@ impl fmt::Debug for Tls {
 }
 
 impl Tls {
-    /// Reads the files. `protocol` is the name under which the server knows what is spoken inside (ALPN), if it asks.
+    /// Loads the certificate files. `protocol` is the ALPN protocol to offer, if any.
     pub async fn load(options: &TlsOptions, protocol: Option<&'static str>) -> Result<Self, TlsError> {
         let (server_name, options) = (options.server_name.clone(), options.clone());
-        // Certificates are files, and the system may have hundreds.
+        // Blocking I/O: the system may have hundreds of certificate files.
         let config = tokio::task::spawn_blocking(move || client_config(&options)).await;
         let mut config = config.map_err(|error| TlsError(error.to_string()))??;
         config.alpn_protocols = protocol.map(|name| name.as_bytes().to_vec()).into_iter().collect();
         Ok(Self { connector: TlsConnector::from(Arc::new(config)), server_name })
     }
 
-    /// Whether a read failed because the server does not take the client's certificate. In TLS 1.3 a client hears that only after it
-    /// has begun to write, and none of that was read (RFC 8446, section 4.4.2.4).
+    /// Returns whether a read failed because the server rejected the client certificate. In TLS 1.3 the
+    /// client learns this only after it starts writing, but the server has read none of that data (RFC 8446,
+    /// section 4.4.2.4).
     pub fn turned_away(error: &std::io::Error) -> bool {
         use AlertDescription as Alert;
         // Only a handshake sends these (RFC 8446, section 6.2). `handshake_failure` is missing on purpose: a TLS 1.2 server
@@ -80,7 +81,7 @@ impl Tls {
         )
     }
 
-    /// Makes a connection to that host secure, or says why it cannot.
+    /// Performs the TLS handshake with `host` over `stream`.
     pub async fn secure(&self, host: &str, stream: TcpStream) -> Result<TlsStream<TcpStream>, TlsError> {
         let name = self.server_name.as_deref().unwrap_or(host);
         let server = ServerName::try_from(name.to_owned())
@@ -96,7 +97,7 @@ impl Tls {
 }
 
 fn client_config(tls: &TlsOptions) -> Result<ClientConfig, TlsError> {
-    // The provider is named here, so that nothing depends on what the process installed.
+    // Choose the crypto provider explicitly, so that the process-wide default has no effect.
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| TlsError(error.to_string()))?
@@ -117,7 +118,7 @@ fn client_config(tls: &TlsOptions) -> Result<ClientConfig, TlsError> {
     }
 }
 
-/// rustls passes this error of webpki on without a variant of its own.
+/// rustls has no variant for this webpki error, so match its debug output.
 fn is_version_1(error: &dyn fmt::Debug) -> bool {
     format!("{error:?}").contains("UnsupportedCertVersion")
 }
@@ -134,7 +135,7 @@ fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, TlsError> {
     roots.add_parsable_certificates(system.certs);
     if roots.is_empty() {
         let text =
-            "the system has no certificate authorities, name a file with yours (cacertfile in the url)";
+            "the system has no trusted certificate authorities: configure a CA file (cacertfile in the url)";
         return Err(TlsError(text.to_owned()));
     }
     Ok(roots)
@@ -143,7 +144,7 @@ fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, TlsError> {
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let certificates = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     match certificates {
-        Ok(certificates) if certificates.is_empty() => Err(unreadable(file, &"it holds no certificate")),
+        Ok(certificates) if certificates.is_empty() => Err(unreadable(file, &"it contains no certificate")),
         Ok(certificates) => Ok(certificates),
         Err(error) => Err(unreadable(file, &error)),
     }
@@ -157,7 +158,7 @@ fn unreadable(file: &Path, error: &dyn fmt::Display) -> TlsError {
 mod tests {
     use super::*;
 
-    /// Java answers most bad certificates with 46, OpenSSL one for another purpose with 43.
+    /// Java rejects most bad certificates with alert 46, and OpenSSL rejects a wrong key usage with alert 43.
     #[test]
     fn only_alerts_about_the_handshake_prove_that_no_request_was_read() {
         let proves =

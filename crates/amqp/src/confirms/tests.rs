@@ -1,4 +1,4 @@
-//! Every legal order of returns, confirms and deadlines, against an oracle that sees the truth.
+//! Tests valid orders of returns, confirms and timeouts against a reference model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +71,7 @@ fn timed_out_publish_takes_its_late_confirm_and_return() {
     assert_eq!(confirms.on_deadline(tag(1)), Some(0));
     assert_eq!(confirms.on_deadline(tag(1)), None);
     confirms.on_return("a", 312, "NO_ROUTE").unwrap();
-    confirms.on_ack(1, false, |_, _| panic!("its waiter is gone")).unwrap();
+    confirms.on_ack(1, false, |_, _| panic!("the publish has already timed out")).unwrap();
     assert_eq!(confirms.in_flight(), 1);
     let mut settled = Vec::new();
     confirms.on_ack(2, false, |waiter, verdict| settled.push((waiter, verdict))).unwrap();
@@ -90,7 +90,7 @@ fn too_many_timed_out_publishes_are_a_violation() {
     assert_eq!(confirms.check_tombstones(), Err(Violation::TooManyTombstones));
 }
 
-/// What the broker does with one publish, and whether the client's deadline comes first.
+/// How the broker handles one publish, and whether the client times out first.
 #[derive(Clone, Debug)]
 struct Fate {
     message_id: u8,
@@ -99,7 +99,7 @@ struct Fate {
     times_out: bool,
 }
 
-/// One step of the channel's life; the numbers choose among what is legal at that point.
+/// One event on the channel. The index selects among the publishes for which the event is valid.
 #[derive(Clone, Debug)]
 enum Step {
     Publish(Fate),
@@ -122,12 +122,13 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The broker and the world, knowing by tag which message was returned.
+/// A model of the broker that knows the tag of each returned message.
 #[derive(Default)]
 struct Oracle {
-    /// By tag: fate, and whether its return went out.
+    /// For each tag: its fate, and whether its return was sent.
     unconfirmed: BTreeMap<u64, (Fate, bool)>,
-    /// Tags whose return went out, and per tag the ids returned while it was outstanding.
+    /// Tags that were returned. `tainted` has the tags whose message id was returned while they were
+    /// outstanding.
     returned: BTreeSet<u64>,
     tainted: BTreeSet<u64>,
     timed_out: BTreeSet<u64>,
@@ -136,7 +137,7 @@ struct Oracle {
 }
 
 impl Oracle {
-    /// A message may be confirmed when it was routed, or refused, or its return went out.
+    /// The broker confirms a message only after routing or returning it.
     fn may_confirm(&self, tag: u64) -> bool {
         let (fate, returned) = &self.unconfirmed[&tag];
         fate.routed || *returned
@@ -257,10 +258,10 @@ impl Oracle {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 1000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// libs.md H1: no returned message is ever acked; none is called returned unless it shares its id
-    /// with one that was; nothing settles twice; what is open at the end is failed by the close.
+    /// Checks that a returned message is never acked, that only a message with a returned id is reported as
+    /// returned, that no publish is settled twice, and that closing fails all remaining publishes.
     #[test]
-    fn no_order_of_returns_confirms_and_deadlines_misleads(steps in vec(step(), 1..120)) {
+    fn verdicts_are_correct_in_any_order_of_returns_confirms_and_timeouts(steps in vec(step(), 1..120)) {
         let mut confirms = Confirms::new();
         let mut oracle = Oracle::default();
         for step in steps {

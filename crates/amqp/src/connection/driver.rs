@@ -1,4 +1,4 @@
-//! The task of a connection: the only owner of its socket.
+//! The connection's task, which is the only owner of the socket.
 
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
@@ -14,25 +14,25 @@ use crate::command::Command;
 use crate::frame::decode;
 use crate::session::Session;
 
-/// Requests taken from the queue at a time, so that many publishes go out in one write.
+/// Maximum number of commands received at once, so that many publishes share one write.
 const BATCH: usize = 256;
 
-/// Slices handed to the socket in one write.
+/// Maximum number of slices per vectored write.
 const SLICES: usize = 128;
 
-/// Room kept free in the read buffer.
+/// Bytes reserved in the buffer before each read.
 const READ_SIZE: usize = 64 * 1024;
 
-/// Time for a clean end when nobody is left to say how long.
+/// Timeout for closing the connection after all handles were dropped.
 const ORPHAN_CLOSE: Duration = Duration::from_secs(2);
 
-/// Time to shut the socket down, which sends what TLS has to say at the end.
+/// Timeout for shutting down the socket, which sends the TLS `close_notify`.
 const SHUTDOWN: Duration = Duration::from_secs(1);
 
-/// A sleep this long stands for none.
+/// The sleep duration when no timer is pending.
 const IDLE: Duration = Duration::from_hours(24);
 
-/// Moves bytes and requests between the socket, the handles and the session.
+/// Moves bytes and commands between the socket, the handles and the session.
 pub(super) struct Driver<S> {
     stream: S,
     session: Session,
@@ -40,9 +40,9 @@ pub(super) struct Driver<S> {
     batch: Vec<Command>,
     buffer: BytesMut,
     sleep: Pin<Box<Sleep>>,
-    /// Whether the socket took nothing when it was last asked.
+    /// Whether the last write would have blocked.
     stuck: bool,
-    /// Whether bytes may rest in a layer above the socket.
+    /// Whether bytes may be buffered in a layer above the socket, such as TLS.
     unflushed: bool,
     orphaned: bool,
 }
@@ -67,9 +67,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
         }
     }
 
-    /// Runs until the connection has ended and everyone who waits on it was told.
+    /// Runs until the connection has ended and all waiters have been notified.
     pub(super) async fn run(mut self) {
-        // Frames may have come together with the last one of the handshake.
+        // The buffer may contain frames that arrived with the end of the handshake.
         self.take_frames(Instant::now());
         loop {
             let now = Instant::now();
@@ -80,18 +80,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
             self.arm(now);
             std::future::poll_fn(|context| self.poll(context)).await;
         }
-        // From here on sending fails at the handles; what was sent before is still answered. A request may be half
-        // way into the queue at this moment, which only `recv` waits for: left there, it would never be answered.
+        // Close the command channel, then fail the remaining commands. This must use `recv`: `try_recv` would
+        // miss a command that another thread is enqueuing, and its sender would wait forever.
         self.commands.close();
         while let Some(command) = self.commands.recv().await {
             self.session.refuse(command);
         }
-        // Nobody depends on the outcome.
+        // A failed shutdown is harmless.
         drop(timeout(SHUTDOWN, self.stream.shutdown()).await);
     }
 
-    /// Sets the timer. It is only ever moved forwards to something earlier or after it has fired, for
-    /// deadlines change with every publish and moving a timer is not free.
+    /// Resets the timer only if it has fired or the new deadline is earlier. Deadlines change with every
+    /// publish, and resetting a timer is not free.
     fn arm(&mut self, now: Instant) {
         let wake = self.session.next_wake().unwrap_or(now + IDLE);
         if self.sleep.is_elapsed() || wake < self.sleep.deadline() {
@@ -99,9 +99,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
         }
     }
 
-    /// Does what can be done now; ready when the session may have something new to do. Requests come
-    /// first, so that they share a write; all three directions get their turn in every round. A dropped
-    /// poll loses nothing: every completed step was already reported to the session.
+    /// Polls commands, writes and reads once each, and returns ready if any made progress. Commands come
+    /// first so that they share a write. Cancel safe: each completed step is reported to the session
+    /// immediately.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let commands = self.poll_commands(context);
         let write = self.poll_write(context);
@@ -129,7 +129,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
     }
 
     fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        // While other bytes wait for the socket, acks gather.
+        // While the socket is full, let acks accumulate so that they can be combined.
         if !self.stuck || self.session.output().is_empty() {
             self.session.flush_acks();
         }
@@ -156,7 +156,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
                 self.session.on_written(written, now);
             }
             Err(error) => {
-                // The server may have said why before it hung up.
+                // Read any remaining frames, because the server may have sent a reason before disconnecting.
                 while self.session.is_reading() && self.poll_read(context).is_ready() {}
                 self.session.on_lost(format!("writing failed: {error}"), now);
             }
@@ -165,20 +165,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
     }
 
     fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        // A settlement is a request, and wakes this task.
+        // No waker is needed here: settling a delivery sends a command, which wakes this task.
         if !self.session.is_reading() || self.session.is_full() {
             return Poll::Pending;
         }
-        // Frames rest in the buffer when a consumer held enough.
+        // Process frames that were left in the buffer when a consumer reached its byte limit.
         if self.take_frames(Instant::now()) {
             return Poll::Ready(());
         }
         self.buffer.reserve(READ_SIZE);
-        // The future holds no state: dropped while pending, it has read nothing.
+        // `read_buf` is cancel safe, so the future can be dropped while pending.
         let result = ready!(pin!(self.stream.read_buf(&mut self.buffer)).poll(context));
         let now = Instant::now();
         match result {
-            Ok(0) => self.session.on_lost("the server hung up".to_owned(), now),
+            Ok(0) => self.session.on_lost("the server closed the socket".to_owned(), now),
             Ok(_) => {
                 self.session.on_read(now);
                 self.take_frames(now);
@@ -188,7 +188,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
         Poll::Ready(())
     }
 
-    /// Takes what is whole and wanted; true when that was anything.
+    /// Processes complete frames until a consumer is full. Returns whether any frame was processed.
     fn take_frames(&mut self, now: Instant) -> bool {
         let mut taken = false;
         while self.session.is_reading() && !self.session.is_full() {

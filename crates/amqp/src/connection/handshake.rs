@@ -1,4 +1,4 @@
-//! From a connected socket to an open AMQP connection.
+//! The AMQP handshake on a connected socket.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,10 +16,10 @@ use crate::request::{self, PROTOCOL_HEADER, method_frame};
 use crate::table::{FieldTable, FieldValue};
 use crate::wire::{TooLong, put_short};
 
-/// Frame size before one was agreed. Servers may introduce themselves at length.
+/// The frame limit before negotiation. It is generous because server properties can be long.
 const FRAME_MAX_BEFORE: usize = 131_072;
 
-/// The smallest frame size that `RabbitMQ` agrees to from 4.1 on. Until then it was [`FRAME_MIN`].
+/// The smallest frame limit that `RabbitMQ` 4.1 and later accepts. Earlier versions accept [`FRAME_MIN`].
 const FRAME_MIN_PROPOSED: u32 = 8192;
 
 const CAPABILITIES: [&str; 6] = [
@@ -31,18 +31,18 @@ const CAPABILITIES: [&str; 6] = [
     "exchange_exchange_bindings",
 ];
 
-/// What the two sides agreed.
+/// The result of the handshake.
 #[derive(Debug)]
 pub(super) struct Agreed {
     pub(super) server: ServerInfo,
     pub(super) frame_max: usize,
     pub(super) channel_max: u16,
     pub(super) heartbeat: Duration,
-    /// Bytes that came behind the last frame of the handshake.
+    /// Bytes received after the last frame of the handshake.
     pub(super) rest: BytesMut,
 }
 
-/// How far the handshake is; it decides what a sudden end means.
+/// The progress of the handshake, which determines how a disconnect is reported.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Greeting,
@@ -58,8 +58,7 @@ struct Handshake<'a, S> {
     stage: Stage,
 }
 
-/// Shakes hands.
-pub(super) async fn shake<S>(stream: &mut S, options: &ConnectOptions) -> Result<Agreed, ConnectError>
+pub(super) async fn perform<S>(stream: &mut S, options: &ConnectOptions) -> Result<Agreed, ConnectError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -118,7 +117,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         written.await.map_err(|source| self.broken(source))
     }
 
-    /// The next method; a close from the server is an error.
+    /// Reads the next method. Returns an error if the server closes the connection.
     async fn read(&mut self) -> Result<Incoming, ConnectError> {
         loop {
             while let Some(frame) = decode(&mut self.buffer, self.frame_max).map_err(protocol)? {
@@ -129,7 +128,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
                             .map_err(|error| ConnectError::Protocol(error.to_string()))?;
                         return self.check_close(method);
                     }
-                    _ => return Err(ConnectError::Protocol("a message during the handshake".to_owned())),
+                    _ => {
+                        return Err(ConnectError::Protocol(
+                            "unexpected frame during the handshake".to_owned(),
+                        ));
+                    }
                 }
             }
             match self.stream.read_buf(&mut self.buffer).await {
@@ -145,7 +148,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         let options = self.options;
         Err(match code {
             403 => ConnectError::AuthenticationRefused { user: options.user.clone(), text },
-            402 | 530 if speaks_of_the_virtual_host(&text) => {
+            402 | 530 if is_virtual_host_error(&text) => {
                 let virtual_host = options.virtual_host.clone();
                 ConnectError::VirtualHostRefused { virtual_host, text: format!("{code} {text}") }
             }
@@ -153,12 +156,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         })
     }
 
-    /// The socket ended. Old servers refuse a password in no other way.
+    /// Converts a socket error. Old servers reject a password by disconnecting without a reason.
     fn broken(&self, source: io::Error) -> ConnectError {
         let ConnectOptions { host, port, user, .. } = self.options;
         match self.stage {
             Stage::Authenticating if source.kind() == io::ErrorKind::UnexpectedEof => {
-                let text = "the server hung up on the credentials".to_owned();
+                let text = "the server disconnected after receiving the credentials".to_owned();
                 ConnectError::AuthenticationRefused { user: user.clone(), text }
             }
             _ => ConnectError::Io { address: format!("{host}:{port}"), source },
@@ -171,7 +174,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         let (mechanism, credentials) = if offers("PLAIN") {
             ("PLAIN", format!("\0{}\0{}", self.options.user, self.options.password))
         } else if offers("EXTERNAL") && certified {
-            // The server takes the user's name from the certificate.
+            // The server takes the user name from the certificate.
             ("EXTERNAL", String::new())
         } else {
             return Err(ConnectError::Mechanism { offered: mechanisms.to_owned() });
@@ -188,7 +191,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         request::start_ok(&client, mechanism, credentials.as_bytes()).map_err(|error| too_long(&error))
     }
 
-    /// What both sides can live with. Zero means no limit, and for heartbeats no wish.
+    /// Negotiates the limits. A value of zero from the server means no limit or no preference.
     fn agree(
         &self,
         channel_max: u16,
@@ -205,8 +208,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         let channel_max = if channel_max == 0 { own_channel_max } else { channel_max.min(own_channel_max) };
         let own_heartbeat = u16::try_from(self.options.heartbeat.as_secs()).unwrap_or(u16::MAX);
         let heartbeat = match (own_heartbeat, heartbeat) {
-            // Without heartbeats a dead peer is found by its silence only at each publish's deadline;
-            // whoever asks for that gets it.
+            // The user disabled heartbeats. A broken connection is then noticed only when a publish times
+            // out.
             (0, _) => 0,
             (own, 0) => own,
             (own, theirs) => own.min(theirs),
@@ -215,9 +218,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
     }
 }
 
-/// `RabbitMQ` has one code (530) for a virtual host that is not there or not open to the user, for limits of connections,
-/// for a virtual host that is starting, and for values it does not agree to (`rabbit_reader.erl`).
-fn speaks_of_the_virtual_host(text: &str) -> bool {
+/// Returns whether a 530 error means a missing or forbidden virtual host. `RabbitMQ` also uses that code for
+/// connection limits, a virtual host that is starting, and rejected tuning values (`rabbit_reader.erl`).
+fn is_virtual_host_error(text: &str) -> bool {
     ["limit (", "limit cannot be queried", "' is down", "negotiated "]
         .iter()
         .all(|words| !text.contains(words))
@@ -248,5 +251,5 @@ fn too_long(error: &TooLong) -> ConnectError {
 }
 
 fn unexpected(method: &Incoming) -> ConnectError {
-    ConnectError::Protocol(format!("method {} has no place in the handshake", method.id()))
+    ConnectError::Protocol(format!("unexpected method {} during the handshake", method.id()))
 }

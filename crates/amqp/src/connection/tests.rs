@@ -1,4 +1,4 @@
-//! The task of a connection over a stream that is no socket.
+//! Tests the connection's task over an in-memory stream.
 
 use std::num::NonZeroU16;
 
@@ -13,7 +13,7 @@ use crate::verdict::Verdict;
 
 const CHANNEL_OPEN_OK: &[u8] = b"\x01\0\x01\0\0\0\x08\0\x14\0\x0b\0\0\0\0\xCE";
 
-/// The server's side of the handshake.
+/// Performs the server's side of the handshake.
 async fn greet(server: &mut DuplexStream) {
     introduce(server, "PLAIN").await;
     let tune = b"\x01\0\0\0\0\0\x0c\0\x0a\0\x1e\0\0\0\0\0\0\0\0\xCE";
@@ -23,7 +23,7 @@ async fn greet(server: &mut DuplexStream) {
     server.write_all(b"\x01\0\0\0\0\0\x05\0\x0a\0\x29\0\xCE").await.unwrap();
 }
 
-/// The server's beginning, with its mechanisms; gives the client's answer.
+/// Sends `connection.start` with the given mechanisms, and returns the client's reply.
 async fn introduce(server: &mut DuplexStream, mechanisms: &str) -> Vec<u8> {
     let mut header = [0; 8];
     server.read_exact(&mut header).await.unwrap();
@@ -34,10 +34,10 @@ async fn introduce(server: &mut DuplexStream, mechanisms: &str) -> Vec<u8> {
     frame(server).await
 }
 
-/// Whatever a heartbeat brings out must have come before.
+/// Shorter than the heartbeat interval, so that a heartbeat cannot hide a missing flush.
 const SOONER_THAN_A_HEARTBEAT: Duration = Duration::from_secs(5);
 
-/// The payload of the next frame.
+/// Reads the payload of the next frame.
 async fn frame(server: &mut DuplexStream) -> Vec<u8> {
     let read = async {
         let mut header = [0; 7];
@@ -48,19 +48,21 @@ async fn frame(server: &mut DuplexStream) -> Vec<u8> {
         assert_eq!(payload.pop(), Some(0xCE));
         payload
     };
-    timeout(SOONER_THAN_A_HEARTBEAT, read).await.expect("the client writes by itself")
+    timeout(SOONER_THAN_A_HEARTBEAT, read)
+        .await
+        .expect("the client should write without waiting for a heartbeat")
 }
 
-/// TLS keeps bytes of its own above the socket, which only a flush brings out; so does this writer.
+/// `BufWriter` stands in for TLS, which also buffers bytes until it is flushed.
 #[tokio::test(start_paused = true)]
-async fn nothing_rests_in_a_layer_above_the_socket() {
+async fn a_buffering_stream_is_flushed() {
     let (client, mut server) = duplex(64 * 1024);
     let options = ConnectOptions::default();
     let deadline = Instant::now() + options.connection_timeout;
     let answers = tokio::spawn(async move {
         greet(&mut server).await;
-        // The clock is paused and leaps to the next timer when all wait: without a flush this would be
-        // the end of the connection, not the request.
+        // The paused clock jumps to the next timer when all tasks wait, so without a flush the connection
+        // would time out here.
         let mut open = [0; 13];
         server.read_exact(&mut open).await.unwrap();
         assert_eq!(&open, b"\x01\0\x01\0\0\0\x05\0\x14\0\x0a\0\xCE");
@@ -73,17 +75,17 @@ async fn nothing_rests_in_a_layer_above_the_socket() {
     answers.await.unwrap();
 }
 
-/// A small delivery on channel 1.
+/// Encodes a small delivery on channel 1.
 fn delivery(tag: u8) -> Vec<u8> {
     let method = [b"\0\x3c\0\x3c\x01c\0\0\0\0\0\0\0", &[tag][..], b"\0\0\0"].concat();
     let header = b"\x02\0\x01\0\0\0\x0e\0\x3c\0\0\0\0\0\0\0\0\0\0\0\0\xCE";
     [&b"\x01\0\x01\0\0\0\x11"[..], &method, &[0xCE], header].concat()
 }
 
-/// A consumer that holds this many deliveries on channel 1 and a publisher on channel 2, over a stream that takes
-/// `room` bytes until somebody reads them.
-async fn holding(room: usize, count: u8) -> (Consumer, Vec<DeliveryHandle>, Publisher, DuplexStream) {
-    let (client, mut server) = duplex(room);
+/// Sets up a consumer with `count` deliveries on channel 1 and a publisher on channel 2, over a stream that
+/// buffers `capacity` bytes.
+async fn holding(capacity: usize, count: u8) -> (Consumer, Vec<DeliveryHandle>, Publisher, DuplexStream) {
+    let (client, mut server) = duplex(capacity);
     let options = ConnectOptions::default();
     let deadline = Instant::now() + options.connection_timeout;
     let served = tokio::spawn(async move {
@@ -112,7 +114,7 @@ async fn holding(room: usize, count: u8) -> (Consumer, Vec<DeliveryHandle>, Publ
     (consumer, handles, publisher, served.await.unwrap())
 }
 
-/// The clock is paused: this is over when nobody has anything left to do.
+/// With the clock paused, this returns once all other tasks are idle.
 async fn idle() {
     sleep(Duration::from_millis(1)).await;
 }
@@ -130,7 +132,7 @@ fn message(id: &str) -> Publication {
     }
 }
 
-/// An ack is 21 bytes: three go into this stream, and a part of the fourth.
+/// An ack is 21 bytes, so the stream buffers three acks and part of the fourth.
 #[tokio::test(start_paused = true)]
 async fn acks_gather_while_the_socket_takes_nothing() {
     let (_consumer, handles, _publisher, mut server) = holding(64, 7).await;
@@ -145,7 +147,7 @@ async fn acks_gather_while_the_socket_takes_nothing() {
     }
 }
 
-/// A connection that always has something to publish never runs dry.
+/// Acks must not starve on a connection that always has something to publish.
 #[tokio::test(start_paused = true)]
 async fn acks_go_before_what_is_published_after_the_socket_moved_again() {
     let (_consumer, mut handles, publisher, mut server) = holding(64, 1).await;
@@ -166,9 +168,9 @@ async fn acks_go_before_what_is_published_after_the_socket_moved_again() {
     assert_eq!(frame(&mut server).await[..4], *b"\0\x3c\0\x28");
 }
 
-/// The socket is full, what waited for it is taken back, and nothing but the ack is left to wait for it.
+/// The socket is full and the queued publish is cancelled, which leaves only the ack to write.
 #[tokio::test(start_paused = true)]
-async fn acks_behind_a_publish_that_was_taken_back_are_written() {
+async fn acks_behind_a_cancelled_publish_are_written() {
     let (_consumer, handles, publisher, mut server) = holding(63, 4).await;
     let mut handles = handles.into_iter();
     for handle in handles.by_ref().take(3) {
@@ -186,9 +188,8 @@ async fn acks_behind_a_publish_that_was_taken_back_are_written() {
     }
 }
 
-/// However a publish and the end of its connection fall together, the publish is answered: one without a verdict
-/// would hold its place in the window for ever. The system stops threads between any two instructions, most often
-/// when there are more of them than processors.
+/// A publish without a verdict would occupy an in-flight slot forever. The test uses more threads than
+/// processors, so that threads are often preempted in the middle of a publish.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_publish_is_answered_while_the_connection_ends() {
     const ROUNDS: usize = 300;
@@ -216,11 +217,11 @@ async fn every_publish_is_answered_while_the_connection_ends() {
     }
 }
 
-mod strangers {
+mod mechanisms {
     use super::*;
     use crate::options::TlsOptions;
 
-    /// What the client answers to a server with these mechanisms, or why it does not.
+    /// Returns the client's reply to a server that offers `mechanisms`.
     async fn answered(mechanisms: &'static str, options: ConnectOptions) -> Result<Vec<u8>, ConnectError> {
         let (client, mut server) = duplex(64 * 1024);
         let introducing = tokio::spawn(async move { introduce(&mut server, mechanisms).await });
@@ -229,13 +230,13 @@ mod strangers {
             biased;
             Ok(answer) = introducing => Ok(answer),
             Err(refused) = Connection::establish(client, &options, deadline) => Err(refused),
-            else => unreachable!("nobody opens the connection"),
+            else => unreachable!("the handshake cannot complete"),
         }
     }
 
-    /// M14: a listener that knows its clients by their certificates only.
+    /// Models a listener that authenticates clients only by certificate.
     #[tokio::test]
-    async fn a_certificate_is_enough_where_the_server_takes_nothing_else() {
+    async fn external_is_used_when_plain_is_not_offered() {
         let certified = || {
             let tls = TlsOptions { client_cert: Some("client.pem".into()), ..TlsOptions::default() };
             ConnectOptions { tls: Some(tls), ..ConnectOptions::default() }
@@ -248,6 +249,6 @@ mod strangers {
 
         assert!(contains(&external, b"\x08EXTERNAL\0\0\0\0\x05en_US"));
         assert!(contains(&both, b"\x05PLAIN\0\0\0\x0c\0guest\0guest\x05en_US"));
-        assert!(without.to_string().contains("takes only EXTERNAL"), "{without}");
+        assert!(without.to_string().contains("supports only EXTERNAL"), "{without}");
     }
 }

@@ -1,4 +1,4 @@
-//! The socket: TCP, and TLS over it, with this client's errors.
+//! Opens the TCP or TLS stream and converts its errors to [`ConnectError`].
 
 use std::io;
 
@@ -20,7 +20,6 @@ pub(super) async fn connect(options: &ConnectOptions) -> Result<TcpStream, Conne
     })
 }
 
-/// Makes the connection secure, or fails.
 pub(super) async fn secure(
     stream: TcpStream,
     options: &ConnectOptions,

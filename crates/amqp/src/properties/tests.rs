@@ -1,4 +1,4 @@
-//! What is encoded decodes to itself, and no bytes whatever make a decoder panic.
+//! Property tests: encoding round-trips, and decoders never panic.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -105,7 +105,7 @@ proptest! {
 }
 
 #[test]
-fn tables_nested_without_end_are_refused() {
+fn deeply_nested_tables_are_rejected() {
     let mut table = FieldTable::new();
     for _ in 0..100 {
         table = FieldTable::new().with("t", table);

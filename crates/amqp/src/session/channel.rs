@@ -16,10 +16,10 @@ use crate::error::{ChannelError, ConsumerEnd};
 use crate::frame::Fatal;
 use crate::method::{Content, Incoming, MethodId, Origin};
 use crate::properties::Properties;
-use crate::request::{put_ack, return_up_to};
+use crate::request::{put_ack, requeue_up_to};
 use crate::verdict::Verdict;
 
-/// Who waits for a publish.
+/// The caller that waits for a publish's verdict.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     pub(crate) reply: oneshot::Sender<Verdict>,
@@ -27,10 +27,9 @@ pub(crate) struct Waiter {
     pub(crate) due: (Instant, u64),
 }
 
-/// Where a consumer stands.
 #[derive(Debug)]
 struct Consuming {
-    /// Gone when the consumer was cancelled.
+    /// `None` after the consumer was cancelled.
     sink: Option<Sink>,
 }
 
@@ -40,27 +39,26 @@ struct PendingCall {
     reply: ReplySender,
 }
 
-/// What became of a delivery.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Delivered {
-    /// The consumer has it. When that is gone, it stays with the channel and goes back to its place in the queue when
-    /// the channel closes: a nack would put it behind the backlog of some queues.
+    /// Passed to the consumer. If the consumer was dropped, the delivery stays unacknowledged until the
+    /// channel closes, because a nack would move it behind the backlog on some queues.
     Accepted,
     /// The broker sent more than the prefetch allows.
     Excess,
-    /// Its tag is not above the last one.
-    Disordered,
+    /// The delivery tag did not increase.
+    OutOfOrder,
 }
 
-/// One channel, from the request to open it to its `close-ok`.
+/// The state of a channel, from `channel.open` until `channel.close-ok`.
 #[derive(Debug)]
 pub(crate) struct ChannelState {
     pub(crate) key: ChannelKey,
-    /// Whether this side asked to close it: everything but the answer is then ignored.
+    /// Whether the client sent `channel.close`. All other frames are then ignored.
     pub(crate) closing: bool,
-    /// Whether the broker takes publishes (`channel.flow`).
+    /// Whether the broker accepts publishes (`channel.flow`).
     pub(crate) flowing: bool,
-    /// The message whose frames are coming in.
+    /// The message that is currently being received.
     pub(crate) content: Option<Assembly>,
     pub(crate) confirms: Option<Confirms<Waiter>>,
     pub(crate) unsettled: Unsettled,
@@ -86,7 +84,7 @@ impl ChannelState {
         (state, ended)
     }
 
-    /// Notes that a call was sent; answers come in the order of the calls.
+    /// Registers a call and returns its frame. Replies arrive in call order.
     pub(crate) fn called(&mut self, call: Call) -> Bytes {
         if let Some(sink) = call.sink {
             self.consuming = Some(Consuming { sink: Some(sink) });
@@ -95,7 +93,7 @@ impl ChannelState {
         call.frame
     }
 
-    /// Hands an answer to the call that waits for it.
+    /// Passes a reply to the oldest pending call.
     pub(crate) fn answer(&mut self, method: Incoming, content: Option<Content>) -> Result<(), Fatal> {
         let id = method.id();
         match self.calls.pop_front() {
@@ -107,11 +105,11 @@ impl ChannelState {
                 drop(call.reply.send(Ok(Reply { method, content })));
                 Ok(())
             }
-            _ => Err(Fatal::unexpected(format!("method {id} answers no call"))),
+            _ => Err(Fatal::unexpected(format!("unexpected reply method {id}"))),
         }
     }
 
-    /// A confirm; settles those it covers.
+    /// Resolves the publishes that an ack or nack covers.
     pub(crate) fn confirm(
         &mut self,
         tag: u64,
@@ -138,7 +136,7 @@ impl ChannelState {
         }
     }
 
-    /// A returned message, complete.
+    /// Records a returned message whose content is complete.
     pub(crate) fn returned(&mut self, code: u16, text: &str, content: &Content) -> Result<(), Violation> {
         let message_id = Properties::message_id_of(&content.properties).ok().flatten();
         match (&mut self.confirms, message_id) {
@@ -147,14 +145,13 @@ impl ChannelState {
         }
     }
 
-    /// A delivery for the consumer.
     pub(crate) fn deliver(&mut self, origin: Origin, content: Content) -> Result<Delivered, Fatal> {
         let Some(consuming) = &self.consuming else {
             return Err(Fatal::unexpected("a delivery on a channel without a consumer"));
         };
         let before = self.unsettled.open();
         if !self.unsettled.deliver(origin.tag.get(), content.body.len()) {
-            return Ok(Delivered::Disordered);
+            return Ok(Delivered::OutOfOrder);
         }
         if let Some(sink) = &consuming.sink {
             if before >= usize::from(sink.prefetch) {
@@ -165,18 +162,18 @@ impl ChannelState {
         Ok(Delivered::Accepted)
     }
 
-    /// Whether its consumer holds as much as it wants to hold at once.
+    /// Returns whether the consumer has reached its byte limit.
     pub(crate) fn is_full(&self) -> bool {
         let sink = self.consuming.as_ref().and_then(|consuming| consuming.sink.as_ref());
         sink.is_some_and(|sink| self.unsettled.bytes() >= sink.bytes_max)
     }
 
-    /// Whether somebody waits for a word of the server.
+    /// Returns whether a call or publish awaits a reply from the server.
     pub(crate) fn is_waiting(&self) -> bool {
         !self.calls.is_empty() || self.confirms.as_ref().is_some_and(|confirms| confirms.in_flight() > 0)
     }
 
-    /// The frames of the acks that wait and, unless they went back before, of the return of these deliveries.
+    /// Returns the frames of the pending acks, followed by `frame` if any of `tags` is still unsettled.
     pub(crate) fn give_back(&mut self, tags: RangeInclusive<u64>, frame: &[u8]) -> Bytes {
         let mut frames = BytesMut::new();
         let acks = |tag, multiple| put_ack(&mut frames, self.key.number, tag, multiple);
@@ -186,28 +183,28 @@ impl ChannelState {
         frames.freeze()
     }
 
-    /// The frames of the acks that wait, and of one return of everything else.
-    pub(crate) fn return_all(&mut self) -> Bytes {
+    /// Returns the frames of the pending acks, followed by one nack that requeues all other deliveries.
+    pub(crate) fn requeue_all(&mut self) -> Bytes {
         let Some(last) = self.unsettled.last_open() else { return self.take_acks() };
-        self.give_back(0..=last, &return_up_to(self.key.number, last))
+        self.give_back(0..=last, &requeue_up_to(self.key.number, last))
     }
 
-    /// The frames of the acks that wait.
+    /// Returns the frames of the pending acks.
     pub(crate) fn take_acks(&mut self) -> Bytes {
         let mut frames = BytesMut::new();
         self.unsettled.take_acks(|tag, multiple| put_ack(&mut frames, self.key.number, tag, multiple));
         frames.freeze()
     }
 
-    /// The broker cancelled the consumer.
+    /// Records that the broker cancelled the consumer.
     pub(crate) fn cancelled(&mut self) {
         if let Some(sink) = self.consuming.as_mut().and_then(|consuming| consuming.sink.take()) {
-            // Cancelled from both sides at once: the first word stands.
+            // If both sides cancel at once, keep the first reason.
             let _ = sink.end.set(ConsumerEnd::CancelledByServer);
         }
     }
 
-    /// Ends the channel for everyone who waits on it. Publishes that were not written are the caller's.
+    /// Fails all pending calls and outstanding publishes. The caller must fail the unwritten publishes.
     pub(crate) fn end(&mut self, reason: &ChannelError, deadlines: &mut Deadlines) {
         self.end.send_if_modified(|end| {
             let first = end.is_none();
@@ -219,7 +216,7 @@ impl ChannelState {
         for call in self.calls.drain(..) {
             drop(call.reply.send(Err(reason.clone())));
         }
-        // The sender goes, and with it the consumer's last wait.
+        // Dropping the sender ends the consumer's wait for deliveries.
         self.consuming = None;
         self.content = None;
         if let Some(confirms) = self.confirms.take() {
@@ -232,7 +229,7 @@ impl ChannelState {
     }
 }
 
-/// The verdict on what was outstanding when its channel ended.
+/// Returns the verdict for a publish that was outstanding when its channel closed.
 fn verdict(reason: &ChannelError, in_flight: usize) -> Verdict {
     match reason {
         ChannelError::Closed { code, text } => {
@@ -241,7 +238,7 @@ fn verdict(reason: &ChannelError, in_flight: usize) -> Verdict {
         ChannelError::ConnectionLost(reason) => {
             Verdict::ConnectionLost { reason: reason.to_string(), in_flight }
         }
-        // Never the end of a channel; an outstanding publish is in doubt whatever the words.
+        // This error never closes a channel. If it did, the outcome would be unknown too.
         ChannelError::Invalid(text) => Verdict::ChannelClosed { code: 0, text: text.clone(), in_flight },
     }
 }

@@ -1,25 +1,24 @@
-//! Putting a message together from its header and body frames.
+//! Assembles a message from its header and body frames.
 
 use bytes::{Buf, Bytes, BytesMut};
 
 use crate::frame::Fatal;
 use crate::method::{Content, Incoming};
 
-/// Largest body taken from a broker; it is also the largest `RabbitMQ` ever took by default.
+/// Maximum size of a received body. It equals the highest default limit of any `RabbitMQ` version.
 pub(crate) const BODY_MAX: u64 = 128 * 1024 * 1024;
 
-/// Received parts up to this size are copied, so that a small message does not keep a whole read
-/// buffer alive while its handler works.
+/// Parts up to this size are copied, so that a small message does not keep a whole read buffer alive.
 const COPY_LIMIT: usize = 16 * 1024;
 
-/// Memory set aside at once for a body, whatever its header promises.
+/// Maximum memory reserved up front for a body, regardless of the size in its header.
 const RESERVE_MAX: u64 = 1024 * 1024;
 
-/// A message of which not all frames have come.
+/// A partially received message.
 #[derive(Debug)]
 pub(crate) struct Assembly {
     method: Incoming,
-    /// Whether the body is of use; the body of a return is not.
+    /// Whether to store the body. The body of a returned message is not needed.
     keep_body: bool,
     header: Option<Header>,
 }
@@ -30,16 +29,15 @@ struct Header {
     size: u64,
     received: u64,
     body: BytesMut,
-    /// The body, when it came in one frame.
+    /// The body, if it arrived in a single frame.
     whole: Bytes,
 }
 
-/// What a frame did to a message.
 #[derive(Debug)]
 pub(crate) enum Progress {
     Incomplete(Assembly),
     Complete(Incoming, Content),
-    /// The body is larger than this client takes.
+    /// The body exceeds `BODY_MAX`.
     TooLarge(u64),
 }
 
@@ -49,7 +47,6 @@ impl Assembly {
         Self { method, keep_body, header: None }
     }
 
-    /// Takes the content header.
     pub(crate) fn header(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
         if self.header.is_some() {
             return Err(Fatal::unexpected("a second content header for one message"));
@@ -57,7 +54,7 @@ impl Assembly {
         if payload.len() < 14 {
             return Err(Fatal::syntax("a content header ends too early"));
         }
-        // Class and weight come first and say nothing.
+        // Skip the class and weight fields.
         let size = (&payload[4..12]).get_u64();
         if self.keep_body && size > BODY_MAX {
             return Ok(Progress::TooLarge(size));
@@ -73,7 +70,6 @@ impl Assembly {
         Ok(self.progress())
     }
 
-    /// Takes a part of the body.
     pub(crate) fn body(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
         let Some(header) = &mut self.header else {
             return Err(Fatal::unexpected("a body frame before its content header"));
@@ -105,7 +101,7 @@ impl Assembly {
     }
 }
 
-/// The same bytes, independent of the read buffer when they are few.
+/// Copies small slices, so that they do not keep the read buffer alive.
 fn detach(bytes: &Bytes) -> Bytes {
     if bytes.len() <= COPY_LIMIT { Bytes::copy_from_slice(bytes) } else { bytes.clone() }
 }

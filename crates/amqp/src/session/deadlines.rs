@@ -1,19 +1,18 @@
-//! Deadlines of publishes, earliest first.
+//! The deadlines of publishes, earliest first.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use tokio::time::Instant;
 
-/// Where a publish is, by channel number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Due {
     pub(crate) channel: u16,
-    /// Its tag; `None` while nothing of it was written.
+    /// The delivery tag, or `None` until the first byte is written.
     pub(crate) tag: Option<NonZeroU64>,
 }
 
-/// One timer for all publishes: they are few (the callers' windows), and the tree is nearly in order.
+/// Lets all publishes share one timer. Callers limit their in-flight publishes, so the map stays small.
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
     /// Keyed by deadline and the publish's serial on this connection.
@@ -39,7 +38,7 @@ impl Deadlines {
         self.due.first_key_value().map(|((deadline, _), _)| *deadline)
     }
 
-    /// Takes out the earliest publish whose deadline has come, with its serial.
+    /// Removes the earliest expired publish and returns it with its serial.
     pub(crate) fn pop(&mut self, now: Instant) -> Option<(u64, Due)> {
         let first = self.due.first_entry()?;
         if first.key().0 > now {

@@ -1,8 +1,8 @@
-//! Methods and messages from the server.
+//! Handles the methods and messages that the server sends.
 
 use super::channel::Delivered;
 use super::content::{Assembly, Progress};
-use super::{FLOW_STOPPED, Session, blocked_text, wanted};
+use super::{FLOW_STOPPED, Session, blocked_text, requested_close};
 use crate::command::ChannelKey;
 use crate::confirms::Violation;
 use crate::error::{ChannelError, CloseReason, ClosedBy};
@@ -19,7 +19,7 @@ impl Session {
                 self.finish(CloseReason { code, text, by: ClosedBy::Server }, now);
                 self.output.push(request::bare_method(0, method::CONNECTION_CLOSE_OK));
             }
-            Incoming::ConnectionCloseOk => self.finish(wanted("closed as asked"), now),
+            Incoming::ConnectionCloseOk => self.finish(requested_close("closed on request"), now),
             Incoming::Blocked { reason } => {
                 self.refuse_queued(&blocked_text(&reason), |_| true);
                 self.blocked.send_replace(Some(reason));
@@ -39,7 +39,7 @@ impl Session {
         if channel.closing {
             match method {
                 Incoming::ChannelCloseOk => drop(self.channels.remove(&number)),
-                // Both sides closed at once: each answers the other.
+                // Both sides closed the channel at once, so each must confirm the other's close.
                 Incoming::ChannelClose { .. } => {
                     self.output.push(request::bare_method(number, method::CHANNEL_CLOSE_OK));
                 }
@@ -54,11 +54,11 @@ impl Session {
         match method {
             Incoming::Ack { tag, multiple } => {
                 let result = channel.confirm(tag, multiple, true, &mut self.deadlines);
-                self.judge(number, result);
+                self.abort_on_violation(number, result);
             }
             Incoming::Nack { tag, multiple } => {
                 let result = channel.confirm(tag, multiple, false, &mut self.deadlines);
-                self.judge(number, result);
+                self.abort_on_violation(number, result);
             }
             Incoming::Return { .. } | Incoming::Deliver(_) | Incoming::GetOk(_) => {
                 channel.content = Some(Assembly::new(method));
@@ -96,7 +96,7 @@ impl Session {
             return Ok(());
         }
         let Some(assembly) = channel.content.take() else {
-            return Err(Fatal::unexpected("a part of a message that nobody announced"));
+            return Err(Fatal::unexpected("a content frame without a preceding method"));
         };
         let progress = match frame.kind {
             FrameKind::Header => assembly.header(&frame.payload)?,
@@ -109,7 +109,10 @@ impl Session {
             }
             Progress::Complete(method, content) => self.on_message(number, method, content),
             Progress::TooLarge(size) => {
-                self.give_up(number, &format!("a message of {size} bytes is more than this side takes"));
+                self.abort_channel(
+                    number,
+                    &format!("a message of {size} bytes exceeds the client's size limit"),
+                );
                 Ok(())
             }
         }
@@ -122,29 +125,31 @@ impl Session {
         match method {
             Incoming::Return { code, text } => {
                 let result = channel.returned(code, &text, &content);
-                self.judge(number, result);
+                self.abort_on_violation(number, result);
             }
             Incoming::Deliver(origin) => match channel.deliver(origin, content)? {
                 Delivered::Accepted => {}
-                Delivered::Excess => self.give_up(number, "the broker sent more than the prefetch allows"),
-                Delivered::Disordered => self.give_up(number, DISORDERED),
+                Delivered::Excess => {
+                    self.abort_channel(number, "the broker sent more than the prefetch allows");
+                }
+                Delivered::OutOfOrder => self.abort_channel(number, TAG_OUT_OF_ORDER),
             },
             Incoming::GetOk(origin) if !channel.unsettled.deliver(origin.tag.get(), content.body.len()) => {
-                self.give_up(number, DISORDERED);
+                self.abort_channel(number, TAG_OUT_OF_ORDER);
             }
             fetched => channel.answer(fetched, Some(content))?,
         }
         Ok(())
     }
 
-    fn judge(&mut self, number: u16, result: Result<(), Violation>) {
+    fn abort_on_violation(&mut self, number: u16, result: Result<(), Violation>) {
         if let Err(violation) = result {
-            self.give_up(number, &violation.to_string());
+            self.abort_channel(number, &violation.to_string());
         }
     }
 }
 
-const DISORDERED: &str = "the broker gave a delivery a tag that is not above the last one";
+const TAG_OUT_OF_ORDER: &str = "the broker sent a delivery tag that did not increase";
 
 fn unknown_channel(number: u16) -> Fatal {
     Fatal { code: 504, text: format!("channel {number} is not open") }

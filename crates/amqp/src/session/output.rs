@@ -1,7 +1,5 @@
-//! What waits to be written.
-//!
-//! Every entry knows whether a byte of it was handed to the socket. A publish takes its delivery tag
-//! only with its first byte, so that one that never left can be taken back without a gap in the tags.
+//! The queue of bytes to write. A publish gets its delivery tag only when its first byte is written, so an
+//! unwritten publish can be cancelled without leaving a gap in the tags.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -14,7 +12,7 @@ use crate::command::ChannelKey;
 use crate::request::Frames;
 use crate::verdict::Verdict;
 
-/// A publish that was not written yet.
+/// A publish of which no byte has been written.
 #[derive(Debug)]
 pub(crate) struct Queued {
     pub(crate) key: ChannelKey,
@@ -26,14 +24,13 @@ pub(crate) struct Queued {
 
 #[derive(Debug)]
 struct Entry {
-    /// Chunks and bytes that are left of it.
+    /// The number of remaining chunks. `left` is their total size in bytes.
     chunks: usize,
     left: usize,
-    /// Present until the first byte is written; `None` for everything that is no publish.
+    /// Set for a publish until its first byte is written.
     publish: Option<Queued>,
 }
 
-/// The bytes to write, in order.
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     entries: VecDeque<Entry>,
@@ -48,7 +45,7 @@ impl Output {
         self.entries.is_empty()
     }
 
-    /// Appends frames that are no publish; none at all are fine.
+    /// Appends frames other than a publish. An empty buffer is ignored.
     pub(crate) fn push(&mut self, frames: Bytes) {
         if !frames.is_empty() {
             self.entries.push_back(Entry { chunks: 1, left: frames.len(), publish: None });
@@ -56,7 +53,6 @@ impl Output {
         }
     }
 
-    /// Appends a publish.
     pub(crate) fn push_publish(&mut self, frames: Frames, publish: Queued) {
         let Frames { head, rest } = frames;
         let left = head.len() + rest.iter().map(Bytes::len).sum::<usize>();
@@ -98,8 +94,8 @@ impl Output {
         }
     }
 
-    /// Takes back the publishes that `unwanted` picks and of which nothing was written.
-    pub(crate) fn take_back(&mut self, unwanted: impl Fn(&Queued) -> bool) -> Vec<Queued> {
+    /// Removes and returns the unwritten publishes that match `unwanted`.
+    pub(crate) fn cancel_unwritten(&mut self, unwanted: impl Fn(&Queued) -> bool) -> Vec<Queued> {
         let mut taken = Vec::new();
         let wanted = |entry: &Entry| !entry.publish.as_ref().is_some_and(&unwanted);
         if self.entries.iter().all(&wanted) {
@@ -119,13 +115,13 @@ impl Output {
         taken
     }
 
-    /// Drops everything: the socket is gone. Publishes must have been taken back.
+    /// Discards all output after the socket has closed. Publishes must already be cancelled.
     pub(crate) fn clear_all(&mut self) {
         self.front_started = false;
         self.clear_unwritten();
     }
 
-    /// Drops everything but the rest of a partly written entry. Publishes must have been taken back.
+    /// Discards all output except the rest of a partly written entry. Publishes must already be cancelled.
     pub(crate) fn clear_unwritten(&mut self) {
         let kept = usize::from(self.front_started);
         self.entries.truncate(kept);
@@ -153,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn publish_starts_with_its_first_byte_and_cannot_be_taken_back_then() {
+    async fn a_publish_cannot_be_cancelled_after_its_first_byte() {
         let mut output = Output::default();
         for serial in 1..=3 {
             let (frames, queued) = publish(serial, &[b"body"]);
@@ -165,7 +161,7 @@ mod tests {
         assert_eq!(started.len(), 1, "the second publish has no byte written yet");
         output.advance(5, &mut started);
         assert_eq!(started.iter().map(|queued| queued.due.1).collect::<Vec<_>>(), [1, 2]);
-        let taken = output.take_back(|_| true);
+        let taken = output.cancel_unwritten(|_| true);
         assert_eq!(taken.iter().map(|queued| queued.due.1).collect::<Vec<_>>(), [3]);
         assert_eq!(bytes(&output), b"odyack");
         output.clear_unwritten();
@@ -175,7 +171,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn clearing_a_queue_nobody_wrote_from_leaves_nothing() {
+    async fn clearing_unwritten_output_empties_it() {
         let mut output = Output::default();
         output.push(Bytes::from_static(b"ack"));
         output.clear_unwritten();

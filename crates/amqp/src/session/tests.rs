@@ -1,5 +1,5 @@
-//! A session under arbitrary frames, writes, deadlines and requests: it never panics, tells every waiter
-//! exactly once, writes nothing but whole messages, and never says more than the frames prove.
+//! Drives a session with random frames, writes, timeouts and commands. It must never panic, resolve each
+//! publish exactly once, never interleave messages, and report only what the frames prove.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IoSlice;
@@ -18,7 +18,7 @@ use crate::wire::{Reader, put_short};
 
 #[derive(Clone, Debug)]
 enum Step {
-    Publish { patience: u64, size: usize },
+    Publish { timeout_ms: u64, size: usize },
     Write(usize),
     Wait(u64),
     Confirm { tag: u64, multiple: bool, positive: bool },
@@ -34,7 +34,7 @@ enum Step {
 
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        12 => (1..50_u64, 0..60_000_usize).prop_map(|(patience, size)| Step::Publish { patience, size }),
+        12 => (1..50_u64, 0..60_000_usize).prop_map(|(timeout_ms, size)| Step::Publish { timeout_ms, size }),
         12 => prop_oneof![1..500_usize, 1..100_000_usize].prop_map(Step::Write),
         4 => (0..10_u64).prop_map(Step::Wait),
         8 => (0..9_u64, any::<bool>(), any::<bool>())
@@ -52,17 +52,17 @@ fn step() -> impl Strategy<Value = Step> {
 
 struct World {
     session: Session,
-    /// Kept so that the session can make leases.
+    /// Keeps the command channel open, so that the session can create leases.
     _commands: mpsc::UnboundedSender<Command>,
     lease: ChannelLease,
     now: Instant,
     wire: BytesMut,
     waiting: Vec<oneshot::Receiver<Verdict>>,
-    /// By number of the publish, as far as they came.
+    /// The verdicts so far, by publish number.
     verdicts: BTreeMap<usize, Verdict>,
-    /// What the peer said that may settle a tag.
+    /// The tags that the peer's confirms cover.
     confirmed: BTreeSet<u64>,
-    /// Numbers of publishes that were returned before they were settled.
+    /// The numbers of publishes that were returned before they got a verdict.
     returned: BTreeSet<usize>,
 }
 
@@ -123,14 +123,14 @@ impl World {
 
     fn step(&mut self, step: &Step) {
         match *step {
-            Step::Publish { patience, size } => {
+            Step::Publish { timeout_ms, size } => {
                 let id = format!("m{}", self.waiting.len());
                 let properties =
                     crate::Properties { message_id: Some(id.clone()), ..crate::Properties::default() };
                 let body = vec![7; size].into();
                 let frames = request::publish(1, 4096, "events", "key", &properties, &body).unwrap();
                 let (reply, verdict) = oneshot::channel();
-                let deadline = self.now + Duration::from_millis(patience);
+                let deadline = self.now + Duration::from_millis(timeout_ms);
                 let publish = Publish { key: self.lease.key, frames, message_id: id, deadline, reply };
                 self.session.command(Command::Publish(publish), self.now);
                 self.waiting.push(verdict);
@@ -175,7 +175,7 @@ impl World {
         }
     }
 
-    /// Takes the verdicts that have come; a second one for the same publish cannot be sent.
+    /// Collects the verdicts that have arrived.
     fn take_verdicts(&mut self) {
         for (number, waiting) in self.waiting.iter_mut().enumerate() {
             if let Ok(verdict) = waiting.try_recv() {
@@ -184,11 +184,11 @@ impl World {
         }
     }
 
-    /// The ids on the wire in order; the last message may be cut.
+    /// Returns the written message ids in order. The last message may be incomplete.
     fn wire_ids(&mut self) -> Vec<String> {
         let mut ids = Vec::new();
         let mut missing = 0;
-        while let Some(frame) = decode(&mut self.wire, 4096).expect("the client writes sound frames") {
+        while let Some(frame) = decode(&mut self.wire, 4096).expect("the client writes valid frames") {
             match frame.kind {
                 FrameKind::Header => {
                     missing = Reader::new(&frame.payload[4..]).u64().unwrap();
@@ -196,7 +196,7 @@ impl World {
                 }
                 FrameKind::Body => missing -= frame.payload.len() as u64,
                 FrameKind::Method | FrameKind::Heartbeat => {
-                    assert_eq!(missing, 0, "a message is cut by {frame:?}");
+                    assert_eq!(missing, 0, "a message is interrupted by {frame:?}");
                 }
             }
         }
@@ -219,7 +219,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1500, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn session_says_no_more_than_it_knows(steps in vec(step(), 1..60)) {
+    fn every_verdict_is_justified_by_the_frames(steps in vec(step(), 1..60)) {
         let mut world = World::new();
         for step in &steps {
             world.step(step);

@@ -1,45 +1,40 @@
-//! Deliveries of one channel that are not settled, and the acks that wait for the writer. Pure: no socket.
+//! Tracks a channel's unsettled deliveries and combines their acks.
 //!
-//! An ack with `multiple` covers every delivery up to its tag that the broker still holds for the channel.
-//! One of them that this side has not acknowledged would be lost with it, so `multiple` covers only what
-//! comes before the first open delivery. It names a tag that is acknowledged by it: the broker closes the
-//! channel with 406 over a tag it does not know, and it does not know the ones that were settled before.
+//! An ack with `multiple` covers all outstanding deliveries up to its tag, so it is used only for deliveries
+//! before the first open one; otherwise an unprocessed message would be lost. Its tag must itself be
+//! outstanding, because the broker closes the channel with 406 on an unknown or already settled tag.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// What this side has received on a channel and not settled. A consumer's prefetch bounds it, since the broker
-/// sends no more before the acks were written; a fetched message whose handle was dropped stays in it until
-/// the channel closes, as it stays with the broker.
+/// The unsettled deliveries of a channel. A consumer's prefetch bounds their number. A fetched message whose
+/// handle was dropped stays here until the channel closes.
 #[derive(Debug, Default)]
 pub(crate) struct Unsettled {
-    /// The last tag the broker gave.
+    /// The highest delivery tag received.
     last: u64,
-    /// Delivered, and neither acknowledged nor given back: held by a handle, or by nobody. With the bytes of each body.
+    /// The body size of each open delivery, that is, one that is neither acknowledged nor rejected.
     open: BTreeMap<u64, usize>,
-    /// Those of all open ones.
+    /// The total body size of the open deliveries.
     bytes: usize,
-    /// Acknowledged, and not yet taken for the wire.
+    /// Tags whose acks have not been queued for writing yet.
     acked: Vec<u64>,
 }
 
 impl Unsettled {
-    /// Deliveries that are open.
     pub(crate) fn open(&self) -> usize {
         self.open.len()
     }
 
-    /// Bytes of the bodies that are open.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// The last delivery that is open.
     pub(crate) fn last_open(&self) -> Option<u64> {
         self.open.last_key_value().map(|(tag, _)| *tag)
     }
 
-    /// Takes note of a delivery. False when its tag does not rise: then "up to this tag" has no meaning.
+    /// Records a delivery. Returns false if its tag did not increase, which would make `multiple` unsafe.
     pub(crate) fn deliver(&mut self, tag: u64, bytes: usize) -> bool {
         let rises = tag > self.last;
         if rises {
@@ -50,7 +45,7 @@ impl Unsettled {
         rises
     }
 
-    /// Takes note of an ack, which waits from now on. False when the delivery is not open.
+    /// Records a pending ack. Returns false if the delivery is not open.
     pub(crate) fn ack(&mut self, tag: u64) -> bool {
         let Some(bytes) = self.open.remove(&tag) else { return false };
         self.bytes -= bytes;
@@ -58,9 +53,8 @@ impl Unsettled {
         true
     }
 
-    /// Takes note that deliveries are refused or go back to the queue, unless none of them is open: then it
-    /// returns false. The caller writes that at once, behind the acks that wait, which are taken here: later ones
-    /// may cover these tags.
+    /// Records a nack or reject, and returns whether any of `tags` was open. Pending acks are flushed first.
+    /// The caller must write its frame immediately after them, because later acks may cover these tags.
     pub(crate) fn give_back(&mut self, tags: RangeInclusive<u64>, write: impl FnMut(u64, bool)) -> bool {
         self.take_acks(write);
         let before = self.open.len();
@@ -68,7 +62,7 @@ impl Unsettled {
         self.open.len() < before
     }
 
-    /// Takes the acks that wait, in the order of the tags, as tag and `multiple`.
+    /// Passes the pending acks to `write` in tag order, as `(tag, multiple)`.
     pub(crate) fn take_acks(&mut self, mut write: impl FnMut(u64, bool)) {
         self.acked.sort_unstable();
         let before_open = self

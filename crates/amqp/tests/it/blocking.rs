@@ -1,4 +1,4 @@
-//! A broker that refuses publishes: `connection.blocked`, `channel.flow`, and a socket nobody reads.
+//! Tests back pressure: `connection.blocked`, `channel.flow`, and a peer that stops reading.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ fn assert_unavailable(verdict: &Verdict, word: &str) {
     }
 }
 
-/// Sixty-four of these are more than the buffers of two sockets hold.
+/// Returns a 1 MiB message. 64 of them overflow the buffers of both sockets.
 fn large(id: &str) -> Publication {
     static BODY: [u8; 1 << 20] = [b'x'; 1 << 20];
     Publication { body: Bytes::from_static(&BODY), ..message(id) }
@@ -49,7 +49,7 @@ async fn blocked_connection_refuses_publishes_at_once_and_takes_them_again_later
     assert_eq!(soon("a verdict", waiting).await, acked(1));
 }
 
-/// What is refused must not have left, and what has left must keep its tag.
+/// A publish reported as not sent must have written no byte, and a written publish must keep its tag.
 #[tokio::test]
 async fn block_in_the_middle_refuses_exactly_what_was_not_written() {
     let (connection, publisher, mut peer) = publishing().await;
@@ -70,7 +70,7 @@ async fn block_in_the_middle_refuses_exactly_what_was_not_written() {
         assert_eq!(arrival.body.len(), 1 << 20);
         arrived.push(arrival.message_id);
     }
-    assert!(!arrived.is_empty(), "the first one was begun");
+    assert!(!arrived.is_empty(), "the first publish was partly written");
     peer.send(&ack(1, arrived.len() as u64 + 1, true)).await;
     for (number, verdict) in waiting.into_iter().enumerate() {
         let verdict = soon("a verdict", verdict).await.unwrap();
@@ -105,7 +105,7 @@ async fn publish_that_could_not_be_written_by_its_deadline_was_not_sent() {
     assert_unavailable(&soon("a verdict", late).await, "deadline");
     let last = publisher.publish(message("last"), far());
     let mut ids = peer.published_ids(66).await;
-    assert_eq!(ids.pop().as_deref(), Some("last"), "hasty and late never left");
+    assert_eq!(ids.pop().as_deref(), Some("last"), "hasty and late were never written");
     peer.send(&ack(1, 0, true)).await;
     assert_eq!(soon("a verdict", first).await.unwrap(), acked(1));
     assert_eq!(soon("a verdict", last).await, acked(66));

@@ -1,4 +1,4 @@
-//! Deliveries, their handles, and the ends of a consumer.
+//! Tests deliveries, their handles, and the ways in which a consumer ends.
 
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -13,7 +13,7 @@ fn prefetch(count: u16) -> NonZeroU16 {
     NonZeroU16::new(count).unwrap()
 }
 
-/// A consumer with this prefetch on channel 1.
+/// Opens a consumer on channel 1 with a prefetch of `count`.
 pub async fn consuming(count: u16) -> (consign_amqp::Connection, Consumer, Peer) {
     let (connection, mut peer) = connected(Tune::default()).await;
     let consumer = consumer_of(&connection, &mut peer, 1, count).await;
@@ -117,9 +117,9 @@ async fn body_in_many_frames_is_one_body() {
     assert_eq!(empty.properties.unwrap().message_id, None);
 }
 
-/// pika/pika#1205, ruby-amqp/amq-protocol#58, profunktor/fs2-rabbit#76: one odd header field.
+/// Regression test for pika/pika#1205, ruby-amqp/amq-protocol#58 and profunktor/fs2-rabbit#76.
 #[tokio::test]
-async fn undecodable_properties_spoil_one_delivery_and_nothing_else() {
+async fn undecodable_properties_affect_only_their_delivery() {
     let (_connection, mut consumer, mut peer) = consuming(10).await;
     let known = table(&[
         ("bytes", b"x\0\0\0\x02\xff\xfe"),
@@ -164,7 +164,7 @@ async fn undecodable_properties_spoil_one_delivery_and_nothing_else() {
     assert_eq!(consumer.ended(), None);
 }
 
-/// rabbitmq/rabbitmq-java-client#343, EasyNetQ/EasyNetQ#1329: ack on another incarnation.
+/// An ack must not reach a later connection (rabbitmq/rabbitmq-java-client#343, EasyNetQ/EasyNetQ#1329).
 #[tokio::test]
 async fn handle_of_a_lost_connection_cannot_be_used_anywhere() {
     let (connection, mut consumer, mut peer) = consuming(10).await;
@@ -177,11 +177,14 @@ async fn handle_of_a_lost_connection_cannot_be_used_anywhere() {
     let lost = taken.handle.ack().unwrap_err();
     assert_eq!(lost.id, id);
     assert!(matches!(lost.reason, ChannelError::ConnectionLost(_)));
-    assert!(soon("the end", consumer.next()).await.is_none(), "m2 could not be settled any more");
+    assert!(
+        soon("the end", consumer.next()).await.is_none(),
+        "m2 can no longer be settled, so it is discarded"
+    );
     assert!(matches!(consumer.ended(), Some(ConsumerEnd::Channel(ChannelError::ConnectionLost(_)))));
 }
 
-/// The channel alone dies, and its number is used again by another one.
+/// Only the channel closes; the connection stays open.
 #[tokio::test]
 async fn handle_of_a_closed_channel_does_not_reach_its_successor() {
     let (connection, mut consumer, mut peer) = consuming(10).await;
@@ -198,7 +201,7 @@ async fn handle_of_a_closed_channel_does_not_reach_its_successor() {
     peer.expect(1, 20, 41).await;
     assert!(taken.handle.ack().is_err());
     drop(consumer);
-    // Nothing of the old channel follows: the next frame opens the next one.
+    // The old channel must send nothing more, so the next frame opens the new channel.
     let second = consumer_of(&connection, &mut peer, 2, 1).await;
     assert_eq!(second.ended(), None);
 }
@@ -235,7 +238,7 @@ async fn cancel_returns_nothing_before_the_channel_closes_and_leaves_handles_val
 }
 
 #[tokio::test]
-async fn all_that_is_not_settled_can_go_back_in_one_step_behind_the_acks() {
+async fn give_back_requeues_all_unsettled_deliveries_after_the_acks() {
     let (_connection, mut consumer, mut peer) = consuming(10).await;
     let two = [delivery(1, "m1", b""), delivery(2, "m2", b"")];
     peer.send(&two.concat()).await;
@@ -268,13 +271,13 @@ async fn consumer_with_a_limit_in_bytes_reads_on_when_something_is_settled() {
 
     let fourth = tokio::time::timeout(Duration::from_millis(50), consumer.next()).await;
 
-    assert!(fourth.is_err(), "300 bytes are held, and 250 are enough");
+    assert!(fourth.is_err(), "300 bytes are unsettled, which exceeds the limit of 250");
     held.remove(0).handle.ack().unwrap();
     assert_eq!(peer.expect(1, 60, 80).await, tag_and(1, 0));
     soon("the fourth", consumer.next()).await.unwrap().handle.ack().unwrap();
     assert_eq!(peer.expect(1, 60, 80).await, tag_and(4, 0));
     soon("the fifth", consumer.next()).await.unwrap();
-    // Whoever asks the broker gets an answer, however much is held.
+    // Calls still get their replies while the consumer is over its byte limit.
     let (opened, number) = tokio::join!(connection.open_channel(), peer.channel_opened());
     assert_eq!((opened.is_ok(), number), (true, 2));
 }

@@ -1,4 +1,4 @@
-//! Opening a connection: what is agreed, and each way to fail.
+//! Tests the handshake: negotiation and each kind of failure.
 
 use std::error::Error;
 use std::time::Duration;
@@ -39,7 +39,7 @@ async fn server_info_and_credentials_are_exchanged() {
     assert!(server.capabilities.contains("publisher_confirms") && server.capabilities.len() == 1);
 }
 
-/// Refuses after the credentials, or after the virtual host was named.
+/// Closes the connection with `code`, after the credentials or (with `after_tune`) after `connection.open`.
 async fn refused(code: u16, after_tune: bool) -> ConnectError {
     refused_with(code, "REFUSED", after_tune).await
 }
@@ -63,7 +63,7 @@ async fn refused_with(code: u16, text: &str, after_tune: bool) -> ConnectError {
 }
 
 #[tokio::test]
-async fn refused_credentials_and_refused_virtual_hosts_are_told_apart() {
+async fn rejected_credentials_and_virtual_hosts_are_distinguished() {
     let error = refused(403, false).await;
     assert!(matches!(&error, ConnectError::AuthenticationRefused { user, .. } if user == "app"), "{error:?}");
     let error = refused(530, true).await;
@@ -75,7 +75,7 @@ async fn refused_credentials_and_refused_virtual_hosts_are_told_apart() {
 }
 
 #[tokio::test]
-async fn nobody_at_the_port_is_a_refused_connection() {
+async fn a_closed_port_is_reported_as_refused() {
     let listener = Listener::bind().await;
     let options = listener.options();
     drop(listener);
@@ -123,7 +123,7 @@ async fn server_of_another_protocol_is_named_as_such() {
 async fn plain_server_behind_a_tls_uri_is_no_connection() {
     let listener = Listener::bind().await;
     let mut options = listener.options();
-    let ca_file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/stranger-ca.pem").into();
+    let ca_file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/untrusted-ca.pem").into();
     options.tls = Some(consign_amqp::TlsOptions { ca_file: Some(ca_file), ..Default::default() });
     let (connection, ()) = tokio::join!(Connection::open(&options), async {
         let mut peer = listener.accept().await;
@@ -137,7 +137,7 @@ async fn plain_server_behind_a_tls_uri_is_no_connection() {
     assert!(matches!(&error, ConnectError::Tls(text) if text.contains("missing.pem")), "{error:?}");
 }
 
-mod strangers {
+mod rejections {
     use std::sync::Arc;
 
     use rustls_pki_types::pem::PemObject;
@@ -150,7 +150,7 @@ mod strangers {
 
     const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it");
 
-    /// Threat 4. The certificate has the right name and authority, and was good until 2020.
+    /// The certificate has the right name and issuer, but expired in 2020.
     #[tokio::test]
     async fn an_expired_certificate_is_refused() {
         let certificate = format!("{FOLDER}/expired.pem");
@@ -170,7 +170,7 @@ mod strangers {
         assert!(matches!(&error, ConnectError::Tls(text) if text.contains("expired")), "{error:?}");
     }
 
-    /// Threat 4: a server that answers in TLS 1.1.
+    /// The server responds with TLS 1.1.
     #[tokio::test]
     async fn an_old_version_of_tls_is_refused() {
         // A handshake record with a ServerHello: version, random bytes, no session, RSA with AES, no compression.
@@ -188,10 +188,11 @@ mod strangers {
         assert!(matches!(&error, ConnectError::Tls(text) if text.contains("Tls12")), "{error:?}");
     }
 
-    /// M14, with the words of `rabbit_reader.erl`: one code for what the user may not, and for what nobody may now.
+    /// RabbitMQ uses code 530 both for denied access and for temporary conditions. The texts come from
+    /// `rabbit_reader.erl`.
     #[tokio::test]
     async fn a_limit_or_a_virtual_host_that_is_starting_is_no_refused_virtual_host() {
-        let of_everybody = [
+        let other_causes = [
             "NOT_ALLOWED - access to vhost 'orders' refused for user 'app': connection limit (1) is reached",
             "NOT_ALLOWED - connection refused for user 'app': user connection limit (1) is reached",
             "NOT_ALLOWED - connection refused for user 'app': node connection limit (1) is reached",
@@ -199,7 +200,7 @@ mod strangers {
             "NOT_ALLOWED - access to vhost 'orders' refused for user 'app': vhost 'orders' is down",
             "NOT_ALLOWED - negotiated frame_max = 4096 is lower than the minimum allowed value (8192)",
         ];
-        for words in of_everybody {
+        for words in other_causes {
             let error = refused_with(530, words, true).await;
 
             assert!(matches!(&error, ConnectError::Closed { code: 530, .. }), "{error:?}");

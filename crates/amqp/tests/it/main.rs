@@ -1,8 +1,8 @@
-//! The client against a scripted peer that speaks bytes of its own making, and against real brokers.
+//! Integration tests against a scripted AMQP server and against real brokers.
 
 mod blocking;
+mod closing;
 mod consuming;
-mod endings;
 mod handshake;
 mod pairing;
 mod peer;

@@ -1,4 +1,4 @@
-//! Each publish gets its own verdict, whatever the order of returns and confirms.
+//! Tests that each publish gets the right verdict in any order of returns and confirms.
 
 use consign_amqp::{NotSent, Publisher, Verdict};
 use tokio::task::JoinHandle;
@@ -28,7 +28,7 @@ fn unroutable() -> Verdict {
     Verdict::Returned { code: 312, text: "NO_ROUTE".to_owned() }
 }
 
-/// Publishes three, has the peer answer with `answers`, and returns the verdicts.
+/// Publishes three messages, replies with `answers`, and returns the verdicts.
 async fn three(answers: &[Vec<u8>], sliced: bool) -> Vec<Verdict> {
     let (_connection, publisher, mut peer) = publishing().await;
     peer.sliced = sliced;
@@ -38,24 +38,23 @@ async fn three(answers: &[Vec<u8>], sliced: bool) -> Vec<Verdict> {
     verdicts(waiting).await
 }
 
-/// libs.md H1: the broker returned only m2, then acked all with one frame; the client libraries put the
-/// return on a random one of the three.
+/// The broker returns only m2, then acks all three in one frame. Other clients attach the return to any of
+/// them.
 #[tokio::test]
 async fn return_before_a_multiple_ack_belongs_to_its_message() {
     let verdicts = three(&[returned(1, "m2"), ack(1, 3, true)], false).await;
     assert_eq!(verdicts, [acked(1), unroutable(), acked(3)]);
 }
 
-/// libs.md H1: the first ack after the return is not the one of the returned message.
+/// The first ack after the return belongs to a different message.
 #[tokio::test]
 async fn return_before_single_acks_belongs_to_its_message() {
     let answers = [returned(1, "m2"), ack(1, 1, false), ack(1, 2, false), ack(1, 3, false)];
     assert_eq!(three(&answers, false).await, [acked(1), unroutable(), acked(3)]);
 }
 
-/// libs.md H1: two returns, acks out of order.
 #[tokio::test]
-async fn two_returns_and_acks_out_of_order_are_told_apart() {
+async fn two_returns_are_matched_when_acks_arrive_out_of_order() {
     let answers =
         [returned(1, "m3"), returned(1, "m1"), ack(1, 2, false), ack(1, 3, false), ack(1, 1, false)];
     assert_eq!(three(&answers, false).await, [unroutable(), acked(2), unroutable()]);
@@ -74,7 +73,6 @@ async fn nack_of_several_covers_what_is_outstanding_only() {
     assert_eq!(three(&answers, false).await, [Verdict::Nacked, acked(2), Verdict::Nacked]);
 }
 
-/// Every order in which the broker may return m2 and confirm three messages one by one.
 #[tokio::test]
 async fn every_order_of_single_acks_and_one_return_is_understood() {
     for order in [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] {
@@ -88,7 +86,7 @@ async fn every_order_of_single_acks_and_one_return_is_understood() {
     }
 }
 
-/// amqp-rs/lapin#254, #252; postwait/node-amqp#335: a thousand in flight, every seventh unroutable.
+/// Regression test for amqp-rs/lapin#254, #252 and postwait/node-amqp#335.
 #[tokio::test]
 async fn every_seventh_of_a_thousand_is_returned_and_no_other() {
     for multiple in [true, false] {
@@ -96,7 +94,7 @@ async fn every_seventh_of_a_thousand_is_returned_and_no_other() {
         let waiting = publish(&publisher, 1000);
         peer.published_ids(1000).await;
         let mut answers = Vec::new();
-        // The broker may return in any order; here from the last to the first.
+        // The broker may return messages in any order, so use reverse order here.
         for number in (1..=1000).rev().filter(|number| number % 7 == 0) {
             answers.extend(returned(1, &format!("m{number}")));
         }
@@ -104,7 +102,7 @@ async fn every_seventh_of_a_thousand_is_returned_and_no_other() {
             answers.extend(ack(1, 640, true));
             answers.extend(ack(1, 1000, true));
         } else {
-            // 617 and 1000 have no common divisor, so that this visits every tag once.
+            // 617 and 1000 are coprime, so this visits every tag once.
             (0..1000).for_each(|step| answers.extend(ack(1, step * 617 % 1000 + 1, false)));
         }
         peer.send(&answers).await;
@@ -115,7 +113,7 @@ async fn every_seventh_of_a_thousand_is_returned_and_no_other() {
     }
 }
 
-/// streadway/amqp#351: return and ack in one segment, the executor busy.
+/// A return and its ack arrive in one TCP segment while the executor is busy (streadway/amqp#351).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn return_and_ack_in_one_segment_are_taken_in_order() {
     let busy: Vec<_> = (0..4)
@@ -164,8 +162,8 @@ async fn messages_are_queued_by_the_call_in_call_order() {
     assert_eq!(soon("a verdict", second).await, acked(2));
 }
 
-/// Has the peer send `frames` after m1 to m3 and ack 1, and checks that the channel is given up.
-async fn assert_given_up(frames: Vec<u8>, complaint: &str) {
+/// Publishes m1 to m3, acks m1, sends `frames`, and asserts that the client aborts the channel.
+async fn assert_aborted(frames: Vec<u8>, complaint: &str) {
     let (_connection, publisher, mut peer) = publishing().await;
     let waiting = publish(&publisher, 3);
     peer.published_ids(3).await;
@@ -185,27 +183,26 @@ async fn assert_given_up(frames: Vec<u8>, complaint: &str) {
 }
 
 #[tokio::test]
-async fn unknown_return_gives_the_channel_up() {
-    assert_given_up(returned(1, "stranger"), "returned a message that is not outstanding").await;
-    assert_given_up(returned(1, "m1"), "returned a message that is not outstanding").await;
+async fn unknown_return_aborts_the_channel() {
+    assert_aborted(returned(1, "unknown"), "returned a message that is not outstanding").await;
+    assert_aborted(returned(1, "m1"), "returned a message that is not outstanding").await;
 }
 
 #[tokio::test]
-async fn confirm_of_a_tag_that_is_not_outstanding_gives_the_channel_up() {
-    assert_given_up(ack(1, 4, true), "confirmed tag 4").await;
-    assert_given_up(ack(1, 1, false), "confirmed tag 1").await;
-    assert_given_up(nack(1, 1, true), "confirmed tag 1").await;
-    assert_given_up(ack(1, 0, false), "confirmed tag 0").await;
+async fn confirm_of_an_unknown_tag_aborts_the_channel() {
+    assert_aborted(ack(1, 4, true), "confirmed tag 4").await;
+    assert_aborted(ack(1, 1, false), "confirmed tag 1").await;
+    assert_aborted(nack(1, 1, true), "confirmed tag 1").await;
+    assert_aborted(ack(1, 0, false), "confirmed tag 0").await;
 }
 
 #[tokio::test]
-async fn return_without_a_message_id_gives_the_channel_up() {
+async fn return_without_a_message_id_aborts_the_channel() {
     let start = method(1, 60, 50, &[&312_u16.to_be_bytes(), &short_text("NO_ROUTE"), &[0, 0]]);
     let frames = [start, crate::peer::content(1, &[0, 0], b"", 1)].concat();
-    assert_given_up(frames, "returned a message that is not outstanding").await;
+    assert_aborted(frames, "returned a message that is not outstanding").await;
 }
 
-/// A header table that does not decode here must not hide whose return it is.
 #[tokio::test]
 async fn return_with_undecodable_headers_still_finds_its_message() {
     let headers = crate::peer::table(&[("odd", b"Z???")]);

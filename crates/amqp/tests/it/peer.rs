@@ -1,7 +1,5 @@
-//! A scripted AMQP server on the loopback interface.
-//!
-//! It shares no code with the client: what it reads and writes is decoded and encoded here again, so that
-//! a mistake in the client's codec cannot hide behind the same mistake in the test.
+//! A scripted AMQP server on the loopback interface. It has its own codec, so that a bug in the client's
+//! codec cannot be hidden by the same bug in the test.
 
 use std::sync::mpsc;
 use std::time::Duration;
@@ -11,31 +9,32 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 
-/// Longest wait for anything that must happen. Less than half a heartbeat, which would wake a client that forgot something.
-pub const PATIENCE: Duration = Duration::from_secs(25);
+/// Timeout for expected events. It is under half a heartbeat interval, so a heartbeat cannot hide a missed
+/// wakeup.
+pub const TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Waits for something that must happen soon.
+/// Awaits `future`, and panics after `TIMEOUT`.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    let outcome = timeout(PATIENCE, future).await;
-    outcome.unwrap_or_else(|_| panic!("{what} did not happen within {PATIENCE:?}"))
+    let outcome = timeout(TIMEOUT, future).await;
+    outcome.unwrap_or_else(|_| panic!("timed out after {TIMEOUT:?} waiting for {what}"))
 }
 
-/// A deadline no test reaches.
+/// Returns a deadline that no test reaches.
 pub fn far() -> Instant {
     Instant::now() + Duration::from_mins(2)
 }
 
-/// While it lives the clock of the test and its client moves by [`tokio::time::advance`] alone, however slow the machine is.
+/// While this guard exists, only [`tokio::time::advance`] moves the clock, however slow the machine is.
 pub struct StoppedClock {
     _held: mpsc::Sender<()>,
 }
 
 pub fn stop_clock() -> StoppedClock {
     tokio::time::pause();
-    // A paused clock jumps to the next timer whenever all tasks wait, unless a blocking one runs. That one ends in time, so that
-    // a test that hangs still fails.
+    // A running blocking task stops the paused clock from jumping to the next timer. The task has a timeout,
+    // so that a hanging test still fails.
     let (held, released) = mpsc::channel();
-    tokio::task::spawn_blocking(move || released.recv_timeout(PATIENCE));
+    tokio::task::spawn_blocking(move || released.recv_timeout(TIMEOUT));
     StoppedClock { _held: held }
 }
 
@@ -45,7 +44,6 @@ impl Drop for StoppedClock {
     }
 }
 
-/// A small message with this id.
 pub fn message(id: &str) -> Publication {
     Publication {
         exchange: "events".to_owned(),
@@ -55,7 +53,7 @@ pub fn message(id: &str) -> Publication {
     }
 }
 
-/// What the peer proposes in its tune.
+/// The values that the peer proposes in `connection.tune`.
 #[derive(Clone, Copy)]
 pub struct Tune {
     pub channel_max: u16,
@@ -69,7 +67,6 @@ impl Default for Tune {
     }
 }
 
-/// The listening side.
 pub struct Listener(TcpListener);
 
 impl Listener {
@@ -82,14 +79,14 @@ impl Listener {
         format!("amqp://app:s3cr3t@{address}/orders?heartbeat=60").parse().unwrap()
     }
 
-    /// Takes a connection without a word.
+    /// Accepts a connection without starting the handshake.
     pub async fn accept(&self) -> Peer {
         let (stream, _) = soon("a connection", self.0.accept()).await.unwrap();
         stream.set_nodelay(true).unwrap();
         Peer { stream, sliced: false }
     }
 
-    /// Takes a connection through the handshake.
+    /// Accepts a connection and completes the handshake.
     pub async fn serve(&self, tune: Tune) -> Peer {
         let mut peer = self.accept().await;
         peer.greet().await;
@@ -108,7 +105,6 @@ impl Listener {
     }
 }
 
-/// A connection and its peer after the handshake.
 pub async fn connected(tune: Tune) -> (Connection, Peer) {
     let listener = Listener::bind().await;
     let options = listener.options();
@@ -116,14 +112,13 @@ pub async fn connected(tune: Tune) -> (Connection, Peer) {
     (connection.unwrap(), peer)
 }
 
-/// A connection with a channel in confirm mode.
+/// Opens a connection and a channel in confirm mode.
 pub async fn publishing() -> (Connection, Publisher, Peer) {
     let (connection, mut peer) = connected(Tune::default()).await;
     let publisher = peer.publisher(&connection).await;
     (connection, publisher, peer)
 }
 
-/// A frame as it came.
 #[derive(Debug)]
 pub struct Frame {
     pub kind: u8,
@@ -131,7 +126,6 @@ pub struct Frame {
     pub payload: Vec<u8>,
 }
 
-/// A message the client published.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Published {
     pub channel: u16,
@@ -144,12 +138,12 @@ pub struct Published {
 /// The server's end of one connection.
 pub struct Peer {
     pub stream: TcpStream,
-    /// Whether everything is sent byte by byte.
+    /// Whether to send one byte at a time.
     pub sliced: bool,
 }
 
 impl Peer {
-    /// Reads the protocol header and introduces itself; returns the arguments of start-ok.
+    /// Reads the protocol header, sends `connection.start`, and returns the arguments of `start-ok`.
     pub async fn greet(&mut self) -> Vec<u8> {
         let mut header = [0; 8];
         soon("the protocol header", self.stream.read_exact(&mut header)).await.unwrap();
@@ -175,7 +169,7 @@ impl Peer {
         }
     }
 
-    /// The next frame, or `None` when the client hung up.
+    /// Reads the next frame. Returns `None` if the client disconnected.
     pub async fn frame_or_end(&mut self) -> Option<Frame> {
         let mut header = [0; 7];
         soon("a frame from the client", self.stream.read_exact(&mut header)).await.ok()?;
@@ -186,10 +180,10 @@ impl Peer {
         Some(Frame { kind: header[0], channel: u16::from_be_bytes([header[1], header[2]]), payload })
     }
 
-    /// The next frame that is no heartbeat.
+    /// Reads the next frame, skipping heartbeats.
     pub async fn frame(&mut self) -> Frame {
         loop {
-            let frame = self.frame_or_end().await.expect("the client goes on");
+            let frame = self.frame_or_end().await.expect("the client closed the connection");
             if frame.kind != 8 {
                 return frame;
             }
@@ -204,7 +198,7 @@ impl Peer {
         frame.payload[4..].to_vec()
     }
 
-    /// Serves the opening of a channel and returns its number.
+    /// Confirms a `channel.open` and returns the channel number.
     pub async fn channel_opened(&mut self) -> u16 {
         let frame = self.frame().await;
         assert_eq!((frame.kind, &frame.payload[..]), (1, &b"\0\x14\0\x0a\0"[..]));
@@ -212,7 +206,7 @@ impl Peer {
         frame.channel
     }
 
-    /// Serves the opening of a publisher.
+    /// Opens a publisher on `connection` and plays the server's part.
     pub async fn publisher(&mut self, connection: &Connection) -> Publisher {
         let (publisher, ()) = tokio::join!(connection.open_publisher(), async {
             let channel = self.channel_opened().await;
@@ -222,7 +216,7 @@ impl Peer {
         publisher.unwrap()
     }
 
-    /// Reads one published message; every one must be mandatory.
+    /// Reads one published message and asserts that it has the mandatory flag.
     pub async fn published(&mut self) -> Published {
         let frame = self.frame().await;
         assert_eq!((frame.kind, &frame.payload[..4]), (1, &b"\0\x3c\0\x28"[..]), "{frame:?}");
@@ -230,7 +224,7 @@ impl Peer {
         let mut arguments = &frame.payload[6..];
         let exchange = take_short(&mut arguments);
         let routing_key = take_short(&mut arguments);
-        assert_eq!(arguments, [1], "the mandatory flag alone");
+        assert_eq!(arguments, [1], "only the mandatory flag should be set");
         let header = self.frame().await;
         assert_eq!((header.kind, header.channel, &header.payload[..4]), (2, channel, &b"\0\x3c\0\0"[..]));
         let size = u64::from_be_bytes(header.payload[4..12].try_into().unwrap());
@@ -245,7 +239,6 @@ impl Peer {
         Published { channel, exchange, routing_key, message_id, body }
     }
 
-    /// Reads this many published messages and returns their ids.
     pub async fn published_ids(&mut self, count: usize) -> Vec<String> {
         let mut ids = Vec::with_capacity(count);
         for _ in 0..count {
@@ -254,7 +247,7 @@ impl Peer {
         ids
     }
 
-    /// Cuts the connection so that the client sees a reset.
+    /// Closes the socket with a TCP reset.
     pub fn reset(self) {
         self.stream.set_zero_linger().unwrap();
     }
@@ -266,7 +259,7 @@ fn take_short(bytes: &mut &[u8]) -> String {
     String::from_utf8(text.to_vec()).unwrap()
 }
 
-/// The message id in a property list, read by the letter of the specification.
+/// Extracts the message id from a property list.
 fn message_id(list: &[u8]) -> String {
     let flags = u16::from_be_bytes([list[0], list[1]]);
     let mut rest = &list[2..];
@@ -292,7 +285,6 @@ pub fn frame(kind: u8, channel: u16, payload: &[u8]) -> Vec<u8> {
     [&[kind][..], &channel.to_be_bytes(), &length.to_be_bytes(), payload, &[0xCE]].concat()
 }
 
-/// A method frame.
 pub fn method(channel: u16, class: u16, number: u16, arguments: &[&[u8]]) -> Vec<u8> {
     let id = [class.to_be_bytes(), number.to_be_bytes()].concat();
     frame(1, channel, &[&id[..], &arguments.concat()].concat())
@@ -302,13 +294,13 @@ pub fn short_text(text: &str) -> Vec<u8> {
     [&[u8::try_from(text.len()).unwrap()], text.as_bytes()].concat()
 }
 
-/// A field value of type text.
+/// Encodes a long-string field value.
 pub fn long_text(text: &str) -> Vec<u8> {
     let length = u32::try_from(text.len()).unwrap();
     [b"S", &length.to_be_bytes()[..], text.as_bytes()].concat()
 }
 
-/// A field table; values bring their type tag.
+/// Encodes a field table. Each value must include its type tag.
 pub fn table(entries: &[(&str, &[u8])]) -> Vec<u8> {
     let mut content = Vec::new();
     for (key, value) in entries {
@@ -318,7 +310,7 @@ pub fn table(entries: &[(&str, &[u8])]) -> Vec<u8> {
     [&u32::try_from(content.len()).unwrap().to_be_bytes()[..], &content].concat()
 }
 
-/// Content header and body, the body in frames of at most `part` bytes.
+/// Encodes a content header, and the body in frames of at most `part` bytes.
 pub fn content(channel: u16, properties: &[u8], body: &[u8], part: usize) -> Vec<u8> {
     let size = (body.len() as u64).to_be_bytes();
     let mut bytes = frame(2, channel, &[b"\0\x3c\0\0", &size[..], properties].concat());
@@ -328,7 +320,7 @@ pub fn content(channel: u16, properties: &[u8], body: &[u8], part: usize) -> Vec
     bytes
 }
 
-/// A property list with a message id only.
+/// Encodes a property list that contains only a message id.
 pub fn id_property(message_id: &str) -> Vec<u8> {
     [&0x0080_u16.to_be_bytes()[..], &short_text(message_id)].concat()
 }
@@ -341,14 +333,14 @@ pub fn nack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
     method(channel, 60, 120, &[&tag.to_be_bytes(), &[u8::from(multiple)]])
 }
 
-/// A whole return: method, header, body.
+/// Encodes a `basic.return` with its header and body.
 pub fn returned(channel: u16, message_id: &str) -> Vec<u8> {
     let arguments: [&[u8]; 4] =
         [&312_u16.to_be_bytes(), &short_text("NO_ROUTE"), &short_text("events"), &short_text("order.paid")];
     [method(channel, 60, 50, &arguments), content(channel, &id_property(message_id), b"{}", 1)].concat()
 }
 
-/// A close of a channel or, on channel 0, of the connection.
+/// Encodes `channel.close`, or `connection.close` on channel 0.
 pub fn close(channel: u16, code: u16, text: &str) -> Vec<u8> {
     let (class, number) = if channel == 0 { (10, 50) } else { (20, 40) };
     method(channel, class, number, &[&code.to_be_bytes(), &short_text(text), &[0; 4]])

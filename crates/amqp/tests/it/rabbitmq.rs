@@ -1,5 +1,5 @@
-//! Against real brokers, named by the environment. Without them these tests fail: a test that passes
-//! because it did not run proves nothing.
+//! Tests against the real brokers named in the environment. They fail, rather than skip, if a broker is
+//! missing.
 
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use consign_amqp::{
     FieldTable, FieldValue, Properties, Publication, QueueDeclaration, Verdict,
 };
 
-use crate::peer::{PATIENCE, far, soon};
+use crate::peer::{TIMEOUT, far, soon};
 
 const BROKERS: [&str; 2] = ["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL"];
 
@@ -22,14 +22,14 @@ fn environment(variable: &str) -> String {
 
 fn options(variable: &str) -> ConnectOptions {
     let options = environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
-    ConnectOptions { connection_timeout: PATIENCE, ..options }
+    ConnectOptions { connection_timeout: TIMEOUT, ..options }
 }
 
 async fn connect(variable: &str) -> Connection {
     Connection::open(&options(variable)).await.unwrap_or_else(|error| panic!("{variable}: {error}"))
 }
 
-/// A quorum queue of this test run.
+/// Declares a quorum queue with a name that is unique to this test run.
 async fn quorum_queue(channel: &Channel, purpose: &str) -> String {
     queue_of_type(channel, "quorum", purpose).await
 }
@@ -116,7 +116,7 @@ async fn missing_exchange_closes_the_channel_with_404() {
     }
 }
 
-/// The default limit is 16 MiB from 4.0 on, and 128 MiB before.
+/// The default size limit is 16 MiB since RabbitMQ 4.0, and 128 MiB before.
 #[tokio::test]
 async fn oversized_message_closes_the_channel_with_406() {
     let connection = connect("CONSIGN_TEST_RABBITMQ4_URL").await;
@@ -155,7 +155,7 @@ async fn declarations_differ_with_406_and_bindings_route() {
         channel.queue_unbind(&queue, &inner, "#.paid", &none).await.unwrap();
         channel.exchange_unbind(&inner, &outer, "order.#", &none).await.unwrap();
         assert!(matches!(publisher.publish(publication, far()).await, Verdict::Returned { code: 312, .. }));
-        // Nothing answers a nack.
+        // A nack has no reply, so poll until the message is back in the queue.
         ready_becomes(&channel, &queue, 1).await;
         assert_eq!(channel.queue_purge(&queue).await.unwrap(), 1);
         assert!(channel.get(&queue).await.unwrap().is_none());
@@ -169,7 +169,7 @@ async fn declarations_differ_with_406_and_bindings_route() {
     }
 }
 
-/// Header keys are in the order of the alphabet, into which the broker brings them.
+/// The header keys are in alphabetical order, because the broker sorts them.
 fn rich_properties() -> Properties {
     let inner = FieldTable::new().with("k", "v");
     let list = vec![FieldValue::Int(1), FieldValue::Text("two".to_owned()), FieldValue::Void];
@@ -220,7 +220,7 @@ async fn message_comes_back_as_it_was_sent_and_again_until_acked() {
         first.handle.nack(true).unwrap();
         let second = soon("a delivery", consumer.next()).await.unwrap();
         assert!(second.redelivered);
-        // Neither settled nor cancelled: dropping both closes the channel and gives it back.
+        // Dropping the handle and the consumer closes the channel, which requeues the message.
         drop((second, consumer));
         let mut consumer = connection.open_consumer(&queue, one).await.unwrap();
         let third = soon("a delivery", consumer.next()).await.unwrap();
@@ -259,8 +259,7 @@ async fn many_messages_pass_through_a_small_prefetch_in_order() {
     }
 }
 
-/// What a test does with message `number`: acks in order with some returns between them, then in disorder with
-/// deliveries that stay held.
+/// How the test settles a message. The first half is settled in order, and the second half out of order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
     Acked,
@@ -321,7 +320,8 @@ async fn queue_holds_exactly_what_was_not_acked_after_mixed_settlements() {
             }
         }
 
-        // The broker answers behind all settlements; over one it does not know it would have closed the channel.
+        // The reply to the cancel proves that the broker accepted all settlements: an unknown tag would close
+        // the channel.
         consumer.cancel().await.unwrap();
         assert!(
             held.len() == 20 && held.iter().all(consign_amqp::DeliveryHandle::is_valid),
@@ -356,7 +356,7 @@ async fn deleted_queue_ends_its_consumer() {
 }
 
 #[tokio::test]
-async fn wrong_password_and_missing_virtual_host_are_told_apart() {
+async fn wrong_password_and_missing_virtual_host_are_distinguished() {
     for broker in BROKERS {
         let wrong = ConnectOptions { password: "not-the-password".to_owned(), ..options(broker) };
         let error = Connection::open(&wrong).await.unwrap_err();
@@ -387,9 +387,9 @@ async fn tls_connects_with_the_right_authority_only() {
     assert_eq!(channel.queue_delete(&queue, false, false).await.unwrap(), 8);
     soon("the end", connection.close(Duration::from_secs(5))).await;
 
-    let stranger = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/stranger-ca.pem");
+    let untrusted = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/untrusted-ca.pem");
     let mut wrong = good.clone();
-    wrong.tls.as_mut().unwrap().ca_file = Some(stranger.into());
+    wrong.tls.as_mut().unwrap().ca_file = Some(untrusted.into());
     let error = Connection::open(&wrong).await.unwrap_err();
     assert!(matches!(error, ConnectError::Tls(_)), "{error:?}");
     let mut misnamed = good.clone();
@@ -398,10 +398,10 @@ async fn tls_connects_with_the_right_authority_only() {
     assert!(matches!(error, ConnectError::Tls(_)), "{error:?}");
 }
 
-mod strangers {
+mod versions {
     use super::*;
 
-    /// M14: `FRAME_MIN_SIZE` in `rabbit_framing.hrl` is 8192 from 4.1 on, and was 4096.
+    /// RabbitMQ 4.1 raised `FRAME_MIN_SIZE` in `rabbit_framing.hrl` from 4096 to 8192.
     #[tokio::test]
     async fn a_frame_size_from_before_4_1_still_connects() {
         for broker in

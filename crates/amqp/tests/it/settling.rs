@@ -1,4 +1,4 @@
-//! Acks that share a frame: what exactly the peer reads.
+//! Tests how acks are combined into frames.
 
 use std::time::Duration;
 
@@ -7,8 +7,8 @@ use consign_amqp::{ChannelError, Connection, Consumer, ConsumerEnd, DeliveryHand
 use crate::consuming::{consumer_of, consuming, delivery, tag_and};
 use crate::peer::{Peer, Tune, close, connected, soon};
 
-/// A consumer with this many deliveries on channel 1, and their handles by tag minus one. Tests take turns with
-/// the connection's task on one thread: what is settled without an await between is settled in one turn.
+/// Opens a consumer with `count` deliveries and returns their handles, indexed by tag − 1. Tests share one
+/// thread with the connection's task, so settlements without an await between them form one batch.
 async fn holding(count: u64) -> (Connection, Consumer, Peer, Vec<Option<DeliveryHandle>>) {
     let (connection, mut consumer, mut peer) = consuming(100).await;
     let handles = hold(&mut consumer, &mut peer, count).await;
@@ -38,13 +38,12 @@ fn ack(handles: &mut [Option<DeliveryHandle>], numbers: impl IntoIterator<Item =
     }
 }
 
-/// Reads one ack.
 async fn acked(peer: &mut Peer) -> Vec<u8> {
     peer.expect(1, 60, 80).await
 }
 
 #[tokio::test]
-async fn acks_of_one_turn_are_one_frame_for_a_finished_prefix() {
+async fn consecutive_acks_share_one_frame() {
     let (_connection, _consumer, mut peer, mut handles) = holding(5).await;
 
     ack(&mut handles, 1..=3);
@@ -56,9 +55,9 @@ async fn acks_of_one_turn_are_one_frame_for_a_finished_prefix() {
     assert_eq!(acked(&mut peer).await, tag_and(5, 0));
 }
 
-/// More than the connection's task takes from its queue at once.
+/// 1000 acks are more than the connection's task receives at once.
 #[tokio::test]
-async fn acks_of_a_long_turn_are_a_frame_for_each_time_the_queue_is_looked_at() {
+async fn a_long_run_of_acks_needs_few_frames() {
     let (connection, mut peer) = connected(Tune::default()).await;
     let mut consumer = consumer_of(&connection, &mut peer, 1, 1000).await;
     let mut handles = hold(&mut consumer, &mut peer, 1000).await;
@@ -121,7 +120,7 @@ async fn a_nack_in_the_middle_parts_the_acks_and_keeps_their_order() {
     assert_eq!(acked(&mut peer).await, tag_and(7, 1));
 }
 
-/// The case a wrong order would lose: the ack of 3 covers 2, which must have gone back before.
+/// A combined ack of 3 would cover 2 and lose it, unless the nack of 2 was sent first.
 #[tokio::test]
 async fn an_ack_that_waits_does_not_cover_a_later_nack() {
     let (_connection, _consumer, mut peer, mut handles) = holding(3).await;
@@ -134,9 +133,9 @@ async fn an_ack_that_waits_does_not_cover_a_later_nack() {
     assert_eq!(peer.expect(1, 60, 120).await, tag_and(2, 0b10));
 }
 
-/// A delivery that waits for its retry, and one whose handle was dropped: neither may be covered.
+/// A combined ack must cover neither a delivery that waits for a retry nor one whose handle was dropped.
 #[tokio::test]
-async fn deliveries_that_are_held_or_forgotten_are_never_covered() {
+async fn held_and_dropped_deliveries_are_never_acked() {
     let (_connection, _consumer, mut peer, mut handles) = holding(7).await;
     drop(take(&mut handles, 4));
 
@@ -151,9 +150,9 @@ async fn deliveries_that_are_held_or_forgotten_are_never_covered() {
     assert_eq!(acked(&mut peer).await, tag_and(6, 0));
 }
 
-/// Nobody took it, but it is the consumer's all the same.
+/// A delivery that is still in the consumer's buffer is unsettled too.
 #[tokio::test]
-async fn deliveries_that_nobody_took_yet_are_never_covered() {
+async fn buffered_deliveries_are_never_acked() {
     let (_connection, mut consumer, mut peer) = consuming(100).await;
     peer.send(&[delivery(1, "m1", b""), delivery(2, "m2", b""), delivery(3, "m3", b"")].concat()).await;
     let first = soon("a delivery", consumer.next()).await.unwrap();
@@ -201,7 +200,7 @@ async fn acks_come_before_the_end_of_their_connection() {
     assert!(consumer.ended().is_some());
 }
 
-/// Tags start again on the next channel, here even under the same number.
+/// The new channel has the same number, and its tags restart at 1.
 #[tokio::test]
 async fn acks_of_a_replaced_channel_are_refused_and_its_tags_mean_nothing_to_the_next() {
     let (connection, mut peer) = connected(Tune { channel_max: 1, ..Tune::default() }).await;
@@ -228,7 +227,7 @@ async fn acks_of_a_replaced_channel_are_refused_and_its_tags_mean_nothing_to_the
     assert_eq!(new.ended(), None);
 }
 
-/// "Up to this tag" would have no meaning then.
+/// Combining acks is safe only if tags increase.
 #[tokio::test]
 async fn a_broker_whose_tags_do_not_rise_loses_the_channel() {
     let (connection, mut consumer, mut peer, handles) = holding(2).await;

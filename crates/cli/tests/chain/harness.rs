@@ -203,7 +203,7 @@ impl World {
         let apply = ["topology", "apply", "--config", text(&path)];
         // A broker on a machine that many tests keep busy may miss the deadline of a first handshake.
         let missed =
-            |output: &Output| String::from_utf8_lossy(&output.stderr).contains("was not usable within");
+            |output: &Output| String::from_utf8_lossy(&output.stderr).contains("connection timed out after");
         let mut output = consign(&apply);
         for _ in 1..TRIES {
             if missed(&output) {

@@ -1,5 +1,5 @@
-//! Deliveries that are settled in any order, on channels that come and go: what the broker reads, with
-//! `multiple` spelled out, is exactly what was asked for, and nothing is settled twice.
+//! Settles deliveries in random order while channels close and reopen. With `multiple` expanded, the broker
+//! must receive exactly the requested settlements, each once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IoSlice;
@@ -23,7 +23,6 @@ use crate::request::{self, FRAME_END, FRAME_HEADER, bare_method, method_frame};
 use crate::session::{Session, Settings};
 use crate::wire::{Reader, put_short};
 
-/// What becomes of a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
     Acked,
@@ -34,11 +33,11 @@ enum Fate {
 #[derive(Clone, Debug)]
 enum Step {
     Deliver(usize),
-    /// One of the deliveries that are held; which are not picked stay held.
+    /// Settles the held delivery at this index, if there is one.
     Settle(usize, Fate),
-    /// All but these first ones, one after another, as a batch does.
+    /// Acks all held deliveries except the first n, as a batch does.
     AckAllBut(usize),
-    ReturnAll,
+    RequeueAll,
     Flush,
     Write(usize),
     CloseChannel,
@@ -55,7 +54,7 @@ fn step() -> impl Strategy<Value = Step> {
         8 => (1..8_usize).prop_map(Step::Deliver),
         16 => (0..20_usize, fate).prop_map(|(pick, fate)| Step::Settle(pick, fate)),
         2 => (0..4_usize).prop_map(Step::AckAllBut),
-        1 => Just(Step::ReturnAll),
+        1 => Just(Step::RequeueAll),
         6 => Just(Step::Flush),
         4 => (1..100_usize).prop_map(Step::Write),
         1 => Just(Step::CloseChannel),
@@ -63,18 +62,18 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// One channel as its broker sees it.
+/// The broker's view of one channel.
 #[derive(Debug, Default)]
 struct Peer {
-    /// Deliveries it waits for.
+    /// Unacknowledged delivery tags.
     outstanding: BTreeSet<u64>,
     settled: BTreeMap<u64, Fate>,
-    /// Whether it closed the channel: what still comes on it is not looked at.
+    /// Whether the broker closed the channel and ignores further frames.
     closed: bool,
 }
 
 impl Peer {
-    /// Settles as RabbitMQ does: a tag it does not wait for is a PRECONDITION_FAILED, with `multiple`, too.
+    /// Like RabbitMQ, fails on a tag that is not outstanding, even with `multiple`.
     fn settle(&mut self, tag: u64, multiple: bool, fate: Fate) {
         assert!(self.outstanding.contains(&tag), "unknown delivery tag {tag}");
         let first = if multiple { 0 } else { tag };
@@ -113,7 +112,7 @@ fn number(bytes: &[u8]) -> u16 {
 
 struct World {
     session: Session,
-    /// Kept so that the session can make leases.
+    /// Keeps the command channel open, so that the session can create leases.
     _commands: mpsc::UnboundedSender<Command>,
     _closed: watch::Receiver<Option<CloseReason>>,
     now: Instant,
@@ -130,7 +129,7 @@ impl World {
     fn new() -> Self {
         let (commands, _) = mpsc::unbounded_channel();
         let now = Instant::now();
-        // One channel number, so that every channel has the number of the one before.
+        // With `channel_max` 1, every new channel reuses the same number.
         let settings =
             Settings { incarnation: 1, frame_max: 4096, channel_max: 1, heartbeat: Duration::ZERO };
         let (close, closed) = watch::channel(None);
@@ -151,7 +150,7 @@ impl World {
         }
     }
 
-    /// As the driver does when the socket may take something.
+    /// Writes all output, as the driver does when the socket is writable.
     fn flush(&mut self) {
         self.session.flush_acks();
         while !self.session.output().is_empty() {
@@ -166,7 +165,7 @@ impl World {
         let written = bytes.len().min(most);
         self.wire.extend_from_slice(&bytes[..written]);
         self.session.on_written(written, self.now);
-        while let Some(frame) = decode(&mut self.wire, 4096).expect("the client writes sound frames") {
+        while let Some(frame) = decode(&mut self.wire, 4096).expect("the client writes valid frames") {
             if !self.peer.closed {
                 self.peer.read(&frame);
             }
@@ -192,16 +191,16 @@ impl World {
                     self.settle(tag, Fate::Acked);
                 }
             }
-            Step::ReturnAll => {
+            Step::RequeueAll => {
                 self.asked.extend(self.held.drain(..).map(|tag| (tag, Fate::Nacked { requeue: true })));
-                self.session.command(Command::ReturnAll { key: self.lease.key }, self.now);
+                self.session.command(Command::RequeueAll { key: self.lease.key }, self.now);
             }
             Step::Flush => self.flush(),
             Step::Write(most) => self.write(most),
             Step::CloseChannel => {
                 self.session.command(Command::CloseChannel { key: self.lease.key }, self.now);
                 self.flush();
-                assert_eq!(self.peer.settled, self.asked, "everything comes before the close");
+                assert_eq!(self.peer.settled, self.asked, "all settlements must precede the close");
                 self.frame(bare_method(1, method::CHANNEL_CLOSE_OK));
                 self.replace_channel();
             }
@@ -221,7 +220,7 @@ impl World {
         self.last_tag += 1;
         self.peer.outstanding.insert(self.last_tag);
         self.frame(delivery(self.last_tag));
-        let (origin, _) = self.deliveries.try_recv().expect("the delivery is taken");
+        let (origin, _) = self.deliveries.try_recv().expect("the consumer receives the delivery");
         self.held.push(origin.tag.get());
     }
 
@@ -230,7 +229,7 @@ impl World {
         let key = self.lease.key;
         let give_back = |id, requeue| {
             let frame = request::give_back(1, id, tag, requeue);
-            Command::GiveBack { key, tags: tag..=tag, frame }
+            Command::Nack { key, tags: tag..=tag, frame }
         };
         let command = match fate {
             Fate::Acked => Command::Ack { key, tag },
@@ -240,7 +239,7 @@ impl World {
         self.session.command(command, self.now);
     }
 
-    /// Another channel under the same number, on which tags start again; handles of the old one settle late.
+    /// Opens a new channel with the same number, then acks the old channel's deliveries late.
     fn replace_channel(&mut self) {
         let (lease, deliveries) = consume(&mut self.session, self.now);
         self.peer = Peer::default();
@@ -250,7 +249,7 @@ impl World {
         self.asked.clear();
         let old = std::mem::replace(&mut self.lease, lease);
         let late = std::mem::take(&mut self.held);
-        // The same tags are in use again.
+        // Make the new channel use the same tags as the old one.
         for _ in &late {
             self.deliver();
         }
@@ -267,7 +266,7 @@ impl World {
     }
 }
 
-/// A channel with a consumer.
+/// Opens a channel and starts a consumer on it.
 fn consume(
     session: &mut Session,
     now: Instant,
@@ -324,7 +323,7 @@ proptest! {
 
         prop_assert_eq!(&world.peer.settled, &world.asked);
         let held: BTreeSet<_> = world.held.iter().copied().collect();
-        prop_assert_eq!(&world.peer.outstanding, &held, "what is held stays outstanding");
+        prop_assert_eq!(&world.peer.outstanding, &held, "held deliveries must stay outstanding");
     }
 }
 
@@ -359,7 +358,7 @@ fn acks_up_to_the_first_open_delivery_are_one() {
 }
 
 #[test]
-fn deliveries_that_went_back_do_not_stand_in_the_way_of_later_acks() {
+fn a_nacked_delivery_does_not_block_later_acks() {
     let mut unsettled = delivered(1..=4);
     assert!(unsettled.ack(1) && unsettled.ack(3));
 
@@ -388,7 +387,7 @@ fn one_ack_alone_covers_nothing_else() {
 }
 
 #[test]
-fn what_is_not_open_is_not_settled_again() {
+fn a_delivery_is_not_settled_twice() {
     let mut unsettled = delivered(1..=3);
     assert!(give_back(&mut unsettled, 0..=2).1);
 
@@ -406,11 +405,11 @@ fn tags_that_do_not_rise_are_refused() {
 
     assert!(!unsettled.deliver(3, 1));
     assert!(!unsettled.deliver(1, 1));
-    assert!(unsettled.deliver(7, 1), "a gap is none of ours");
+    assert!(unsettled.deliver(7, 1), "gaps in the tags are allowed");
 }
 
 #[test]
-fn a_gap_in_the_brokers_tags_is_no_hole() {
+fn a_gap_in_the_tags_does_not_prevent_combining_acks() {
     let mut unsettled = Unsettled::default();
     assert!(unsettled.deliver(1, 1) && unsettled.deliver(5, 1));
     assert!(unsettled.ack(5) && unsettled.ack(1));
@@ -418,7 +417,7 @@ fn a_gap_in_the_brokers_tags_is_no_hole() {
     assert_eq!(acks(&mut unsettled), [(5, true)]);
 }
 
-/// Frames are decoded in the property by the client's own reader; their bytes are looked at here.
+/// The property test uses the client's own decoder, so this test checks the raw bytes.
 #[test]
 fn an_ack_with_multiple_sets_the_bit() {
     let mut frame = BytesMut::new();

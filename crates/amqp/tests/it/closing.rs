@@ -1,4 +1,4 @@
-//! Whatever ends, everyone who waits is told, and nobody is told too much.
+//! Tests timeouts and closes: every waiter is notified, and no verdict claims more than the client knows.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ fn is_unavailable(verdict: &Verdict) -> bool {
     matches!(verdict, Verdict::NotSent { reason: NotSent::Unavailable(_) })
 }
 
-/// OpenSDN-io/community#129, rabbitmq-dotnet-client#1928: a confirm that never comes.
+/// A confirm may never arrive (OpenSDN-io/community#129, rabbitmq-dotnet-client#1928).
 #[tokio::test]
 async fn publish_without_a_confirm_times_out_and_its_late_confirm_settles_nothing_else() {
     let (_connection, publisher, mut peer) = publishing().await;
@@ -39,7 +39,7 @@ async fn publish_without_a_confirm_times_out_and_its_late_confirm_settles_nothin
 }
 
 #[tokio::test]
-async fn late_return_of_a_timed_out_publish_is_no_offence() {
+async fn late_return_of_a_timed_out_publish_is_tolerated() {
     let (_connection, publisher, mut peer) = publishing().await;
     let clock = stop_clock();
     let late = publisher.publish(message("late"), Instant::now() + Duration::from_millis(400));
@@ -52,7 +52,7 @@ async fn late_return_of_a_timed_out_publish_is_no_offence() {
     assert_eq!(soon("a verdict", next).await, acked(2));
 }
 
-/// rabbitmq/amqp091-go#46, #10, #21, #122: waiters stuck when the connection dies.
+/// Waiters must not hang when the connection is lost (rabbitmq/amqp091-go#46, #10, #21, #122).
 #[tokio::test]
 async fn reset_with_two_hundred_outstanding_resolves_them_all() {
     let (connection, publisher, mut peer) = publishing().await;
@@ -72,7 +72,6 @@ async fn reset_with_two_hundred_outstanding_resolves_them_all() {
     assert!(matches!(connection.open_channel().await, Err(ChannelError::ConnectionLost(_))));
 }
 
-/// Closing at once, while confirms are outstanding.
 #[tokio::test]
 async fn close_with_outstanding_publishes_counts_confirms_that_still_come() {
     let (connection, publisher, mut peer) = publishing().await;
@@ -109,7 +108,7 @@ async fn close_does_not_wait_longer_than_asked() {
     assert!(matches!(soon("a verdict", waiting).await, Verdict::ConnectionLost { in_flight: 1, .. }));
 }
 
-/// mosquito/aio-pika#98: tags of an old incarnation.
+/// Delivery tags of an earlier connection must not be reused (mosquito/aio-pika#98).
 #[tokio::test]
 async fn confirms_for_tags_of_an_old_incarnation_settle_nothing() {
     let (first, publisher, mut peer) = publishing().await;
@@ -124,7 +123,7 @@ async fn confirms_for_tags_of_an_old_incarnation_settle_nothing() {
     assert_eq!(publisher.id().incarnation, second.incarnation());
     let new: Vec<_> = (0..100).map(|number| publisher.publish(message(&number.to_string()), far())).collect();
     peer.published_ids(100).await;
-    // A peer that confuses the incarnations; the first frame is legal by its number, the second is not.
+    // The peer confirms tags of the old connection. Tag 60 is also valid on the new one, but tag 101 is not.
     peer.send(&[ack(1, 60, false), ack(1, 101, true)].concat()).await;
     for (number, verdict) in (1..).zip(new) {
         let verdict = soon("a verdict", verdict).await;
@@ -154,7 +153,7 @@ async fn channel_closed_by_the_server_fails_its_window_and_spares_the_connection
     assert!(is_unavailable(&soon("a verdict", publisher.publish(message("after"), far())).await));
     assert_eq!(publisher.closed().await.code(), Some(404));
     let second = peer.publisher(&connection).await;
-    assert_eq!(second.id().number, 2, "numbers are used again as late as possible");
+    assert_eq!(second.id().number, 2, "channel numbers are reused as late as possible");
     let again = second.publish(message("again"), far());
     peer.published_ids(1).await;
     peer.send(&ack(2, 1, false)).await;
@@ -237,13 +236,13 @@ async fn silence_for_two_heartbeats_is_a_lost_connection() {
 }
 
 #[tokio::test]
-async fn heartbeats_flow_while_there_is_nothing_to_say() {
+async fn heartbeats_are_sent_on_an_idle_connection() {
     let _clock = stop_clock();
     let (connection, mut peer) = connected(Tune { heartbeat: 1, ..Tune::default() }).await;
     for _ in 0..5 {
-        // A little more than the half heartbeat after which one is due; five of these are more than the silence that is borne.
+        // A heartbeat is due every 500 ms. Five rounds exceed the two-second heartbeat timeout.
         tokio::time::advance(Duration::from_millis(600)).await;
-        let beat = peer.frame_or_end().await.expect("the client goes on");
+        let beat = peer.frame_or_end().await.expect("the client closed the connection");
         assert_eq!((beat.kind, beat.channel, beat.payload.len()), (8, 0, 0));
         peer.send(&frame(8, 0, &[])).await;
     }
@@ -257,7 +256,7 @@ async fn frame_larger_than_agreed_ends_the_connection() {
     let reason = soon("the end", connection.closed()).await;
     assert_eq!((reason.code, reason.by), (501, ClosedBy::Client));
     assert_eq!(peer.expect(0, 10, 50).await[..2], 501_u16.to_be_bytes());
-    assert!(peer.frame_or_end().await.is_none(), "the client hangs up");
+    assert!(peer.frame_or_end().await.is_none(), "the client should disconnect");
 }
 
 #[tokio::test]
@@ -272,7 +271,7 @@ async fn last_handle_that_is_dropped_closes_the_connection() {
     assert_eq!(peer.expect(1, 20, 40).await[..2], 200_u16.to_be_bytes());
     assert_eq!(peer.expect(0, 10, 50).await[..2], 200_u16.to_be_bytes());
     peer.send(&[method(1, 20, 41, &[]), method(0, 10, 51, &[])].concat()).await;
-    assert!(peer.frame_or_end().await.is_none(), "the client hangs up");
+    assert!(peer.frame_or_end().await.is_none(), "the client should disconnect");
 }
 
 #[tokio::test]
