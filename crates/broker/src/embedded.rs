@@ -1,17 +1,16 @@
-//! A queue in a SQLite file: topics, queues bound to them, messages under leases. Several processes share the file,
-//! and any of them may be killed at any moment.
+//! A message queue in a SQLite file, with topics, queues and leased deliveries. Several processes can share
+//! the file, and any of them may crash at any time.
 //!
 //! ```text
 //! publish, claim, acknowledge, retry ─► writer task: one BEGIN IMMEDIATE for all that wait ─► COMMIT ─► answers
 //! ```
 //!
-//! Every call hands its unit of work to the queue's writer task and waits for the answer. Dropping a call's future
-//! drops only the answer: the unit runs to its end. Calls that arrive while a transaction is being made durable go
-//! together into the next one.
+//! Every call sends a command to the writer task and waits for the result. Dropping the call's future does
+//! not interrupt the transaction. Commands that arrive during a commit share the next transaction.
 
 mod destination;
 mod file;
-mod look;
+mod search;
 mod source;
 mod statement;
 mod writer;
@@ -25,50 +24,50 @@ use consign_core::ports::Readiness;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use destination::EmbeddedDestination;
-pub use look::{Look, look_for};
+pub use search::{Look, look_for};
 pub use source::{EmbeddedReceipt, EmbeddedSource, SourceOptions};
 use writer::{Command, Writer};
 
-/// How many calls may wait for the writer before further ones wait for a place.
+/// Capacity of the writer's command channel. Callers wait when the channel is full.
 const COMMANDS_MAX: usize = 1024;
 
-/// Why the embedded queue did not do what it was asked.
+/// An error of the embedded queue.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum QueueError {
-    /// The file cannot be opened, is locked for too long, is read-only or the disk is full. Nothing changed.
+    /// The file cannot be opened, stayed locked or is read-only, or the disk is full. Nothing was changed.
     #[error("the queue file {path} is unavailable: {reason}", path = path.display())]
     Unavailable { path: PathBuf, reason: String },
     /// The outcome of COMMIT is unknown.
     #[error("the outcome of COMMIT on the queue file is unknown: {0}")]
     CommitUnknown(String),
-    /// A queue or topic name cannot be used.
+    /// A queue name or topic name is invalid.
     #[error("{field} {name:?} {problem}")]
     InvalidName {
         /// `queue` or `topic`.
         field: &'static str,
         name: String,
-        /// What is wrong and what to write instead.
+        /// The problem and how to fix it.
         problem: &'static str,
     },
-    /// The writer task is gone, as when the runtime shuts down.
+    /// The writer task has stopped, for example because the runtime is shutting down.
     #[error("the embedded queue is closed")]
     Closed,
 }
 
-/// How many messages a queue holds, by what can happen to them.
+/// The number of messages in one queue, by state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueCounts {
     pub queue: String,
-    /// Due and leased to nobody.
+    /// Messages that are due and not leased.
     pub ready: u64,
-    /// Handed back, due later.
+    /// Messages that wait for a retry.
     pub delayed: u64,
-    /// Leased to a consumer.
+    /// Messages that are leased to a consumer.
     pub leased: u64,
 }
 
-/// A handle on one queue file. Clones share one writer; the file is closed when the last handle, destination,
-/// source and receipt is gone.
+/// A handle to a queue file. Clones share one writer task. The file is closed when the last handle,
+/// destination, source and receipt is dropped.
 #[derive(Clone, Debug)]
 pub struct Queue {
     shared: Arc<Shared>,
@@ -79,12 +78,12 @@ struct Shared {
     path: PathBuf,
     commands: mpsc::Sender<Command>,
     readiness: watch::Receiver<Readiness>,
-    /// Raised by every commit that made messages available, so that sources in this process need not poll for them.
+    /// Incremented by each commit that makes messages available, to wake the sources in this process.
     arrivals: watch::Sender<u64>,
 }
 
 impl Queue {
-    /// Opens the file, creating it and the tables when they are missing, and starts the writer task.
+    /// Opens the file, creates it and its tables if they are missing, and starts the writer task.
     ///
     /// # Errors
     /// The file cannot be opened or stays locked for ten seconds.
@@ -98,16 +97,16 @@ impl Queue {
         Ok(Self { shared: Arc::new(Shared { path, commands, readiness, arrivals }) })
     }
 
-    /// The file's path.
+    /// Returns the path of the queue file.
     pub fn path(&self) -> &Path {
         &self.shared.path
     }
 
-    /// Makes a queue known and binds topics to it. A topic is a route key, or a prefix followed by `*`. Declaring
-    /// again adds what is new and removes nothing.
+    /// Creates a queue and binds topics to it. A topic is a route key, or a prefix followed by `*`. Declaring
+    /// a queue again adds new bindings and removes none.
     ///
     /// # Errors
-    /// A name is empty, too long or has a `*` in the middle; or the file is unavailable.
+    /// A name is empty or too long, a topic has a `*` before its end, or the file is unavailable.
     pub async fn declare(&self, queue: &str, topics: &[&str]) -> Result<(), QueueError> {
         check_name("queue", queue)?;
         for topic in topics {
@@ -121,19 +120,16 @@ impl Queue {
             }
         }
         let topics = topics.iter().map(|topic| (*topic).to_owned()).collect();
-        self.shared.ask(|answer| Command::Declare { queue: queue.to_owned(), topics, answer }).await?
+        self.shared.request(|answer| Command::Declare { queue: queue.to_owned(), topics, answer }).await?
     }
 
-    /// Counts per declared queue, by name.
-    ///
-    /// # Errors
-    /// The file is unavailable.
+    /// Returns the message counts of all declared queues, sorted by name.
     pub async fn counts(&self) -> Result<Vec<QueueCounts>, QueueError> {
-        self.shared.ask(|answer| Command::Count { answer }).await?
+        self.shared.request(|answer| Command::Count { answer }).await?
     }
 
-    /// A destination that publishes into the queues bound to each route key. `origin` is the moment the relay's
-    /// monotonic clock counts from; `source` becomes the CloudEvents source.
+    /// Returns a destination that publishes to the queues bound to each route key. `origin` is the zero point
+    /// of the relay's monotonic clock, and `source` is the CloudEvents source.
     pub fn destination(
         &self,
         origin: tokio::time::Instant,
@@ -142,14 +138,14 @@ impl Queue {
         EmbeddedDestination::new(Arc::clone(&self.shared), origin, source.into())
     }
 
-    /// A source of one queue's messages.
+    /// Returns a source that consumes from one queue.
     pub fn source(&self, options: SourceOptions) -> EmbeddedSource {
         EmbeddedSource::new(Arc::clone(&self.shared), options)
     }
 }
 
 impl Shared {
-    async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Result<T, QueueError> {
+    async fn request<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Result<T, QueueError> {
         let (answer, answered) = oneshot::channel();
         self.commands.send(command(answer)).await.map_err(|_| QueueError::Closed)?;
         answered.await.map_err(|_| QueueError::Closed)
@@ -165,7 +161,7 @@ fn check_name(field: &'static str, name: &str) -> Result<(), QueueError> {
     Err(QueueError::InvalidName { field, name: name.to_owned(), problem })
 }
 
-/// A duration as SQLite's milliseconds; far beyond any use at the upper end.
-fn milliseconds(span: Duration) -> i64 {
-    i64::try_from(span.as_millis()).unwrap_or(i64::MAX / 4).min(i64::MAX / 4)
+/// Converts a duration to milliseconds, capped so that adding it to a timestamp cannot overflow.
+fn milliseconds(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX / 4).min(i64::MAX / 4)
 }

@@ -1,9 +1,11 @@
-//! Providers of effects: an event as one POST under a stable key.
+//! Sends each event to an HTTP provider as one POST with a stable idempotency key.
 //!
-//! Outcomes come from evidence, never from the text of an error: a provider that charged and hung up looks like a connection that
-//! was closed just before. So connections are our own, and nothing here sends a second copy.
+//! An error message cannot show whether a request arrived: a provider that charged a card and then
+//! disconnected looks the same as a connection that closed just before the request. This module therefore
+//! manages its own connections, tracks whether any byte was written, and never retries a request by itself.
 //!
-//! - `url`, `request`, `signing`: what leaves. `guard`, `connection`: where to, and whether a byte has. `body`, `rules`: what answers mean.
+//! `url`, `request` and `signing` build requests, `guard` and `connection` send them, and `body` and `rules`
+//! interpret the responses.
 
 mod body;
 mod connection;
@@ -38,38 +40,39 @@ pub use rules::{AnswerRule, Condition, Lookup, Meaning};
 pub use signing::SigningKey;
 pub use url::Url;
 
-/// An answer is still listened for so long after the deadline: it ends a doubt, or shows a second effect.
-const LISTENING: Duration = Duration::from_mins(1);
+/// How long to keep waiting for a response after the deadline. A late response resolves an in-doubt call or
+/// reveals that the provider executed the call twice.
+const LATE_RESPONSE_WAIT: Duration = Duration::from_mins(1);
 
-/// A provider, and how to talk to it.
+/// The configuration of an HTTP provider.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Options {
     pub url: Url,
     pub second_copy: SecondCopy,
     pub key_header: HeaderName,
-    /// The key stands in quotes, as the IETF draft has it.
+    /// Whether to put the idempotency key in quotes, as the IETF draft specifies.
     pub key_quoted: bool,
     pub encoding: Encoding,
-    /// Requests at once in this process, and how long each may take.
+    /// The maximum number of concurrent requests in this process, and the deadline of each.
     pub limits: Limits,
-    /// The first that matches says what an answer means, before the defaults.
+    /// Rules that interpret responses. The first matching rule applies; otherwise the status code decides.
     pub answers: Vec<AnswerRule>,
-    /// So much of an answer's body is recorded.
+    /// Maximum number of bytes of a response body that are recorded.
     pub answer_bytes: usize,
     pub lookup: Option<Lookup>,
-    /// Networks that may be connected to although they are not public.
+    /// Non-public networks to which connections are allowed.
     pub allowed: Vec<Network>,
     pub tls: TlsOptions,
     pub credentials: Credentials,
 }
 
-/// What may change while requests are under way.
+/// Secrets that can be rotated while the provider is in use.
 #[derive(Clone, Default)]
 pub struct Credentials {
-    /// Sent with every request and look-up.
+    /// Headers sent with every request and lookup.
     pub headers: HeaderMap,
-    /// Each signs every request, as Standard Webhooks 1.0 says.
+    /// Keys for Standard Webhooks 1.0 signatures. Each request is signed with every key.
     pub signing: Vec<SigningKey>,
 }
 
@@ -80,7 +83,7 @@ impl std::fmt::Debug for Credentials {
 }
 
 impl Options {
-    /// The defaults. What a second copy does has none.
+    /// Returns the default options. `second_copy`, the effect of a duplicate request, has no safe default.
     pub fn new(url: Url, second_copy: SecondCopy) -> Self {
         Self {
             url,
@@ -98,13 +101,13 @@ impl Options {
         }
     }
 
-    /// What the provider promises.
+    /// Returns the provider's guarantees for duplicate requests and lookups.
     pub fn terms(&self) -> Terms {
         Terms { second_copy: self.second_copy, settled: self.lookup.as_ref().map(|lookup| lookup.settled) }
     }
 }
 
-/// The connections of one process to a provider.
+/// A client for one HTTP provider, with its connection pool.
 #[derive(Debug)]
 pub struct Provider {
     name: DestinationName,
@@ -112,14 +115,14 @@ pub struct Provider {
     credentials: RwLock<Arc<Credentials>>,
     host: Host,
     lookup_host: Option<Host>,
-    turns: Semaphore,
+    request_slots: Semaphore,
 }
 
 impl Provider {
-    /// Reads the files of TLS, and connects when there is something to send.
+    /// Loads the TLS files. Connections are opened on first use.
     ///
     /// # Errors
-    /// One of them cannot be used.
+    /// A TLS file is unreadable or invalid.
     pub async fn new(name: DestinationName, options: Options) -> Result<Self, TlsError> {
         let lookup_host = match &options.lookup {
             Some(lookup) => Some(Host::new(&lookup.url, &options).await?),
@@ -130,7 +133,7 @@ impl Provider {
             credentials: RwLock::new(Arc::new(options.credentials.clone())),
             host: Host::new(&options.url, &options).await?,
             lookup_host,
-            turns: Semaphore::new(options.limits.window),
+            request_slots: Semaphore::new(options.limits.window),
             options,
         })
     }
@@ -139,30 +142,35 @@ impl Provider {
         &self.options
     }
 
-    /// Later requests go with these.
+    /// Replaces the credentials for all later requests.
     pub fn rotate(&self, credentials: Credentials) {
         *self.credentials.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
     }
 
-    /// Connects to its hosts and sends nothing.
-    ///
-    /// # Errors
-    /// Why a request would not get there.
-    pub async fn reach(&self, patience: Duration) -> Result<(), String> {
+    /// Tests the connection to the provider's host and its lookup host, without sending a request.
+    pub async fn reach(&self, timeout: Duration) -> Result<(), String> {
         for host in std::iter::once(&self.host).chain(&self.lookup_host) {
-            host.connect(Instant::now() + patience).await.map_err(|failure| failure.to_string())?;
+            host.connect(Instant::now() + timeout).await.map_err(|failure| failure.to_string())?;
         }
         Ok(())
     }
 
-    /// A relay keeps to its window by itself; this is for the relays of several outboxes in one process.
+    /// Waits for a free request slot. This limits concurrency across the relays of several outboxes in one
+    /// process; a single relay already respects the limit.
     pub async fn turn(&self) -> SemaphorePermit<'_> {
-        self.turns.acquire().await.expect("nobody closes it")
+        self.request_slots.acquire().await.expect("the semaphore is never closed")
     }
 
-    /// One attempt's talk about an event.
+    /// Returns the conversation that sends the lookup and the request of one attempt to deliver `event`.
     pub fn talk<'p>(&'p self, event: &'p Event, deadline: Instant) -> impl Conversation + 'p {
-        Talk { provider: self, event, deadline, ready: None, lookup_age: Duration::ZERO, repeat: false }
+        HttpConversation {
+            provider: self,
+            event,
+            deadline,
+            ready: None,
+            lookup_age: Duration::ZERO,
+            is_retry: false,
+        }
     }
 
     fn credentials(&self) -> Arc<Credentials> {
@@ -170,24 +178,24 @@ impl Provider {
     }
 }
 
-struct Talk<'p> {
+struct HttpConversation<'p> {
     provider: &'p Provider,
     event: &'p Event,
     deadline: Instant,
     ready: Option<(Request, Connection)>,
     lookup_age: Duration,
-    /// An earlier copy of the request may have arrived.
-    repeat: bool,
+    /// Whether an earlier attempt of this request may have reached the provider.
+    is_retry: bool,
 }
 
-impl Talk<'_> {
-    /// What comes before the request gets a third of the time.
-    fn soon(&self) -> Instant {
+impl HttpConversation<'_> {
+    /// Returns the deadline for connecting or for a lookup: a third of the remaining time.
+    fn setup_deadline(&self) -> Instant {
         Instant::now() + self.left() / 3
     }
 }
 
-impl Conversation for Talk<'_> {
+impl Conversation for HttpConversation<'_> {
     fn left(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
     }
@@ -198,28 +206,28 @@ impl Conversation for Talk<'_> {
             request::post(options, name, self.event).map_err(|reason| Outcome::Rejected { reason })?;
         let connection = match host.idle() {
             Some(connection) => connection,
-            None => host.connect(self.soon()).await.map_err(unsent)?,
+            None => host.connect(self.setup_deadline()).await.map_err(unsent)?,
         };
         self.ready = Some((request, connection));
         Ok(())
     }
 
     fn follows_earlier_copy(&mut self) {
-        self.repeat = true;
+        self.is_retry = true;
     }
 
     async fn send(&mut self, key: &str) -> Reply {
         let Provider { name, options, host, .. } = self.provider;
-        let (request, mut connection) = self.ready.take().expect("an attempt connects before it sends");
+        let (request, mut connection) = self.ready.take().expect("`connect` is called before `send`");
         let request = match request::seal(request, options, &self.provider.credentials(), self.event, key) {
             Ok(request) => request,
             Err(reason) => return Reply::Undone(Outcome::Rejected { reason }),
         };
         let exchanging = async {
             if !connection.is_open().await {
-                connection = host.connect(self.soon()).await?;
+                connection = host.connect(self.setup_deadline()).await?;
             }
-            connection.exchange(request, self.deadline, LISTENING).await
+            connection.exchange(request, self.deadline, LATE_RESPONSE_WAIT).await
         };
         let response = match exchanging.await {
             Ok(response) => response,
@@ -229,18 +237,19 @@ impl Conversation for Talk<'_> {
             Err(Failure::Unreadable(why)) => {
                 return Reply::Open(Outcome::Unknown(UnknownReason::Inconclusive(why)));
             }
-            Err(Failure::Silent) => return Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut)),
+            Err(Failure::TimedOut) => return Reply::Open(Outcome::Unknown(UnknownReason::ConfirmTimedOut)),
             Err(failure @ (Failure::Forbidden(_) | Failure::Unsent(_))) => {
                 return Reply::Undone(unsent(failure));
             }
         };
-        // A provider may close an idle connection while a request is on its way, and that would be a doubt.
-        if response.whole && options.second_copy != SecondCopy::Harmful {
+        // Reuse is unsafe if duplicates are harmful: the provider may close the idle connection just as a
+        // request is sent, which would leave the outcome unknown.
+        if response.complete && options.second_copy != SecondCopy::Harmful {
             host.keep(connection);
         }
         let _span = tracing::warn_span!("answer", destination = %name, event_id = %self.event.id).entered();
-        if self.repeat {
-            rules::reply_to_repeat(options, &response)
+        if self.is_retry {
+            rules::reply_to_retry(options, &response)
         } else {
             rules::reply(options, &response)
         }
@@ -248,14 +257,17 @@ impl Conversation for Talk<'_> {
 
     async fn look_up(&mut self, key: &str) -> Result<Option<Answer>, Outcome> {
         let Provider { options, lookup_host, .. } = self.provider;
-        let (lookup, host) =
-            options.lookup.as_ref().zip(lookup_host.as_ref()).expect("its terms say whether it can");
+        let (lookup, host) = options
+            .lookup
+            .as_ref()
+            .zip(lookup_host.as_ref())
+            .expect("a lookup is requested only if one is configured");
         let request = request::lookup(&lookup.url, &self.provider.credentials(), self.event, key)
             .map_err(|reason| Outcome::Rejected { reason })?;
-        let until = self.soon();
+        let until = self.setup_deadline();
         let asking = async { host.connect(until).await?.exchange(request, until, Duration::ZERO).await };
         let response = asking.await.map_err(|failure| Outcome::Refused {
-            reason: format!("the look-up failed: {failure}"),
+            reason: format!("the lookup failed: {failure}"),
             retry_after: None,
         })?;
         self.lookup_age = response.age();
@@ -267,7 +279,7 @@ impl Conversation for Talk<'_> {
     }
 }
 
-/// The outcome of a request of which no byte has left.
+/// Returns the outcome of a request of which no byte was sent.
 fn unsent(failure: Failure) -> Outcome {
     match failure {
         Failure::Forbidden(text) => Outcome::Unroutable { code: 0, text },
@@ -275,7 +287,7 @@ fn unsent(failure: Failure) -> Outcome {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "signatures and Retry-After are dated by the world's clock")]
-fn today() -> SystemTime {
+#[expect(clippy::disallowed_methods, reason = "signatures and Retry-After use wall-clock time")]
+fn wall_clock() -> SystemTime {
     SystemTime::now()
 }

@@ -1,8 +1,8 @@
-//! Where events go and where deliveries come from: adapters of `consign-core`'s `Destination`, `Source` and `Receipt`.
+//! Broker adapters that implement the `Destination`, `Source` and `Receipt` traits of `consign-core`.
 //!
-//! - [`envelope`]: what every copy of an event carries beside its payload, the same for all brokers.
+//! - [`envelope`]: the headers that every broker sends with an event's payload.
 //! - [`embedded`] (feature `embedded`): a queue in a SQLite file, shared by any number of processes.
-//! - [`http`] (feature `http`): providers of effects, an event as one POST.
+//! - [`http`] (feature `http`): HTTP providers, which receive each event as a POST.
 //! - [`rabbitmq`] (feature `rabbitmq`): RabbitMQ over AMQP 0-9-1, with publisher confirms and returns.
 //! - [`rocketmq`] (feature `rocketmq`): RocketMQ 5.
 

@@ -5,12 +5,12 @@
 //! queue ─► delivery ─► (Message, RabbitMqReceipt) ─► ack or, after its delay, requeue
 //! ```
 //!
-//! - [`RabbitMqDestination`]: window channels on one connection; a quarantine channel on a connection of its own.
-//! - [`RabbitMqSource`]: one consumer on a connection of its own, since a blocked publishing connection would
-//!   also hold back acknowledgements.
-//! - [`Topology`]: what exchanges and queues must be; made and compared over AMQP alone.
+//! - [`RabbitMqDestination`] publishes with confirms. Suspected poison messages use a separate connection.
+//! - [`RabbitMqSource`] consumes on its own connection, because a connection that the broker has blocked for
+//!   publishing would also delay acknowledgements.
+//! - [`Topology`] declares and checks exchanges and queues, using only AMQP.
 //!
-//! Every connection reconnects by itself with jitter and carries a new incarnation each time.
+//! Connections reconnect automatically, with jitter. Each new connection has a new incarnation number.
 
 mod connection;
 mod consumer;
@@ -29,7 +29,7 @@ pub use topology::{
     QueueCounter, QueueKind, Topology, TopologyError, queue_key,
 };
 
-/// How to reach a broker, and what declarations and bindings take as arguments.
+/// Connection options and argument types of the AMQP client.
 pub use consign_amqp::{
     CONNECTION_TIMEOUT_MAX, ConnectOptions, FieldTable, FieldValue, QueueStatus, TlsOptions, UriError,
 };

@@ -1,4 +1,4 @@
-//! Publishing into the embedded queue.
+//! Publishes to the embedded queue.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,11 +27,11 @@ impl EmbeddedDestination {
 }
 
 impl Destination for EmbeddedDestination {
-    /// Both lanes end in the same transaction: a message that the file refuses undoes its own statement only.
+    /// Both publish modes work the same way, because a rejected message rolls back only its own statement.
     async fn publish(&self, _lane: Lane, publish: Publish) -> Outcome {
         let deadline = self.origin + publish.deadline.since_origin();
         if deadline <= Instant::now() {
-            return refused("the publish deadline has passed already");
+            return refused("the publish deadline has already passed");
         }
         let decided = Arc::new(AtomicBool::new(false));
         let (answer, answered) = oneshot::channel();
@@ -46,10 +46,10 @@ impl Destination for EmbeddedDestination {
             if self.shared.commands.send(command).await.is_err() {
                 return refused("the embedded queue is closed");
             }
-            // A writer that ended without an answer may have been in the middle of COMMIT.
+            // If the writer stopped without replying, it may have been in the middle of COMMIT.
             answered.await.unwrap_or_else(|_| {
                 Outcome::Unknown(UnknownReason::ConnectionLost(
-                    "the embedded queue's writer ended".to_owned(),
+                    "the embedded queue's writer task stopped".to_owned(),
                 ))
             })
         };
@@ -72,7 +72,7 @@ impl Destination for EmbeddedDestination {
     }
 }
 
-/// The writer is gone for good: said once, then never again.
+/// Reports once that the writer has stopped. Later calls never return.
 async fn closed(known: &Readiness) -> Readiness {
     let closed = Readiness::Unavailable("the embedded queue is closed".to_owned());
     if *known == closed {

@@ -1,4 +1,4 @@
-//! Opening the queue's file: its mode, its tables, and what earlier releases left in it.
+//! Opens the queue file, creates its tables and upgrades files from earlier releases.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,9 +12,8 @@ use super::statement;
 /// How long SQLite waits for another process's write lock.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Opens the file in WAL mode with every commit made durable, and creates the tables.
-///
-/// Switching a file to WAL does not wait for other processes, so a locked file is tried again here.
+/// Opens the file in WAL mode with durable commits and creates the tables. SQLite ignores the busy timeout
+/// while switching to WAL, so this function retries while the file is locked.
 pub(super) async fn connect(path: &Path) -> Result<SqliteConnection, sqlx::Error> {
     create_for_owner(path);
     let options = SqliteConnectOptions::new()
@@ -23,20 +22,20 @@ pub(super) async fn connect(path: &Path) -> Result<SqliteConnection, sqlx::Error
         .journal_mode(SqliteJournalMode::Wal)
         .synchronous(SqliteSynchronous::Full)
         .busy_timeout(BUSY_TIMEOUT)
-        // Without it a Mac's disk keeps a commit in its cache, and loses it with the power.
+        // Without this pragma, macOS leaves commits in the disk cache, where a power failure loses them.
         .pragma("fullfsync", "ON")
         .disable_statement_logging();
-    let given_up = Instant::now() + BUSY_TIMEOUT;
+    let deadline = Instant::now() + BUSY_TIMEOUT;
     loop {
         match connect_once(&options).await {
-            Err(error) if busy(&error) && Instant::now() < given_up => sleep(Duration::from_millis(20)).await,
+            Err(error) if busy(&error) && Instant::now() < deadline => sleep(Duration::from_millis(20)).await,
             opened => return opened,
         }
     }
 }
 
-/// Creates a missing file that only its owner can read, since payloads will be in it. SQLite gives its mode to the write-ahead
-/// log. Whatever keeps it from being created is told by whoever opens it.
+/// Creates the file, if missing, with access for its owner only, because it will contain payloads. SQLite
+/// gives the write-ahead log the same mode. Errors are ignored here and reported when SQLite opens the file.
 fn create_for_owner(path: &Path) {
     let mut file = std::fs::OpenOptions::new();
     file.write(true).create_new(true);
@@ -49,24 +48,24 @@ async fn connect_once(options: &SqliteConnectOptions) -> Result<SqliteConnection
     let mut connection = options.connect().await?;
     sqlx::raw_sql("BEGIN IMMEDIATE").execute(&mut connection).await?;
     sqlx::raw_sql(statement::SCHEMA).execute(&mut connection).await?;
-    loosen_tables(&mut connection).await?;
+    remove_strict(&mut connection).await?;
     sqlx::raw_sql("COMMIT").execute(&mut connection).await?;
     Ok(connection)
 }
 
-/// Mends a file of an earlier release, in the open transaction.
-async fn loosen_tables(connection: &mut SqliteConnection) -> Result<(), sqlx::Error> {
+/// Removes STRICT from tables that an earlier release created. Runs in the caller's transaction.
+async fn remove_strict(connection: &mut SqliteConnection) -> Result<(), sqlx::Error> {
     if !sqlx::query_scalar(statement::STRICT_TABLES).fetch_one(&mut *connection).await? {
         return Ok(());
     }
     sqlx::raw_sql(statement::LOOSEN_TABLES).execute(&mut *connection).await?;
-    // Another version of the schema makes every open connection, in this process and others, read it again.
+    // A new schema version makes every open connection, in any process, reload the schema.
     let version: i64 = sqlx::query_scalar("PRAGMA schema_version").fetch_one(&mut *connection).await?;
     let next = format!("PRAGMA schema_version = {}", version + 1);
     sqlx::raw_sql(AssertSqlSafe(next)).execute(connection).await.map(drop)
 }
 
-/// SQLite's primary result code: the low byte of the extended one.
+/// Returns SQLite's primary result code, which is the low byte of the extended code.
 pub(super) fn primary_code(error: &sqlx::Error) -> Option<i32> {
     let code: i32 = error.as_database_error()?.code()?.parse().ok()?;
     Some(code & 0xff)

@@ -1,4 +1,4 @@
-//! Looking into the queue's file without changing it.
+//! Searches the queue file for a message, read-only.
 
 use std::path::Path;
 
@@ -8,38 +8,38 @@ use sqlx::{ConnectOptions, Connection, Row};
 use super::writer::unavailable;
 use super::{QueueError, statement};
 
-/// So many of the newest messages of a queue are looked at.
-const LOOKED_AT_MAX: u32 = 100_000;
+/// Maximum number of messages that a search examines, newest first.
+const EXAMINED_MAX: u32 = 100_000;
 
-/// What a look for one message found.
+/// The result of searching a queue for a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Look {
-    /// How many messages of the queue were looked at.
+    /// The number of messages examined.
     pub messages: u64,
-    /// The queue has older ones.
+    /// Whether the search reached its limit, so that older messages may not have been examined.
     pub more: bool,
-    /// How many copies of the message are among them.
+    /// The number of examined messages that have the given id.
     pub copies: u64,
-    /// How often one of them was delivered so far.
+    /// The highest delivery count among the matching messages.
     pub deliveries: u64,
 }
 
-/// Looks for a message in a queue of the file at `path`, which is neither created nor changed.
+/// Searches a queue in the file at `path` for a message id. Never creates or changes the file.
 ///
 /// # Errors
-/// The file cannot be read, or is no queue file.
+/// The file cannot be read or is not a queue file.
 pub async fn look_for(path: &Path, queue: &str, message_id: &str) -> Result<Look, QueueError> {
-    let look = async {
+    let search = async {
         let options = SqliteConnectOptions::new().filename(path).read_only(true).disable_statement_logging();
         let mut connection = options.connect().await?;
-        let select = sqlx::query(statement::LOOK).bind(queue).bind(message_id).bind(LOOKED_AT_MAX);
+        let select = sqlx::query(statement::SEARCH).bind(queue).bind(message_id).bind(EXAMINED_MAX);
         let row = select.fetch_one(&mut connection).await?;
         let number = |index: usize| row.try_get::<i64, _>(index).map(i64::unsigned_abs);
         let messages = number(0)?;
-        let more = messages >= LOOKED_AT_MAX.into();
-        let look = Look { messages, more, copies: number(1)?, deliveries: number(2)? };
+        let more = messages >= EXAMINED_MAX.into();
+        let search = Look { messages, more, copies: number(1)?, deliveries: number(2)? };
         connection.close().await?;
-        Ok(look)
+        Ok(search)
     };
-    look.await.map_err(|error| unavailable(path, &error))
+    search.await.map_err(|error| unavailable(path, &error))
 }

@@ -1,4 +1,4 @@
-//! Consuming from the embedded queue: leases, adaptive polling, receipts.
+//! Consumes from the embedded queue, with leases and adaptive polling.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,32 +12,33 @@ use tokio::time::{Instant, timeout};
 use super::writer::{ClaimCommand, Command, Leased, LeasedId, SettleTo};
 use super::{QueueError, Shared};
 
-/// The first wait after an empty claim; each further one is twice as long.
+/// Poll interval after the first empty claim. The interval doubles with each further empty claim.
 const IDLE_MIN: Duration = Duration::from_millis(5);
-/// The longest wait between two claims: what a message of another process waits at most.
+/// Maximum poll interval, and thus the longest delay for a message that another process published.
 const IDLE_MAX: Duration = Duration::from_millis(250);
 
-/// How a source consumes.
+/// Options of an [`EmbeddedSource`].
 #[derive(Clone, Debug)]
 pub struct SourceOptions {
     pub queue: String,
-    /// At most this many deliveries are unsettled at a time; at least 1.
+    /// Maximum number of unacknowledged deliveries; at least 1.
     pub prefetch: u16,
-    /// How long a delivery belongs to this source. Choose it longer than the slowest handler: a message whose lease
-    /// ends is delivered again. A delivery is handed out with at least half of its lease left.
+    /// How long a delivery is reserved for this source. Set it longer than the slowest handler, because a
+    /// message is redelivered when its lease expires. A delivery is returned with at least half of its lease
+    /// left.
     pub lease: Duration,
 }
 
-/// A source of one queue's messages.
+/// A source that consumes from one embedded queue.
 #[derive(Debug)]
 pub struct EmbeddedSource {
     shared: Arc<Shared>,
     options: SourceOptions,
     slots: Arc<Semaphore>,
-    /// One permit for each byte that may be unsettled.
-    room: Arc<Semaphore>,
+    /// One permit for each body byte that may be unacknowledged.
+    byte_budget: Arc<Semaphore>,
     buffer: VecDeque<Buffered>,
-    claim: Option<Claiming>,
+    claim: Option<PendingClaim>,
     arrivals: watch::Receiver<u64>,
     idle: Duration,
     stopped: bool,
@@ -47,30 +48,31 @@ pub struct EmbeddedSource {
 struct Buffered {
     leased: Leased,
     receipt: EmbeddedReceipt,
-    /// Half of the lease is gone then.
+    /// The time at which half of the lease has elapsed.
     stale_at: Instant,
 }
 
-/// A claim under way. It is kept here, so that dropping the future of `next` loses no rows.
+/// A claim in progress. The source stores it so that dropping the future of `next` loses no rows.
 #[derive(Debug)]
-struct Claiming {
+struct PendingClaim {
     token: Arc<str>,
-    asked_at: Instant,
+    requested_at: Instant,
     slots: OwnedSemaphorePermit,
     answer: oneshot::Receiver<Result<Vec<Leased>, QueueError>>,
 }
 
-/// The handle on one leased message. Dropped, it leaves the message to its lease.
+/// The receipt of a leased message. If the receipt is dropped, the message is redelivered when its lease
+/// expires.
 #[derive(Debug)]
 pub struct EmbeddedReceipt {
     shared: Arc<Shared>,
     message: LeasedId,
     _slot: Option<OwnedSemaphorePermit>,
-    _room: Option<OwnedSemaphorePermit>,
+    _bytes: Option<OwnedSemaphorePermit>,
 }
 
-/// Semaphores count further, and give permits out by numbers of this size.
-const ROOM_MAX: usize = u32::MAX as usize;
+/// Maximum byte budget: a semaphore grants at most `u32::MAX` permits in one call.
+const BYTE_BUDGET_MAX: usize = u32::MAX as usize;
 
 impl EmbeddedSource {
     pub(super) fn new(shared: Arc<Shared>, options: SourceOptions) -> Self {
@@ -80,7 +82,7 @@ impl EmbeddedSource {
             shared,
             options,
             slots,
-            room: Arc::new(Semaphore::new(ROOM_MAX)),
+            byte_budget: Arc::new(Semaphore::new(BYTE_BUDGET_MAX)),
             buffer: VecDeque::new(),
             claim: None,
             arrivals,
@@ -89,15 +91,16 @@ impl EmbeddedSource {
         }
     }
 
-    /// Claims no more while this many bytes of message bodies are unsettled, 4 GiB at most: the memory that deliveries take is
-    /// bounded to within one message.
+    /// Pauses claiming while `bytes_max` bytes (at most 4 GiB) of message bodies are unacknowledged. Memory
+    /// use can exceed the limit by one message.
     #[must_use]
     pub fn holding(mut self, bytes_max: usize) -> Self {
-        self.room = Arc::new(Semaphore::new(bytes_max.clamp(1, ROOM_MAX)));
+        self.byte_budget = Arc::new(Semaphore::new(bytes_max.clamp(1, BYTE_BUDGET_MAX)));
         self
     }
 
-    /// The oldest buffered delivery with enough of its lease left; staler ones are handed back uncounted.
+    /// Returns the oldest buffered delivery that has half of its lease left. Older deliveries are released
+    /// without increasing their delivery count.
     fn take_buffered(&mut self) -> Option<Delivery<EmbeddedReceipt>> {
         while let Some(buffered) = self.buffer.pop_front() {
             if Instant::now() < buffered.stale_at {
@@ -111,7 +114,7 @@ impl EmbeddedSource {
         None
     }
 
-    /// Claims into the buffer; waits while nothing comes.
+    /// Claims messages into the buffer, and waits for the next poll if there are none.
     async fn fill(&mut self) {
         if self.claim.is_none() {
             self.arrivals.mark_unchanged();
@@ -123,10 +126,10 @@ impl EmbeddedSource {
         let found = match answer {
             Ok(Ok(leased)) => self.accept(claim, leased),
             Ok(Err(error)) => {
-                tracing::warn!(queue = %self.options.queue, %error, "claiming from the embedded queue failed");
+                tracing::warn!(queue = %self.options.queue, %error, "cannot claim messages from the embedded queue");
                 false
             }
-            // The writer ends only with the runtime.
+            // The writer task stops only when the runtime shuts down.
             Err(_) => std::future::pending().await,
         };
         if found {
@@ -136,17 +139,17 @@ impl EmbeddedSource {
         }
     }
 
-    async fn start_claim(&self) -> Option<Claiming> {
-        // Wait for room and one free slot, then take all that are free.
-        drop(self.room.acquire().await.ok()?);
+    async fn start_claim(&self) -> Option<PendingClaim> {
+        // Wait until at least one byte and one slot are free, then take all free slots.
+        drop(self.byte_budget.acquire().await.ok()?);
         drop(Arc::clone(&self.slots).acquire_owned().await.ok()?);
-        let bytes_max = i64::try_from(self.room.available_permits()).unwrap_or(i64::MAX);
+        let bytes_max = i64::try_from(self.byte_budget.available_permits()).unwrap_or(i64::MAX);
         let limit = u32::try_from(self.slots.available_permits()).unwrap_or(u32::MAX);
         let slots = Arc::clone(&self.slots).try_acquire_many_owned(limit).ok()?;
         let place = self.shared.commands.reserve().await.ok()?;
         let (sender, answer) = oneshot::channel();
         let token: Arc<str> = fresh_token().into();
-        let asked_at = Instant::now();
+        let requested_at = Instant::now();
         place.send(Command::Claim(ClaimCommand {
             queue: self.options.queue.clone(),
             limit,
@@ -155,33 +158,34 @@ impl EmbeddedSource {
             token: Arc::clone(&token),
             answer: sender,
         }));
-        Some(Claiming { token, asked_at, slots, answer })
+        Some(PendingClaim { token, requested_at, slots, answer })
     }
 
-    fn accept(&mut self, mut claim: Claiming, leased: Vec<Leased>) -> bool {
-        let stale_at = claim.asked_at + self.options.lease / 2;
+    fn accept(&mut self, mut claim: PendingClaim, leased: Vec<Leased>) -> bool {
+        let stale_at = claim.requested_at + self.options.lease / 2;
         let found = !leased.is_empty();
         for leased in leased {
             let message = LeasedId { id: leased.id, token: Arc::clone(&claim.token) };
-            let bytes = leased.body.len().min(self.room.available_permits());
-            let room =
-                Arc::clone(&self.room).try_acquire_many_owned(u32::try_from(bytes).unwrap_or(u32::MAX));
+            let bytes = leased.body.len().min(self.byte_budget.available_permits());
+            let byte_budget = Arc::clone(&self.byte_budget)
+                .try_acquire_many_owned(u32::try_from(bytes).unwrap_or(u32::MAX));
             let receipt = EmbeddedReceipt {
                 shared: Arc::clone(&self.shared),
                 message,
                 _slot: claim.slots.split(1),
-                _room: room.ok(),
+                _bytes: byte_budget.ok(),
             };
             self.buffer.push_back(Buffered { leased, receipt, stale_at });
         }
         found
     }
 
-    /// Waits for a publish in this process, or for the next poll.
+    /// Waits until this process publishes a message or the poll interval ends.
     async fn wait(&mut self) {
         let idle = self.idle;
         self.idle = (idle * 2).min(IDLE_MAX);
-        // The sender lives as long as `shared`; whether it was a publish or the time makes no difference.
+        // The sender lives as long as `shared`, so the only results are a publish and a timeout. Both lead to
+        // a poll.
         let _ = timeout(idle, self.arrivals.changed()).await;
     }
 }
@@ -208,12 +212,12 @@ impl Source for EmbeddedSource {
             }
         }
         for buffered in std::mem::take(&mut self.buffer) {
-            // A message that cannot be handed back comes again when its lease ends.
+            // If the release fails, the message is redelivered when its lease expires.
             let _ = buffered.receipt.settle(SettleTo::Released).await;
         }
     }
 
-    /// Settlements are in the file when they return.
+    /// Nothing needs flushing: an acknowledgement is committed before it returns.
     async fn close(mut self) {
         self.stop().await;
     }
@@ -229,15 +233,17 @@ impl Drop for EmbeddedSource {
 
 impl EmbeddedReceipt {
     async fn settle(self, to: SettleTo) -> Result<(), ReceiptLost> {
-        let Self { shared, message, _slot, _room } = self;
-        match shared.ask(|answer| Command::Settle { message, to, answer }).await {
+        let Self { shared, message, _slot, _bytes } = self;
+        match shared.request(|answer| Command::Settle { message, to, answer }).await {
             Ok(Ok(true)) => Ok(()),
-            Ok(Ok(false)) => Err(ReceiptLost("its lease ended and another consumer took it".to_owned())),
+            Ok(Ok(false)) => {
+                Err(ReceiptLost("the lease expired and another consumer claimed the message".to_owned()))
+            }
             Ok(Err(error)) | Err(error) => Err(ReceiptLost(error.to_string())),
         }
     }
 
-    /// Hands the message back without waiting; with no place in the writer's queue it is left to its lease.
+    /// Releases the message without waiting. If the writer's channel is full, the lease expires instead.
     fn release(self) {
         let (answer, _) = oneshot::channel();
         let release = Command::Settle { message: self.message, to: SettleTo::Released, answer };
@@ -257,7 +263,8 @@ impl Receipt for EmbeddedReceipt {
 
 fn message(leased: Leased, queue: &str) -> Message {
     let headers: Result<Vec<(String, String)>, _> = serde_json::from_str(&leased.headers);
-    let undecodable = headers.as_ref().err().map(|error| format!("headers are not pairs of texts: {error}"));
+    let undecodable =
+        headers.as_ref().err().map(|error| format!("the headers are not a list of string pairs: {error}"));
     Message {
         id: Some(leased.message_id).filter(|id| !id.is_empty()),
         message_type: Some(leased.message_type).filter(|message_type| !message_type.is_empty()),
@@ -270,9 +277,9 @@ fn message(leased: Leased, queue: &str) -> Message {
     }
 }
 
-/// 128 bits of the operating system, in hexadecimal.
+/// Returns a lease token: 128 random bits in hexadecimal.
 fn fresh_token() -> String {
     let mut bits = [0; 16];
-    getrandom::fill(&mut bits).expect("the operating system always has random bits");
+    getrandom::fill(&mut bits).expect("the system's random number generator failed");
     format!("{:032x}", u128::from_le_bytes(bits))
 }

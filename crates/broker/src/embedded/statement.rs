@@ -1,4 +1,4 @@
-//! The embedded queue's statements, one file each.
+//! The SQL statements of the embedded queue.
 
 pub(super) const SCHEMA: &str = include_str!("sql/schema.sql");
 pub(super) const STRICT_TABLES: &str = include_str!("sql/strict_tables.sql");
@@ -12,4 +12,4 @@ pub(super) const ACKNOWLEDGE: &str = include_str!("sql/acknowledge.sql");
 pub(super) const RETRY: &str = include_str!("sql/retry.sql");
 pub(super) const RELEASE: &str = include_str!("sql/release.sql");
 pub(super) const COUNTS: &str = include_str!("sql/counts.sql");
-pub(super) const LOOK: &str = include_str!("sql/look.sql");
+pub(super) const SEARCH: &str = include_str!("sql/search.sql");

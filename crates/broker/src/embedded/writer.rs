@@ -1,5 +1,5 @@
-//! The one task that writes: takes every command that waits, runs all in one `BEGIN IMMEDIATE` transaction and
-//! answers after COMMIT. Nothing aborts it, so no unit of work is cut off half-way.
+//! The writer task runs all waiting commands in one `BEGIN IMMEDIATE` transaction and replies after COMMIT.
+//! The task is never aborted, so a transaction is never interrupted.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,12 +18,11 @@ use super::file::{connect, primary_code};
 use super::{QueueCounts, QueueError, milliseconds, statement};
 use crate::envelope;
 
-/// How many commands share a transaction at most: bounds how long its first one waits.
+/// Maximum number of commands in a transaction. Limits the latency of the first command.
 const BATCH_MAX: usize = 256;
-/// How often an unavailable file is tried again when nobody asks.
+/// Interval between probes of an unavailable file while no commands arrive.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// One unit of work, or a part of a shared one.
 #[derive(Debug)]
 pub(super) enum Command {
     Publish(PublishCommand),
@@ -38,8 +37,8 @@ pub(super) struct PublishCommand {
     pub event: Arc<Event>,
     pub topic: String,
     pub source: Arc<str>,
-    /// Whoever raises it first, the writer that begins or the caller whose deadline came, decides whether the
-    /// message is published at all.
+    /// Set by the writer when it starts the insert, or by the caller at its deadline. The message is
+    /// published only if the writer sets the flag first.
     pub decided: Arc<AtomicBool>,
     pub answer: oneshot::Sender<Outcome>,
 }
@@ -48,14 +47,14 @@ pub(super) struct PublishCommand {
 pub(super) struct ClaimCommand {
     pub queue: String,
     pub limit: u32,
-    /// Further messages are left when those before them have this many bytes.
+    /// The claim stops once the claimed bodies total this many bytes.
     pub bytes_max: i64,
     pub length: Duration,
     pub token: Arc<str>,
     pub answer: oneshot::Sender<Result<Vec<Leased>, QueueError>>,
 }
 
-/// A message together with the lease it is held under.
+/// A message's row id and lease token.
 #[derive(Clone, Debug)]
 pub(super) struct LeasedId {
     pub id: i64,
@@ -66,11 +65,10 @@ pub(super) struct LeasedId {
 pub(super) enum SettleTo {
     Acknowledged,
     Retry(Duration),
-    /// Never seen by a consumer: the delivery does not count.
+    /// No handler saw the message, so the delivery is not counted.
     Released,
 }
 
-/// A claimed row.
 #[derive(Debug)]
 pub(super) struct Leased {
     pub id: i64,
@@ -81,7 +79,7 @@ pub(super) struct Leased {
     pub body: Vec<u8>,
 }
 
-/// An answer that waits for COMMIT.
+/// A reply that is sent after COMMIT.
 enum Answer {
     Publish(oneshot::Sender<Outcome>, Outcome),
     Settle(oneshot::Sender<Result<bool, QueueError>>, bool),
@@ -90,11 +88,9 @@ enum Answer {
     Count(oneshot::Sender<Result<Vec<QueueCounts>, QueueError>>, Vec<QueueCounts>),
 }
 
-/// Why a batch ended without COMMIT succeeding.
 enum BatchError {
-    /// Certainly rolled back.
     RolledBack(String),
-    /// COMMIT failed: nobody knows.
+    /// COMMIT failed, so the transaction may or may not have been applied.
     CommitUnknown(String),
 }
 
@@ -128,7 +124,7 @@ impl Writer {
             {
                 received
             } else {
-                // Nobody asks while the file is unavailable: an empty transaction tells when it is back.
+                // No commands arrive while the file is unavailable, so probe it with an empty transaction.
                 self.serve(Vec::new()).await;
                 continue;
             };
@@ -141,13 +137,13 @@ impl Writer {
             }
         }
         if let Some(connection) = self.connection.take() {
-            // Closing checkpoints; a failure leaves the write-ahead log for the next process to read.
+            // Closing runs a checkpoint. If that fails, the next process recovers the write-ahead log.
             let _ = connection.close().await;
         }
     }
 
-    /// Answers a batch that may not need the write lock and returns what does. A batch with writes in it takes the
-    /// lock anyway.
+    /// Serves counts and empty claims without the write lock, and returns the remaining commands. A batch
+    /// that contains a write needs the lock anyway and is returned unchanged.
     async fn serve_reads(&mut self, batch: Vec<Command>) -> Vec<Command> {
         if batch.iter().any(|command| !matches!(command, Command::Claim(_) | Command::Count { .. })) {
             return batch;
@@ -178,7 +174,7 @@ impl Writer {
         sqlx::query_scalar(statement::CLAIMABLE).bind(queue).fetch_one(connection).await
     }
 
-    /// Runs the commands in one transaction and answers each.
+    /// Runs the commands in one transaction and replies to each.
     async fn serve(&mut self, batch: Vec<Command>) {
         let mut rest = batch.into_iter();
         let mut answers = Vec::with_capacity(rest.len());
@@ -196,7 +192,7 @@ impl Writer {
                 let (BatchError::RolledBack(reason) | BatchError::CommitUnknown(reason)) = &failure;
                 tracing::error!(path = %self.path.display(), %reason, "the embedded queue's transaction failed");
                 self.readiness.send_replace(Readiness::Unavailable(reason.clone()));
-                // The next use opens a fresh connection; closing this one rolls back whatever is still open.
+                // Closing the connection rolls back any open transaction. The next command reconnects.
                 self.connection = None;
                 for answer in answers {
                     answer.failed(&self.path, &failure);
@@ -223,8 +219,9 @@ impl Writer {
                 Err(error) => {
                     let reason = error.to_string();
                     if let Err(rollback) = execute(&mut *connection, "ROLLBACK").await {
-                        // Some errors roll back by themselves; the connection is thrown away in any case.
-                        tracing::debug!(%rollback, "rolling back after a failed statement");
+                        // SQLite rolls back by itself after some errors. The connection is discarded either
+                        // way.
+                        tracing::debug!(%rollback, "rollback after a failed statement also failed");
                     }
                     return Err(BatchError::RolledBack(reason));
                 }
@@ -238,14 +235,12 @@ impl Writer {
         if self.connection.is_none() {
             self.connection = Some(connect(&self.path).await?);
         }
-        Ok(self.connection.as_mut().expect("it was opened above"))
+        Ok(self.connection.as_mut().expect("the connection was opened above"))
     }
 }
 
-/// Runs one command inside the open transaction. Returns whether it made messages available.
-///
-/// # Errors
-/// The whole transaction is spoilt; the command's answer is already among the answers.
+/// Runs one command in the open transaction and returns whether it made messages available. On error the
+/// caller must roll back; the command's reply is already in `answers`.
 async fn run(
     connection: &mut SqliteConnection,
     command: Command,
@@ -259,7 +254,7 @@ async fn run(
             let (outcome, failure) = match append(connection, &publish).await {
                 Ok(outcome) => (outcome, None),
                 Err(error) if message_at_fault(&error) => (
-                    Outcome::Rejected { reason: format!("the queue file refused the message: {error}") },
+                    Outcome::Rejected { reason: format!("the queue file rejected the message: {error}") },
                     None,
                 ),
                 Err(error) => (refused(&error.to_string()), Some(error)),
@@ -304,7 +299,7 @@ async fn run(
 async fn append(connection: &mut SqliteConnection, publish: &PublishCommand) -> Result<Outcome, sqlx::Error> {
     let event = &publish.event;
     let headers = envelope::headers(event, &publish.source);
-    let headers = serde_json::to_string(&headers).expect("pairs of strings always have a JSON form");
+    let headers = serde_json::to_string(&headers).expect("string pairs always serialize to JSON");
     let ids: Vec<i64> = sqlx::query_scalar(statement::PUBLISH)
         .bind(&publish.topic)
         .bind(event.id.as_str())
@@ -315,7 +310,7 @@ async fn append(connection: &mut SqliteConnection, publish: &PublishCommand) -> 
         .await?;
     Ok(match ids.first() {
         Some(id) => Outcome::Confirmed(Proof::Appended { partition: 0, offset: *id }),
-        // The code RabbitMQ gives: one policy covers both.
+        // 312 is RabbitMQ's NO_ROUTE code, so one policy handles both brokers.
         None => {
             Outcome::Unroutable { code: 312, text: format!("no queue is bound to topic {:?}", publish.topic) }
         }
@@ -359,7 +354,7 @@ async fn claim(connection: &mut SqliteConnection, claim: &ClaimCommand) -> Resul
             })
         })
         .collect::<Result<Vec<_>, sqlx::Error>>()?;
-    // RETURNING promises no order.
+    // RETURNING does not guarantee an order.
     leased.sort_by_key(|leased| leased.id);
     Ok(leased)
 }
@@ -395,7 +390,7 @@ async fn execute(executor: impl SqliteExecutor<'_>, sql: &'static str) -> Result
     sqlx::query(sql).execute(executor).await.map(drop)
 }
 
-/// Errors that undo one statement and leave the transaction alive: too big, or against a constraint.
+/// Returns whether the error (size limit or constraint) failed only the statement, not the transaction.
 fn message_at_fault(error: &sqlx::Error) -> bool {
     const TOO_BIG: i32 = 18;
     const CONSTRAINT: i32 = 19;
@@ -411,8 +406,8 @@ fn refused(reason: &str) -> Outcome {
 }
 
 impl Answer {
-    /// The transaction is durable. A caller that stopped waiting needs no answer, but a claim nobody received is
-    /// left to its lease.
+    /// Sends the reply after a successful COMMIT. If the caller of a claim has stopped waiting, the claimed
+    /// messages are redelivered when their leases expire.
     fn committed(self) {
         match self {
             Self::Publish(answer, outcome) => drop(answer.send(outcome)),
@@ -431,7 +426,7 @@ impl Answer {
             BatchError::CommitUnknown(reason) => QueueError::CommitUnknown(reason.clone()),
         };
         match self {
-            // These two were judged by the statement itself, whatever became of the transaction.
+            // These two outcomes come from the statement and do not depend on the transaction's result.
             Self::Publish(answer, outcome @ (Outcome::Rejected { .. } | Outcome::Unroutable { .. })) => {
                 drop(answer.send(outcome));
             }
@@ -450,7 +445,7 @@ impl Answer {
 }
 
 impl Command {
-    /// The transaction failed before this command was run.
+    /// Replies with an error because the transaction failed before this command ran.
     fn failed(self, path: &Path, reason: &str) {
         let error = || QueueError::Unavailable { path: path.to_owned(), reason: reason.to_owned() };
         match self {

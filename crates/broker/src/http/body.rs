@@ -1,4 +1,4 @@
-//! The body of a response: its content coding, the reference in it, and why it cannot be read.
+//! Decompresses a response body and extracts the provider's reference from it.
 
 use std::io::Read;
 
@@ -8,18 +8,18 @@ use hyper::header::CONTENT_ENCODING;
 
 use super::connection::Response;
 
-/// A longer body is not parsed. The limit holds before and after decompression.
+/// Maximum size of a body that is parsed, both before and after decompression.
 pub(super) const BODY_BYTES_MAX: usize = 1 << 20;
 
 impl Response {
-    /// Undoes gzip and deflate, which some servers apply although the request asks for `identity`.
+    /// Decodes gzip and deflate, which some servers apply even though the request asks for `identity`.
     pub(super) fn decompress(&mut self) {
         let inflate = |decoder: &mut dyn Read| {
             let mut plain = Vec::new();
             decoder.take(BODY_BYTES_MAX as u64 + 1).read_to_end(&mut plain).ok().map(|_| plain)
         };
         let body = &self.body[..];
-        let plain = match self.coding().filter(|_| self.whole).as_deref() {
+        let plain = match self.coding().filter(|_| self.complete).as_deref() {
             Some("gzip" | "x-gzip") => inflate(&mut MultiGzDecoder::new(body)),
             // Some servers leave out the zlib wrapper (RFC 9110, section 8.4.1.2).
             Some("deflate") => {
@@ -29,7 +29,7 @@ impl Response {
         };
         if let Some(plain) = plain {
             self.headers.remove(CONTENT_ENCODING);
-            (self.whole, self.body) = (plain.len() <= BODY_BYTES_MAX, plain);
+            (self.complete, self.body) = (plain.len() <= BODY_BYTES_MAX, plain);
         }
     }
 
@@ -38,23 +38,25 @@ impl Response {
         Some(coding).filter(|coding| !coding.is_empty() && coding != "identity")
     }
 
-    /// The body as JSON, or why it is none. Bytes that are not UTF-8 become U+FFFD, so this is no basis for a condition.
+    /// Parses the body as JSON. Invalid UTF-8 becomes U+FFFD, so conditions must not use this result.
     pub(super) fn lenient_json(&self) -> Result<Json, String> {
         if self.body.len() > BODY_BYTES_MAX {
             return Err(format!("the body exceeds the limit of {BODY_BYTES_MAX} bytes"));
         }
-        if !self.whole {
+        if !self.complete {
             return Err("the body was cut off, or did not arrive before the deadline".into());
         }
         Json::parse(String::from_utf8_lossy(&self.body).as_bytes()).map_err(|invalid| match self.coding() {
             Some(coding) => {
-                format!("the body's Content-Encoding {coding:.40} cannot be decoded (gzip and deflate can)")
+                format!(
+                    "cannot decode the body's Content-Encoding {coding:.40} (gzip and deflate are supported)"
+                )
             }
             None => format!("the body is {invalid}"),
         })
     }
 
-    /// The string or number at a JSON pointer, or why there is none.
+    /// Returns the string or number at a JSON pointer.
     pub(super) fn reference(&self, pointer: &str) -> Result<String, String> {
         match self.lenient_json()?.pointer(pointer) {
             Some(Json::Text(text))
@@ -71,10 +73,10 @@ impl Response {
         }
     }
 
-    /// As [`Response::reference`], with a warning in the log when there is none.
+    /// Like [`Response::reference`], but logs a warning instead of returning an error.
     pub(super) fn expected_reference(&self, pointer: &str) -> Option<String> {
         let warn = |cause: &String| {
-            tracing::warn!(status = self.status, %cause, "the provider's reference cannot be read, and is recorded as null");
+            tracing::warn!(status = self.status, %cause, "cannot read the provider's reference from the response; recording null");
         };
         self.reference(pointer).inspect_err(warn).ok()
     }

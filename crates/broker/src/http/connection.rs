@@ -1,4 +1,5 @@
-//! Connections of HTTP/1.1 that know whether a byte of a request has left, and let none leave after its deadline.
+//! HTTP/1.1 connections that track whether any byte of a request was written, and block writes after its
+//! deadline.
 
 use std::io;
 use std::pin::Pin;
@@ -24,30 +25,30 @@ use super::guard::{self, Network};
 use super::request::Request;
 use super::{Options, Url};
 
-/// Node.js and Apache close an idle connection after five seconds.
+/// Maximum idle time of a pooled connection. Node.js and Apache close idle connections after five seconds.
 const IDLE_MAX: Duration = Duration::from_secs(4);
 const HEAD_BYTES_MAX: usize = 64 << 10;
 const HEADERS_MAX: usize = 1000;
-/// How long a connection may take to be done with its last request.
+/// How long to wait for a pooled connection to finish its previous request.
 const READY_WITHIN: Duration = Duration::from_millis(100);
 
-/// Why there is no answer.
+/// The reason why a request has no response.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
-    /// The guard lets no connection be made.
+    /// The address guard forbids the connection.
     #[error("{0}")]
     Forbidden(String),
     #[error("nothing was sent: {0}")]
     Unsent(String),
-    /// Bytes have left.
+    /// The connection was lost after bytes were sent.
     #[error("{0}")]
     Lost(String),
-    /// Bytes have left, and the head of the response cannot be parsed.
+    /// Bytes were sent, and the response head cannot be parsed.
     #[error("{0}")]
     Unreadable(String),
-    /// Bytes have left.
-    #[error("no answer in time")]
-    Silent,
+    /// Bytes were sent, and no response arrived in time.
+    #[error("timed out waiting for the response")]
+    TimedOut,
 }
 
 #[derive(Debug, Default)]
@@ -55,12 +56,12 @@ pub(super) struct Response {
     pub status: u16,
     pub headers: HeaderMap,
     pub body: Vec<u8>,
-    /// The body came to its end.
-    pub whole: bool,
+    /// Whether the body was read to its end.
+    pub complete: bool,
 }
 
 impl Response {
-    /// How long it has been in a cache (RFC 9111, section 5.1). Of several values the largest counts.
+    /// Returns how long the response was cached (RFC 9111, section 5.1). The largest `Age` value applies.
     pub fn age(&self) -> Duration {
         let lists = self.headers.get_all(AGE).iter().filter_map(|value| value.to_str().ok());
         let values = lists.flat_map(|list| list.split(',')).map(str::trim);
@@ -116,11 +117,10 @@ impl Host {
             };
             Connection::over(stream).await.map_err(|error| unsent(&error))
         };
-        timeout_at(until, connecting).await.unwrap_or_else(|_| Err(unsent(&"no connection in time")))
+        timeout_at(until, connecting).await.unwrap_or_else(|_| Err(unsent(&"timed out while connecting")))
     }
 }
 
-/// Dropping it closes it.
 #[derive(Debug)]
 pub(super) struct Connection {
     sender: SendRequest<Full<Bytes>>,
@@ -131,8 +131,8 @@ pub(super) struct Connection {
 #[derive(Debug, Default)]
 struct Gate {
     open_until: Option<Instant>,
-    passed: bool,
-    /// The provider has ended the handshake of TLS over our certificate.
+    wrote: bool,
+    /// Whether the provider aborted the TLS handshake because of the client certificate.
     turned_away: bool,
 }
 
@@ -143,7 +143,7 @@ impl Connection {
         let (sender, connection) = Builder::new()
             .max_buf_size(HEAD_BYTES_MAX)
             .max_headers(HEADERS_MAX)
-            // RFC 9112, section 5.2: a client must unfold them.
+            // RFC 9112, section 5.2 requires clients to accept folded headers.
             .allow_obsolete_multiline_headers_in_responses(true)
             .title_case_headers(true)
             .handshake(gated)
@@ -157,22 +157,23 @@ impl Connection {
         matches!(timeout(READY_WITHIN, self.sender.ready()).await, Ok(Ok(())))
     }
 
-    /// Writes until the `deadline`, and listens for so much `longer`.
+    /// Sends the request and reads the response. Writing stops at `deadline`, and reading continues for
+    /// `grace` after it.
     pub async fn exchange(
         &mut self,
         request: Request,
         deadline: Instant,
-        longer: Duration,
+        grace: Duration,
     ) -> Result<Response, Failure> {
         {
             let mut gate = lock(&self.gate);
-            (gate.open_until, gate.passed) = (Some(deadline), false);
+            (gate.open_until, gate.wrote) = (Some(deadline), false);
         }
         let (head, mut body) =
-            match timeout_at(deadline + longer, self.sender.send_request(request.map(Full::new))).await {
+            match timeout_at(deadline + grace, self.sender.send_request(request.map(Full::new))).await {
                 Ok(Ok(response)) => response.into_parts(),
-                Ok(Err(error)) => return Err(self.shut(failure(&error))),
-                Err(_) => return Err(self.shut(Failure::Silent)),
+                Ok(Err(error)) => return Err(self.close_gate(failure(&error))),
+                Err(_) => return Err(self.close_gate(Failure::TimedOut)),
             };
         failpoint::pass("effect.after_head");
         let mut response =
@@ -189,19 +190,22 @@ impl Connection {
             }
             false
         };
-        let until = if Instant::now() < deadline { deadline } else { deadline + longer };
-        response.whole = timeout_at(until, reading).await.unwrap_or(false);
+        let until = if Instant::now() < deadline { deadline } else { deadline + grace };
+        response.complete = timeout_at(until, reading).await.unwrap_or(false);
         response.decompress();
         Ok(response)
     }
 
-    /// Closes the gate and reads it in one step, so that "nothing was sent" stays true.
-    fn shut(&self, failure: Failure) -> Failure {
-        let Gate { passed, turned_away, .. } = std::mem::take(&mut *lock(&self.gate));
-        match (turned_away, passed) {
-            (true, _) => {
-                Failure::Unsent("the provider refused the TLS client certificate, or requires one: check tls_client_cert_file".into())
-            }
+    /// Blocks further writes and checks for earlier ones under one lock, so that "nothing was sent" stays
+    /// true.
+    fn close_gate(&self, failure: Failure) -> Failure {
+        let Gate { wrote, turned_away, .. } = std::mem::take(&mut *lock(&self.gate));
+        match (turned_away, wrote) {
+            (true, _) => Failure::Unsent(
+                "the provider rejected the TLS client certificate, or requires one: check \
+                     tls_client_cert_file"
+                    .into(),
+            ),
             (false, true) => failure,
             (false, false) => Failure::Unsent(failure.to_string()),
         }
@@ -257,8 +261,8 @@ impl AsyncWrite for Gated {
             if gate.open_until.is_none_or(|until| Instant::now() >= until) {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
-            // Before the write: TLS may send a part and fail.
-            gate.passed = true;
+            // Set the flag before writing, because TLS may send some bytes and then fail.
+            gate.wrote = true;
         }
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }

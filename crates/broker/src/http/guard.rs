@@ -1,10 +1,10 @@
-//! Which addresses may be connected to. The address that is judged is the one that is used, so a name that is resolved anew leads
-//! nowhere else.
+//! Restricts the addresses that requests may go to. The connection uses the same address that was checked, so
+//! DNS rebinding cannot bypass the check.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// The addresses that begin with the same bits, such as `10.1.0.0/16`.
+/// An IP network in CIDR notation, such as `10.1.0.0/16`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network(IpAddr, u32);
 
@@ -16,7 +16,7 @@ const fn v6(first: u16, second: u16, bits: u32) -> Network {
     Network(IpAddr::V6(Ipv6Addr::new(first, second, 0, 0, 0, 0, 0, 0)), bits)
 }
 
-/// Link-local, and where clouds hand out their credentials outside of it (Azure, Alibaba, AWS).
+/// Always forbidden: link-local networks, and the other cloud metadata addresses of Azure, Alibaba and AWS.
 const NEVER: [Network; 5] = [
     v4(169, 254, 0, 0, 16),
     v6(0xfe80, 0, 10),
@@ -30,7 +30,7 @@ const NAT64: Network = v6(0x64, 0xff9b, 96);
 
 const PUBLIC: [Network; 2] = [v4(0, 0, 0, 0, 0), v6(0x2000, 0, 3)];
 
-/// IANA's registries of addresses for special purposes (RFC 6890).
+/// IANA's special-purpose address registries (RFC 6890).
 const SPECIAL: [Network; 17] = [
     v4(0, 0, 0, 0, 8),
     v4(10, 0, 0, 0, 8),
@@ -73,11 +73,11 @@ impl FromStr for Network {
             let all = if address.is_ipv4() { 32 } else { 128 };
             Some(Self(address, bits.map_or(Some(all), |bits| bits.parse().ok()).filter(|bits| *bits <= all)?))
         };
-        read().ok_or_else(|| format!("{text:?} is no network: write it as \"10.1.0.0/16\""))
+        read().ok_or_else(|| format!("{text:?} is not a network: use CIDR notation, such as \"10.1.0.0/16\""))
     }
 }
 
-/// Says why the address must not be connected to.
+/// Returns an error with the reason if connections to `address` are forbidden.
 pub(super) fn check(address: IpAddr, encrypted: bool, allowed: &[Network]) -> Result<(), String> {
     let address = address.to_canonical();
     let reached = match address {
@@ -89,15 +89,15 @@ pub(super) fn check(address: IpAddr, encrypted: bool, allowed: &[Network]) -> Re
     };
     let among = |networks: &[Network]| networks.iter().any(|network| network.contains(reached));
     let why = if among(&NEVER) {
-        "is link-local or a cloud's own, and is never connected to: correct the url"
+        "is a link-local or cloud metadata address, which is always forbidden: correct the url"
     } else if among(allowed) || allowed.iter().any(|network| network.contains(address)) {
         return Ok(());
     } else if !among(&PUBLIC) || among(&SPECIAL) {
-        "is not public: name its network in allow_networks if it is meant"
+        "is not public: add its network to allow_networks to allow it"
     } else if encrypted {
         return Ok(());
     } else {
-        "would be spoken to unencrypted: write https://, or name its network in allow_networks"
+        "would receive unencrypted requests: use https://, or add its network to allow_networks"
     };
     Err(format!("the address {address} {why}"))
 }

@@ -1,4 +1,5 @@
-//! An event as a request. The row holds the body, so every copy has the same bytes.
+//! Builds the HTTP request for an event. The body comes from the outbox row, so every retry sends the same
+//! bytes.
 
 use std::collections::HashMap;
 use std::time::UNIX_EPOCH;
@@ -14,28 +15,28 @@ use hyper::header::{
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::value::RawValue;
 
-use super::{Credentials, Options, Url, signing, today};
+use super::{Credentials, Options, Url, signing, wall_clock};
 use crate::envelope;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 
-/// What the HTTP binding of CloudEvents 1.0 encodes in a header (section 3.1.3.2).
-const NO_ATTRIBUTE: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
+/// Characters that the CloudEvents 1.0 HTTP binding percent-encodes in headers (section 3.1.3.2).
+const ATTRIBUTE_ESCAPES: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
 
 pub(super) type Request = hyper::Request<Bytes>;
 
-/// How a payload becomes a body.
+/// How the payload is encoded in the request body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
-    /// As it is.
+    /// The payload is sent unchanged.
     Json,
-    /// A flat object as form fields.
+    /// The payload, a flat JSON object, is sent as form fields.
     Form,
-    /// As it is, with the attributes of CloudEvents as headers.
+    /// The payload is sent unchanged, with the CloudEvents attributes as headers.
     CloudEvents,
 }
 
-/// The request as far as it needs no key, or what is wrong with the event.
+/// Builds the parts of the request that do not depend on the idempotency key. Fails if the event is invalid.
 pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> Result<Request, String> {
     let payload = event.payload.clone().unwrap_or_default();
     let (body, media) = match options.encoding {
@@ -49,7 +50,8 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     let bytes = body.len();
     if bytes > BODY_BYTES_MAX {
         return Err(format!(
-            "the request has {bytes} bytes, and {BODY_BYTES_MAX} are sent: keep the content elsewhere"
+            "the request body has {bytes} bytes, but the limit is {BODY_BYTES_MAX}: store the content \
+             elsewhere and send a reference"
         ));
     }
     let mut request = Request::new(body);
@@ -65,7 +67,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
                 set(
                     &mut request,
                     &format!("ce-{attribute}"),
-                    &utf8_percent_encode(&value, NO_ATTRIBUTE).to_string(),
+                    &utf8_percent_encode(&value, ATTRIBUTE_ESCAPES).to_string(),
                 )?;
             }
         }
@@ -73,7 +75,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     Ok(request)
 }
 
-/// Adds address, credentials, key and signatures.
+/// Adds the URL, credentials, idempotency key and signatures.
 pub(super) fn seal(
     mut request: Request,
     options: &Options,
@@ -87,7 +89,7 @@ pub(super) fn seal(
     let quote = if options.key_quoted { "\"" } else { "" };
     set(&mut request, options.key_header.as_str(), &format!("{quote}{key}{quote}"))?;
     if !credentials.signing.is_empty() {
-        let seconds = today().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let seconds = wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let signatures = signing::sign(&credentials.signing, key, seconds, request.body());
         set(&mut request, "webhook-id", key)?;
         set(&mut request, "webhook-timestamp", &seconds.to_string())?;
@@ -96,7 +98,8 @@ pub(super) fn seal(
     Ok(request)
 }
 
-/// A look-up. Caches may keep a 404 without being told to (RFC 9110, section 15.5.5), and a stale "absent" would repeat a call.
+/// Builds a lookup request that bypasses caches. A 404 is cacheable by default (RFC 9110, section 15.5.5),
+/// and a stale "absent" would cause a duplicate call.
 pub(super) fn lookup(
     url: &Url,
     credentials: &Credentials,
@@ -123,7 +126,8 @@ fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result
 fn set(request: &mut Request, name: &str, value: &str) -> Result<(), String> {
     let (Ok(header), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) else {
         return Err(format!(
-            "the header {name:?} has a character that HTTP does not carry, such as a line break: remove it"
+            "the header {name:?} contains a character that HTTP forbids, such as a line break: remove the \
+             character"
         ));
     };
     request.headers_mut().insert(header, value);
@@ -137,7 +141,8 @@ fn form(payload: &[u8]) -> Result<Bytes, String> {
         Ok(other) => return Err(format!("the payload is {}: {FIX}", other.kind())),
         Err(invalid) => return Err(format!("the payload is {invalid}: {FIX}")),
     };
-    // `Json` keeps a number's value only, and a provider may sign or compare `10.50` as text.
+    // Copy numbers from the raw text: `Json` normalizes them, but a provider may sign or compare `10.50` as
+    // text.
     let written: HashMap<String, &RawValue> = serde_json::from_slice(unmarked(payload))
         .map_err(|_| format!("the payload is not valid JSON: {FIX}"))?;
     let mut form = form_urlencoded::Serializer::new(String::new());

@@ -1,4 +1,4 @@
-//! What an answer means: by the config's rules, else by what its status proves.
+//! Interprets a provider's response by the configured rules or, if none matches, by its status code.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -9,61 +9,63 @@ use consign_core::json::{Json, unmarked};
 use consign_core::outcome::{Outcome, UnknownReason, answer_reason};
 
 use super::connection::Response;
-use super::{Options, Url, today};
+use super::{Options, Url, wall_clock};
 
-/// When a provider is asked again that is still at the first copy.
-const RUNNING: Duration = Duration::from_secs(2);
+/// Default retry delay when the provider is still processing an earlier attempt.
+const IN_PROGRESS_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Points to the result of a POST that was processed (RFC 9110, section 15.4.4).
 const SEE_OTHER: u16 = 303;
 
-/// Where providers name a request for their support.
+/// Headers in which providers return a request id for support cases.
 const REQUEST_IDS: [&str; 5] =
     ["request-id", "x-request-id", "twilio-request-id", "paypal-debug-id", "cko-request-id"];
 
-/// Which answers something is about.
+/// A condition on the status code and body of a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Condition {
     pub statuses: Vec<RangeInclusive<u16>>,
-    /// At each of these JSON pointers the body has one of these values. In an answer rule, the empty pointer also
-    /// matches a plain-text body, without the white space around it.
+    /// JSON pointers, each with the values that it may have. All pointers must match. In an answer rule, the
+    /// empty pointer also matches a plain-text body, ignoring surrounding whitespace.
     pub values: Vec<(String, Vec<Json>)>,
 }
 
-/// What answers of one kind mean.
+/// A rule that gives a meaning to the responses that match a condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerRule {
     pub condition: Condition,
     pub meaning: Meaning,
     /// The type of the follow-up event.
     pub event: Option<String>,
-    /// A JSON pointer to the provider's name for the effect.
+    /// A JSON pointer to the provider's id for the operation, such as a refund id.
     pub reference: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
-    /// The provider's last word.
+    /// The provider made a final decision.
     Decided(Verdict),
-    /// It did nothing, and may do it later.
+    /// The provider did nothing, and a retry may succeed.
     Refused,
-    /// It did nothing, since the request went to the wrong place.
+    /// The provider did nothing because the URL is wrong.
     Unroutable,
-    /// Nobody knows what it did.
+    /// The provider may or may not have executed the request.
     Unknown,
 }
 
-/// How a provider is asked whether an effect was done.
+/// A GET request that checks whether the provider executed an earlier call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lookup {
     pub url: Url,
     pub found: Condition,
-    /// A JSON pointer to the effect's name, without which nothing is found.
+    /// A JSON pointer to the provider's id for the operation. If set, the call counts as found only if the id
+    /// is present.
     pub reference: Option<String>,
     /// The type of the follow-up event.
     pub event: Option<String>,
     pub absent: Condition,
-    /// The provider's longest work on a request, and the delay of its reads.
+    /// The provider's maximum processing time for a request, plus the time until its result is visible to
+    /// lookups.
     pub settled: Duration,
 }
 
@@ -72,7 +74,7 @@ impl Condition {
         matches!(&self.values[..], [(pointer, _)] if pointer.is_empty())
     }
 
-    /// `None` when that depends on a body that did not come whole, or is no JSON.
+    /// Returns `None` if the result depends on a body that is incomplete or not JSON.
     fn holds(&self, status: u16, body: Option<&Json>) -> Option<bool> {
         if !self.statuses.iter().any(|statuses| statuses.contains(&status)) {
             return Some(false);
@@ -95,14 +97,15 @@ impl Response {
     }
 
     fn json(&self) -> Option<Json> {
-        self.whole.then(|| Json::parse(&self.body).ok())?
+        self.complete.then(|| Json::parse(&self.body).ok())?
     }
 
     fn text(&self) -> Option<Json> {
-        self.whole.then(|| Json::Text(String::from_utf8_lossy(unmarked(&self.body)).trim().into()))
+        self.complete.then(|| Json::Text(String::from_utf8_lossy(unmarked(&self.body)).trim().into()))
     }
 
-    /// The part of the body that a reason may quote: nothing if the body repeats a configured credential.
+    /// Returns the part of the body that a reason may quote, which is empty if it contains a configured
+    /// credential.
     fn shown_body(&self, options: &Options) -> &[u8] {
         let body = &self.body[..options.answer_bytes.min(self.body.len())];
         let values = options.credentials.headers.values();
@@ -112,38 +115,36 @@ impl Response {
         if secrets.any(repeats) { &[] } else { body }
     }
 
-    /// Seconds, or a date by the provider's own clock.
+    /// Parses `Retry-After`: either seconds, or a date that is compared with the provider's `Date` header.
     fn retry_after(&self) -> Option<Duration> {
         let date = |name| httpdate::parse_http_date(self.header(name)?).ok();
         let asked = match self.header("retry-after")?.parse() {
             Ok(seconds) => Duration::from_secs(seconds),
-            Err(_) => date("retry-after")?.duration_since(date("date").unwrap_or_else(today)).ok()?,
+            Err(_) => date("retry-after")?.duration_since(date("date").unwrap_or_else(wall_clock)).ok()?,
         };
         Some(asked).filter(|asked| !asked.is_zero())
     }
 
-    fn answer(&self, verdict: Verdict, learnt_by: LearntBy, kept: usize) -> Answer {
+    fn answer(&self, verdict: Verdict, learnt_by: LearntBy, bytes_max: usize) -> Answer {
         Answer {
             status: Some(self.status),
             request_id: REQUEST_IDS.iter().find_map(|name| self.header(name)).map(str::to_owned),
-            body: Bytes::copy_from_slice(&self.body[..kept.min(self.body.len())]),
-            body_cut: !self.whole || self.body.len() > kept,
+            body: Bytes::copy_from_slice(&self.body[..bytes_max.min(self.body.len())]),
+            body_cut: !self.complete || self.body.len() > bytes_max,
             ..Answer::bare(verdict, learnt_by)
         }
     }
 
-    fn refusal(&self, who: &str) -> Outcome {
+    fn refusal(&self, subject: &str) -> Outcome {
         Outcome::Refused {
-            reason: format!("{who} answered {}", self.status),
+            reason: format!("{subject} answered {}", self.status),
             retry_after: self.retry_after(),
         }
     }
 }
 
-/// The first rule that matches the answer.
-///
-/// # Errors
-/// The rules cannot decide the answer and the default for its status must not; with a remark for the reason.
+/// Returns the first rule that matches the response. Fails with a remark for the stored reason if the rules
+/// cannot decide and the default for the status code would be unsafe.
 fn matching<'o>(
     options: &'o Options,
     response: &Response,
@@ -158,12 +159,14 @@ fn matching<'o>(
         match (by_text.flatten(), condition.holds(status, json)) {
             (Some(true), _) => return Ok(Some(rule)),
             (_, Some(true)) if !undecided => return Ok(Some(rule)),
-            // A gateway's error page is not JSON, and means what its status says unless that is success.
-            (None, None) => undecided |= !response.whole || is_success(status) && !response.body.is_empty(),
+            // A gateway's error page is not JSON, so its status code decides, unless that code means success.
+            (None, None) => {
+                undecided |= !response.complete || is_success(status) && !response.body.is_empty();
+            }
             (Some(false), _) | (None, Some(_)) => {}
         }
     }
-    // Whoever writes a condition for success does not want the default to confirm the answers that fail it.
+    // If a rule sets a condition for success, the default must not confirm responses that fail the condition.
     let demands_more = |rule: &AnswerRule| {
         let covers = |statuses: &RangeInclusive<u16>| {
             statuses.contains(&status) || status == SEE_OTHER && *statuses.start() < 300
@@ -185,25 +188,26 @@ fn is_success(status: u16) -> bool {
     matches!(status, 200..=299 | SEE_OTHER)
 }
 
-/// What the answer to the first copy of a request means.
+/// Interprets the response to the first attempt of a request.
 pub(super) fn reply(options: &Options, response: &Response) -> Reply {
     read(options, response, false)
 }
 
-/// What the answer means when an earlier copy of the request may have arrived.
-pub(super) fn reply_to_repeat(options: &Options, response: &Response) -> Reply {
+/// Interprets the response when an earlier attempt may have reached the provider.
+pub(super) fn reply_to_retry(options: &Options, response: &Response) -> Reply {
     read(options, response, true)
 }
 
-fn read(options: &Options, response: &Response, after_earlier_copy: bool) -> Reply {
+fn read(options: &Options, response: &Response, is_retry: bool) -> Reply {
     let (status, body, retry_after) = (response.status, response.json(), response.retry_after());
     let answer = |verdict| {
-        // The reason of a declined event quotes the recorded body, so that body must not repeat a credential.
-        let kept = match verdict {
+        // The reason of a declined event quotes the recorded body, so that body must not contain a
+        // credential.
+        let bytes_max = match verdict {
             Verdict::Confirmed => options.answer_bytes,
             Verdict::Rejected => response.shown_body(options).len(),
         };
-        response.answer(verdict, LearntBy::Answer, kept)
+        response.answer(verdict, LearntBy::Answer, bytes_max)
     };
     let reason = |remark| answer_reason(status, remark, response.shown_body(options));
     let rule = match matching(options, response, body.as_ref()) {
@@ -213,14 +217,18 @@ fn read(options: &Options, response: &Response, after_earlier_copy: bool) -> Rep
     let meaning = match (rule, status) {
         (Some(rule), _) => rule.meaning,
         (None, _) if is_success(status) => Meaning::Decided(Verdict::Confirmed),
-        (None, 409) if after_earlier_copy => {
-            let reason = reason(", so it may still be working on an earlier copy");
-            return Reply::Open(Outcome::Doubtful { reason, again: retry_after.or(Some(RUNNING)) });
+        (None, 409) if is_retry => {
+            let reason = reason(", so it may still be processing an earlier attempt");
+            return Reply::Open(Outcome::Doubtful {
+                reason,
+                again: retry_after.or(Some(IN_PROGRESS_RETRY_DELAY)),
+            });
         }
-        // Idempotent APIs, including consign's own, answer 410 to a repeat whose result they no longer store.
-        (None, 410) if after_earlier_copy => {
-            let remark = " to a repeated request, so an earlier copy may have had its effect; ask the provider, then run \
-                          `consign dead resolve` or `consign dead requeue --new-effect`";
+        // Idempotent APIs, including consign's own, answer 410 to a duplicate whose result they no longer
+        // store.
+        (None, 410) if is_retry => {
+            let remark = " to a retry, so an earlier attempt may have succeeded; ask the provider, then run `consign \
+                 dead resolve` or `consign dead requeue --new-effect`";
             return Reply::Open(Outcome::Doubtful { reason: reason(remark), again: None });
         }
         (None, 301 | 307 | 308 | 404 | 405 | 410) => Meaning::Unroutable,
@@ -256,7 +264,7 @@ fn read(options: &Options, response: &Response, after_earlier_copy: bool) -> Rep
 }
 
 impl Lookup {
-    pub(super) fn read(&self, response: &Response, kept: usize) -> Result<Option<Answer>, Outcome> {
+    pub(super) fn read(&self, response: &Response, bytes_max: usize) -> Result<Option<Answer>, Outcome> {
         let body = response.json();
         let holds = |condition: &Condition| condition.holds(response.status, body.as_ref());
         let reference = self.reference.as_deref().and_then(|pointer| response.reference(pointer).ok());
@@ -270,14 +278,14 @@ impl Lookup {
             (Some(true), absent) if absent == Some(false) || reference.is_some() => Ok(Some(Answer {
                 reference,
                 follow_up: self.event.clone(),
-                ..response.answer(Verdict::Confirmed, LearntBy::Lookup, kept)
+                ..response.answer(Verdict::Confirmed, LearntBy::Lookup, bytes_max)
             })),
             (Some(false), Some(true)) => Ok(None),
             _ => {
                 let needs_body = found.is_none() || holds(&self.absent).is_none();
                 let cause = response.lenient_json().err().filter(|_| needs_body);
                 let cause = cause.map(|cause| format!(" ({cause})")).unwrap_or_default();
-                Err(response.refusal(&format!("neither found nor absent{cause}: the look-up")))
+                Err(response.refusal(&format!("neither `found` nor `absent` matches{cause}: the lookup")))
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Signatures of Standard Webhooks 1.0.
+//! Standard Webhooks 1.0 signatures.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use ring::hmac;
 use ring::signature::Ed25519KeyPair;
 
-/// `whsec_…` signs with HMAC-SHA256, `whsk_…` with Ed25519.
+/// A webhook signing key: `whsec_…` for HMAC-SHA256, or `whsk_…` for Ed25519.
 #[derive(Clone)]
 pub struct SigningKey(Arc<Key>);
 
@@ -31,11 +31,15 @@ impl FromStr for SigningKey {
             }
             _ => None,
         };
-        key.map(|key| Self(key.into())).ok_or("holds no signing key: write whsec_ and 24 or more random bytes in base64, or whsk_ and a key of Ed25519")
+        key.map(|key| Self(key.into())).ok_or(
+            "has no signing key: use whsec_ followed by 24 or more random bytes in base64, or whsk_ \
+             followed by an Ed25519 key",
+        )
     }
 }
 
-/// The value of `webhook-signature`: one signature for each key, so that receivers change over when they like.
+/// Returns the `webhook-signature` header, with one signature per key so that receivers can rotate keys at
+/// any time.
 pub(super) fn sign(keys: &[SigningKey], id: &str, seconds: u64, body: &[u8]) -> String {
     let content = [format!("{id}.{seconds}.").as_bytes(), body].concat();
     let signatures = keys.iter().map(|key| match &*key.0 {

@@ -1,4 +1,4 @@
-//! What needs no connection.
+//! HTTP tests that need no connection.
 
 mod answers;
 
@@ -39,7 +39,7 @@ pub(super) fn sealed(options: &Options, event: &Event) -> Result<Request, String
 
 fn response(status: u16, headers: &[(&'static str, &str)], body: &str) -> Response {
     let headers = headers.iter().map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap()));
-    Response { status, headers: headers.collect(), body: body.into(), whole: true }
+    Response { status, headers: headers.collect(), body: body.into(), complete: true }
 }
 
 pub(super) fn condition(status: u16, values: &[(&str, &str)]) -> Condition {
@@ -61,31 +61,31 @@ fn a_request_states_the_content_type_of_its_payload() {
 }
 
 #[test]
-fn only_statuses_that_prove_it_count_as_not_done() {
+fn each_status_code_has_its_default_meaning() {
     let options = options("https://pay.example");
-    let those = |is: fn(&Reply) -> bool| {
+    let statuses_where = |is: fn(&Reply) -> bool| {
         (100..1000)
             .filter(|status| is(&rules::reply(&options, &response(*status, &[], ""))))
             .collect::<Vec<u16>>()
     };
 
     assert_eq!(
-        those(|reply| matches!(reply, Reply::Decided(_))),
+        statuses_where(|reply| matches!(reply, Reply::Decided(_))),
         (200..300).chain([303]).collect::<Vec<_>>()
     );
     assert_eq!(
-        those(|reply| matches!(reply, Reply::Invalid(_))),
+        statuses_where(|reply| matches!(reply, Reply::Invalid(_))),
         [400, 402, 409, 411, 413, 414, 415, 422, 431, 451]
     );
     assert_eq!(
-        those(|reply| matches!(reply, Reply::Undone(Outcome::Unroutable { .. }))),
+        statuses_where(|reply| matches!(reply, Reply::Undone(Outcome::Unroutable { .. }))),
         [301, 307, 308, 404, 405, 410]
     );
     assert_eq!(
-        those(|reply| matches!(reply, Reply::Undone(Outcome::Refused { .. }))),
+        statuses_where(|reply| matches!(reply, Reply::Undone(Outcome::Refused { .. }))),
         [401, 403, 407, 421, 425, 429]
     );
-    assert_eq!(those(|reply| matches!(reply, Reply::Open(_))).len(), 900 - 101 - 10 - 6 - 6);
+    assert_eq!(statuses_where(|reply| matches!(reply, Reply::Open(_))).len(), 900 - 101 - 10 - 6 - 6);
 }
 
 #[test]
@@ -117,11 +117,11 @@ fn a_rule_that_cannot_read_its_body_confirms_nothing() {
         event: None,
         reference: None,
     }];
-    let verdict = |body, whole| match rules::reply(&options, &Response { whole, ..response(200, &[], body) })
-    {
-        Reply::Decided(answer) => Some(answer.verdict),
-        _ => None,
-    };
+    let verdict =
+        |body, complete| match rules::reply(&options, &Response { complete, ..response(200, &[], body) }) {
+            Reply::Decided(answer) => Some(answer.verdict),
+            _ => None,
+        };
 
     assert_eq!(verdict(r#"{"code":"FAIL"}"#, true), Some(Verdict::Rejected));
     assert_eq!(verdict(r#"{"code":"OK"}"#, true), Some(Verdict::Confirmed));
@@ -130,7 +130,7 @@ fn a_rule_that_cannot_read_its_body_confirms_nothing() {
 }
 
 #[test]
-fn a_look_up_that_says_neither_lets_no_copy_leave() {
+fn an_inconclusive_lookup_is_an_error() {
     let lookup = Lookup {
         url: "https://sms.example/{key}".parse().unwrap(),
         found: condition(200, &[]),
@@ -149,7 +149,7 @@ fn a_look_up_that_says_neither_lets_no_copy_leave() {
 }
 
 #[test]
-fn an_events_text_stays_text_in_url_and_headers() {
+fn event_fields_are_escaped_in_the_url_and_headers() {
     let mut options = options("https://pay.example/o/{aggregate_id}/refunds?k={key}");
     options.encoding = Encoding::CloudEvents;
     let request = sealed(&options, &event("../a?b#c\r\n", "{}")).unwrap();
@@ -189,9 +189,9 @@ fn a_form_is_a_flat_object_with_exact_numbers() {
     assert!(body(r#"{"a":{}}"#).unwrap_err().contains("\"a\" of the payload is an object"));
 }
 
-/// The vector of Standard Webhooks' libraries, and the key of RFC 8032, test 1.
+/// Uses the test vector of the Standard Webhooks libraries and the key of RFC 8032, test 1.
 #[test]
-fn every_key_signs() {
+fn a_request_is_signed_with_every_key() {
     use base64::{Engine, engine::general_purpose::STANDARD};
     let keys =
         ["whsec_C2FVsBQIhrscChlQIMV+b5sSYspob7oD", "whsk_nWGxne/9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A="]

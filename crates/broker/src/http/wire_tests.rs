@@ -1,4 +1,4 @@
-//! What is written to a provider and read from it, against a server on loopback that plays back fixed bytes.
+//! Tests requests and responses on the wire, against a loopback server that replies with fixed bytes.
 
 use std::io::Write;
 
@@ -15,18 +15,18 @@ use super::tests::{condition, event, options, sealed};
 use super::*;
 
 const MINUTE: Duration = Duration::from_mins(1);
-/// With Content-Length, these are as many headers as a response may have.
+/// The maximum number of response headers, not counting Content-Length.
 const HEADERS_BESIDE_LENGTH: usize = 999;
 
-/// The last call of the effect ended so long ago, without an answer; `None` when there was none.
+/// The time since the previous call ended without a response, or `None` if there was no previous call.
 struct Earlier(Option<Duration>);
 
 impl InDoubtLog for Earlier {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
         let (destination, token, at) = (copy.destination.clone(), String::new(), String::new());
-        let doubted =
+        let in_doubt =
             |quiet| Past::Doubted(InDoubtCall { destination, token, at, since: quiet, quiet, heard: None });
-        Ok(("k".into(), self.0.map_or(Past::Clear, doubted)))
+        Ok(("k".into(), self.0.map_or(Past::Clear, in_doubt)))
     }
 
     async fn depart_again(&self, _: &Departure, _: &str) -> Result<bool, StoreError> {
@@ -43,7 +43,7 @@ fn http(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
         .concat()
 }
 
-/// Runs one attempt at a server that answers every request alike. Gives the outcome and the heads of the requests.
+/// Runs one attempt against a server that always sends `answer`. Returns the outcome and the request heads.
 async fn attempt(answer: Vec<u8>, earlier: Earlier) -> (Outcome, Vec<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/{{key}}", listener.local_addr().unwrap());
@@ -143,7 +143,7 @@ fn a_reference_that_cannot_be_read_has_a_cause() {
         ("identity", b"{\"id\":null}", "/id is null"),
         ("identity", b"{}", "no value at /id"),
     ] {
-        let mut response = Response { body: body.into(), whole: true, ..Response::default() };
+        let mut response = Response { body: body.into(), complete: true, ..Response::default() };
         response.headers.insert("content-encoding", HeaderValue::from_static(coding));
         response.decompress();
         let found = response.reference("/id").unwrap_err();
@@ -152,7 +152,7 @@ fn a_reference_that_cannot_be_read_has_a_cause() {
 }
 
 #[tokio::test]
-async fn a_cached_absent_counts_as_of_the_time_when_it_was_made() {
+async fn a_cached_absent_lookup_is_backdated_by_its_age() {
     for (age, is_sent) in [
         ("", true),
         ("Age: 60\r\n", true),

@@ -1,4 +1,4 @@
-//! One supervised connection: reconnects for ever, with jitter, and tells whether the broker takes publishes.
+//! A supervised connection that reconnects indefinitely and reports whether the broker accepts publishes.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use tokio::time::{Instant, sleep};
 
 use super::server::Server;
 
-/// A connection that lived this long was healthy: the next pause starts small again.
+/// The backoff is reset after a connection has lasted this long.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
 
-/// How long the broker may take to answer that a connection is closed.
+/// How long to wait for the broker to confirm that a connection is closed.
 const CLOSE_LIMIT: Duration = Duration::from_secs(5);
 
-/// Decorrelated jitter: each pause is drawn between the floor and three times the last one, so that clients that
-/// lost one broker together do not come back together.
+/// Backoff with decorrelated jitter, so that clients do not all reconnect at once. Each delay is random,
+/// between the floor and three times the previous delay.
 #[derive(Debug)]
 pub(super) struct Backoff {
     previous: Duration,
@@ -46,14 +46,14 @@ impl Backoff {
     }
 }
 
-/// A number drawn evenly from `0.0..1.0` by the operating system.
+/// Returns a uniformly distributed random number in `0.0..1.0`.
 fn fraction() -> f64 {
     let mut bits = [0; 4];
-    getrandom::fill(&mut bits).expect("the operating system always has random bits");
+    getrandom::fill(&mut bits).expect("the system's random number generator failed");
     f64::from(u32::from_le_bytes(bits)) / (f64::from(u32::MAX) + 1.0)
 }
 
-/// Keeps one connection open until it is dropped.
+/// Keeps one connection open until the supervisor is dropped.
 #[derive(Debug)]
 pub(super) struct Supervisor {
     connection: watch::Receiver<Option<Connection>>,
@@ -62,37 +62,36 @@ pub(super) struct Supervisor {
 }
 
 impl Supervisor {
-    /// Starts connecting. `purpose` names the connection in the broker's tools, unless the options do.
+    /// Starts connecting. `purpose` becomes part of the connection name, unless the options set a name.
     pub fn start(mut options: ConnectOptions, purpose: &str) -> Self {
         options.connection_name.get_or_insert_with(|| format!("consign {purpose}"));
         let (connections, connection) = watch::channel(None);
         let (readiness_sender, readiness) =
             watch::channel(Readiness::Unavailable("not connected yet".to_owned()));
-        let keeper = Keeper {
+        let reconnector = Reconnector {
             options,
             connections,
             readiness: readiness_sender,
             backoff: Backoff::new(),
-            said: String::new(),
+            last_logged: String::new(),
         };
-        Self { connection, readiness, task: tokio::spawn(keeper.run()) }
+        Self { connection, readiness, task: tokio::spawn(reconnector.run()) }
     }
 
-    /// The connection, as soon as there is one; it may end at any moment.
-    pub fn connection(&self) -> Opening {
-        Opening(self.connection.clone())
+    pub fn connection(&self) -> ConnectionWatch {
+        ConnectionWatch(self.connection.clone())
     }
 
     pub fn readiness(&self) -> watch::Receiver<Readiness> {
         self.readiness.clone()
     }
 
-    /// Which broker answers; `None` while there is no connection.
+    /// Returns the broker's product and version, or `None` while disconnected.
     pub fn server(&self) -> Option<Server> {
         self.connection.borrow().as_ref().map(|connection| Server::new(connection.server()))
     }
 
-    /// Closes the connection, after everything that was handed to it, and opens no other.
+    /// Sends all queued frames, closes the connection and stops reconnecting.
     pub async fn close(&self) {
         self.task.abort();
         let connection = self.connection.borrow().clone();
@@ -109,40 +108,40 @@ impl Drop for Supervisor {
     }
 }
 
-/// Waits for open connections of one supervisor.
+/// A handle for waiting until a supervisor has an open connection.
 #[derive(Clone, Debug)]
-pub(super) struct Opening(watch::Receiver<Option<Connection>>);
+pub(super) struct ConnectionWatch(watch::Receiver<Option<Connection>>);
 
-impl Opening {
-    /// The open connection; waits for the next one while there is none. `None` when the supervisor is gone.
+impl ConnectionWatch {
+    /// Waits for an open connection. Returns `None` if the supervisor was dropped.
     pub async fn next(&mut self) -> Option<Connection> {
         let open = |connection: &Option<Connection>| connection.as_ref().is_some_and(Connection::is_open);
         self.0.wait_for(open).await.ok().and_then(|connection| connection.clone())
     }
 }
 
-struct Keeper {
+struct Reconnector {
     options: ConnectOptions,
     connections: watch::Sender<Option<Connection>>,
     readiness: watch::Sender<Readiness>,
     backoff: Backoff,
-    /// The last failure that was logged: an outage is one line, not one line a second.
-    said: String,
+    /// The last failure that was logged, so that an outage produces only one log line.
+    last_logged: String,
 }
 
-impl Keeper {
+impl Reconnector {
     async fn run(mut self) {
         loop {
             match Connection::open(&self.options).await {
-                Ok(connection) => self.attend(connection).await,
+                Ok(connection) => self.monitor(connection).await,
                 Err(error) => self.failed(&error),
             }
             sleep(self.backoff.pause()).await;
         }
     }
 
-    /// Follows one connection to its end.
-    async fn attend(&mut self, connection: Connection) {
+    /// Announces the connection and tracks its readiness until it closes.
+    async fn monitor(&mut self, connection: Connection) {
         let server = connection.server();
         tracing::info!(
             broker = %self.options,
@@ -151,7 +150,7 @@ impl Keeper {
             version = %server.version,
             "connected"
         );
-        self.said.clear();
+        self.last_logged.clear();
         let opened_at = Instant::now();
         let mut blocked = connection.blocked();
         self.connections.send_replace(Some(connection.clone()));
@@ -176,15 +175,17 @@ impl Keeper {
 
     fn failed(&mut self, error: &ConnectError) {
         let reason = with_causes(error);
-        if reason != self.said {
-            let fix = way_in(error);
+        if reason != self.last_logged {
+            let fix = connect_advice(error);
             match error {
                 ConnectError::AuthenticationRefused { .. } | ConnectError::VirtualHostRefused { .. } => {
-                    tracing::error!(broker = %self.options, %reason, fix, "the broker refuses this user");
+                    tracing::error!(broker = %self.options, %reason, fix, "the broker denied access to this user");
                 }
-                _ => tracing::warn!(broker = %self.options, %reason, fix, "connecting failed, trying again"),
+                _ => {
+                    tracing::warn!(broker = %self.options, %reason, fix, "cannot connect to the broker; retrying");
+                }
             }
-            self.said.clone_from(&reason);
+            self.last_logged.clone_from(&reason);
         }
         self.announce(Readiness::Unavailable(reason));
     }
@@ -206,7 +207,7 @@ impl Keeper {
     }
 }
 
-/// An error and what caused it, in one line.
+/// Formats an error and its causes as one line.
 pub(super) fn with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -218,20 +219,27 @@ pub(super) fn with_causes(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// What lets a client in that got this answer.
-pub(super) fn way_in(error: &ConnectError) -> &'static str {
+/// Returns advice on how to fix a connection error.
+pub(super) fn connect_advice(error: &ConnectError) -> &'static str {
     match error {
         ConnectError::AuthenticationRefused { .. } => "correct the user or the password",
         ConnectError::VirtualHostRefused { .. } => {
-            "create the virtual host or correct its name, and let the user in: rabbitmqctl set_permissions"
+            "create the virtual host or correct its name, and grant the user access with rabbitmqctl \
+             set_permissions"
         }
-        ConnectError::Closed { .. } => "raise the limit that the broker names, or wait until it has started",
+        ConnectError::Closed { .. } => {
+            "raise the limit named in the error, or wait until the broker has started"
+        }
         ConnectError::Tls(_) => {
-            "correct the certificates (tls_ca_file, tls_client_cert_file, tls_client_key_file), or name the port for TLS, 5671 as \
-             shipped"
+            "correct the certificates (tls_ca_file, tls_client_cert_file, tls_client_key_file), or use the \
+             broker's TLS port (5671 by default)"
         }
-        ConnectError::Mechanism { .. } => "let the broker offer PLAIN, or name a client certificate",
-        ConnectError::Protocol(_) => "name the port for AMQP 0-9-1: amqp:// and 5672, or amqps:// and 5671",
+        ConnectError::Mechanism { .. } => {
+            "enable the PLAIN mechanism on the broker, or configure a client certificate"
+        }
+        ConnectError::Protocol(_) => {
+            "use the broker's AMQP 0-9-1 port: 5672 with amqp://, or 5671 with amqps://"
+        }
         _ => "start the broker, or correct its address",
     }
 }
@@ -248,11 +256,11 @@ mod tests {
 
         assert_eq!(longest, [300, 900, 2700, 5000, 5000, 5000]);
         assert_eq!(backoff.pause_at(0.0), Backoff::FLOOR);
-        assert_eq!(backoff.pause_at(1.0).as_millis(), 300, "a short draw lowers the next ceiling");
+        assert_eq!(backoff.pause_at(1.0).as_millis(), 300, "a short delay lowers the next ceiling");
     }
 
     #[test]
-    fn a_reset_starts_small_again() {
+    fn a_reset_restores_the_shortest_delay() {
         let mut backoff = Backoff::new();
         for _ in 0..5 {
             backoff.pause_at(1.0);

@@ -1,4 +1,4 @@
-//! Consuming from one queue.
+//! Consumes from one RabbitMQ queue.
 
 use std::num::NonZeroU16;
 use std::sync::Arc;
@@ -11,45 +11,46 @@ use consign_core::ports::Source;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
-use super::connection::{Backoff, Opening, Supervisor};
+use super::connection::{Backoff, ConnectionWatch, Supervisor};
 use super::mapping::message;
 
-/// How to consume from one queue.
+/// Options of a [`RabbitMqSource`].
 #[derive(Clone, Debug)]
 pub struct SourceOptions {
-    /// How to reach the broker.
+    /// The broker's address and credentials.
     pub connect: ConnectOptions,
-    /// The queue: classic or quorum. A stream keeps no position for an AMQP 0-9-1 consumer and is refused.
+    /// The name of a classic or quorum queue. Streams are rejected, because they store no offset for AMQP
+    /// 0-9-1 consumers.
     pub queue: String,
-    /// At most this many deliveries are unsettled at a time, deliveries that wait for their retry included.
+    /// Maximum number of unacknowledged deliveries, including those that wait for a retry.
     pub prefetch: NonZeroU16,
 }
 
-/// A source of one queue's messages. It reconnects by itself, and opens its consumer again when the broker
-/// cancelled it or closed its channel, as after a consumer timeout.
+/// A source that consumes from one queue. It reconnects automatically, and subscribes again if the broker
+/// cancels the consumer or closes its channel, for example after a consumer timeout.
 #[derive(Debug)]
 pub struct RabbitMqSource {
     options: SourceOptions,
     supervisor: Supervisor,
-    connections: Opening,
+    connections: ConnectionWatch,
     state: State,
     backoff: Backoff,
-    /// The last trouble that was logged, so that an absent queue is one line.
-    said: String,
-    /// The broker has said that the queue is no stream.
+    /// The last failure that was logged, so that a missing queue produces only one warning.
+    last_logged: String,
+    /// Whether the broker has confirmed that the queue is not a stream.
     no_stream: bool,
-    /// Raised by [`Source::stop`]: what is handed back from then on goes back when the source is closed.
+    /// Set by [`Source::stop`]. From then on, retried deliveries return to the queue only when the source
+    /// closes.
     stopped: Arc<AtomicBool>,
-    /// Reading pauses with this many bytes unsettled.
+    /// Reading pauses while this many body bytes are unacknowledged.
     bytes_max: usize,
 }
 
-/// What the broker says about the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum QueueType {
     Stream,
     Other,
-    /// The question was lost with its connection.
+    /// The probe failed, for example because the connection was lost.
     Unknown,
 }
 
@@ -58,25 +59,25 @@ enum State {
     Closed {
         until: Instant,
     },
-    /// Opening runs in a task, so that dropping the future of `next` does not start it over.
+    /// The consumer is opened in a task, so that dropping the future of `next` does not restart the attempt.
     Opening(JoinHandle<Result<Consumer, ChannelError>>),
     Open {
         consumer: Consumer,
         since: Instant,
     },
-    /// A delivery looks like one of a stream: the broker is asked before it is handed out.
+    /// A delivery seems to come from a stream, and is held until the queue's type is known.
     Probing {
         probe: JoinHandle<QueueType>,
         consumer: Consumer,
         since: Instant,
         held: Box<consign_amqp::Delivery>,
     },
-    /// The consumer is kept: its channel must live on for the receipts.
+    /// The consumer is kept because outstanding receipts need its channel.
     Stopped(Option<Consumer>),
 }
 
 impl RabbitMqSource {
-    /// Starts connecting and returns at once. Must run on a tokio runtime.
+    /// Starts connecting in the background. Must be called on a tokio runtime.
     pub fn new(options: SourceOptions) -> Self {
         let supervisor =
             Supervisor::start(options.connect.clone(), &format!("consumer of {}", options.queue));
@@ -86,22 +87,21 @@ impl RabbitMqSource {
             options,
             state: State::Closed { until: Instant::now() },
             backoff: Backoff::new(),
-            said: String::new(),
+            last_logged: String::new(),
             no_stream: false,
             stopped: Arc::default(),
             bytes_max: usize::MAX,
         }
     }
 
-    /// Takes no more while this many bytes of message bodies are unsettled: the memory that deliveries take is bounded to within
-    /// one message.
+    /// Pauses reading while `bytes_max` bytes of message bodies are unacknowledged. Memory use can exceed the
+    /// limit by one message.
     #[must_use]
     pub fn holding(mut self, bytes_max: usize) -> Self {
         self.bytes_max = bytes_max;
         self
     }
 
-    /// Opens the consumer on the next open connection.
     fn start_opening(&self) -> State {
         let (mut connections, queue) = (self.connections.clone(), self.options.queue.clone());
         let options =
@@ -109,7 +109,7 @@ impl RabbitMqSource {
         State::Opening(tokio::spawn(async move {
             match connections.next().await {
                 Some(connection) => connection.open_consumer(&queue, options).await,
-                // Only when the source itself is gone, and then nobody listens.
+                // The source was dropped, so nothing waits for this task.
                 None => std::future::pending().await,
             }
         }))
@@ -125,7 +125,7 @@ impl RabbitMqSource {
         }
     }
 
-    /// The held delivery, unless it must not be processed.
+    /// Returns the held delivery if the probe showed that the queue is not a stream.
     fn probed(&mut self, queue_type: QueueType) -> Option<Delivery<RabbitMqReceipt>> {
         let State::Probing { consumer, since, held, .. } = self.take_state() else { return None };
         self.state = match queue_type {
@@ -134,16 +134,15 @@ impl RabbitMqSource {
                 self.state = State::Open { consumer, since };
                 return Some(self.delivery(*held));
             }
-            QueueType::Stream => self.trouble(
-                "the queue is a stream, which keeps no position for AMQP consumers: bind a quorum queue to the same \
-                 exchange and consume from it",
+            QueueType::Stream => self.back_off(
+                "the queue is a stream, which stores no offset for AMQP consumers: bind a quorum queue to \
+                 the same exchange and consume from that queue",
             ),
-            QueueType::Unknown => self.trouble("asking for the queue's type failed"),
+            QueueType::Unknown => self.back_off("cannot determine the queue's type"),
         };
         None
     }
 
-    /// Takes the state out.
     fn take_state(&mut self) -> State {
         std::mem::replace(&mut self.state, State::Closed { until: Instant::now() })
     }
@@ -160,11 +159,11 @@ impl RabbitMqSource {
                         "; run consign topology apply, or let the queue's owner create it"
                     }
                     ChannelError::Closed { code: 403, .. } => {
-                        "; let this user read the queue: rabbitmqctl set_permissions"
+                        "; grant this user read access to the queue with rabbitmqctl set_permissions"
                     }
                     _ => "",
                 };
-                self.trouble(&format!("{error}{fix}"))
+                self.back_off(&format!("{error}{fix}"))
             }
         }
     }
@@ -174,15 +173,15 @@ impl RabbitMqSource {
         if since.elapsed() > HEALTHY_AFTER {
             self.backoff.reset();
         }
-        self.trouble(&end.map_or_else(|| "the consumer ended".to_owned(), ToString::to_string))
+        self.back_off(&end.map_or_else(|| "the consumer ended".to_owned(), ToString::to_string))
     }
 
-    fn trouble(&mut self, reason: &str) -> State {
-        if reason == self.said {
-            tracing::debug!(queue = %self.options.queue, reason, "still not consuming");
+    fn back_off(&mut self, reason: &str) -> State {
+        if reason == self.last_logged {
+            tracing::debug!(queue = %self.options.queue, reason, "still cannot consume from the queue");
         } else {
-            tracing::warn!(queue = %self.options.queue, reason, "not consuming, trying again");
-            reason.clone_into(&mut self.said);
+            tracing::warn!(queue = %self.options.queue, reason, "cannot consume from the queue; retrying");
+            reason.clone_into(&mut self.last_logged);
         }
         State::Closed { until: Instant::now() + self.backoff.pause() }
     }
@@ -196,13 +195,14 @@ impl RabbitMqSource {
     }
 }
 
-/// Streams put their offset into this header; a message moved from a stream into a queue may keep it.
+/// Checks for the offset header that streams add. A message moved from a stream to a queue may also have it.
 fn looks_like_a_stream(delivery: &consign_amqp::Delivery) -> bool {
     delivery.properties.as_ref().is_ok_and(|properties| properties.headers.get("x-stream-offset").is_some())
 }
 
-/// Asks the broker on a channel of its own: every other queue type refuses this argument with a soft error.
-async fn probe(mut connections: Opening, queue: String) -> QueueType {
+/// Detects a stream by consuming with `x-stream-offset` on a separate channel. Every other queue type rejects
+/// that argument with a channel error.
+async fn probe(mut connections: ConnectionWatch, queue: String) -> QueueType {
     let Some(connection) = connections.next().await else { return QueueType::Unknown };
     let mut options = ConsumeOptions::new(NonZeroU16::MIN);
     options.arguments.insert("x-stream-offset", "next");
@@ -226,7 +226,7 @@ impl Source for RabbitMqSource {
                 }
                 State::Opening(opening) => match opening.await {
                     Ok(opened) => self.opened(opened),
-                    Err(error) => self.trouble(&format!("opening the consumer failed: {error}")),
+                    Err(error) => self.back_off(&format!("opening the consumer failed: {error}")),
                 },
                 State::Open { consumer, since } => {
                     let since = *since;
@@ -235,7 +235,7 @@ impl Source for RabbitMqSource {
                             self.start_probing(held)
                         }
                         Some(delivery) => {
-                            self.said.clear();
+                            self.last_logged.clear();
                             return Some(self.delivery(delivery));
                         }
                         None => {
@@ -274,15 +274,16 @@ impl Source for RabbitMqSource {
         if let State::Stopped(Some(consumer)) = &mut self.state {
             consumer.keep_no_more();
             if let Err(error) = consumer.cancel().await {
-                // The channel is gone, and with it all deliveries.
-                tracing::debug!(queue = %self.options.queue, %error, "cancelling the consumer");
+                // The channel is closed, so the broker has already requeued its deliveries.
+                tracing::debug!(queue = %self.options.queue, %error, "cannot cancel the consumer");
             }
         }
     }
 
-    /// AMQP does not answer an acknowledgement. The answer to closing the connection comes behind all of them, and gives
-    /// back what is not settled, in its order. A nack before it spares the count of a delivery that nobody saw, where it
-    /// does no harm.
+    /// AMQP does not confirm acknowledgements, but the broker processes them all before it confirms the close
+    /// of the connection. Closing requeues the remaining deliveries in order. On brokers where it is
+    /// harmless, deliveries that no handler saw are nacked first, so that their delivery count does not
+    /// increase.
     async fn close(mut self) {
         self.stop().await;
         let server = self.supervisor.server();
@@ -305,20 +306,19 @@ impl Drop for RabbitMqSource {
     }
 }
 
-/// The handle on one delivery: it settles on the very channel the delivery came from, or not at all.
+/// The receipt of one delivery. It is valid only on the channel that received the delivery.
 ///
-/// [`Receipt::retry`] returns the message with `basic.nack`, never with `basic.reject`. Quorum queues count returns
-/// against their delivery limit, 20 by default from RabbitMQ 4.0, and drop the message beyond it unless it has a
-/// dead-letter exchange. Retries are also how an outage of the consumer's database is waited out, which must
-/// not cost messages: from 4.3 a nack does not count. Before 4.3 every return counts, so the topology check asks for
-/// a dead-letter exchange or for `delivery_limit = -1`. How often a failing message is tried is consign's decision, so
-/// the check also asks that the consumer's attempts stay below the limit.
+/// [`Receipt::retry`] uses `basic.nack`, never `basic.reject`. Quorum queues drop a message that exceeds
+/// their delivery limit (20 by default since RabbitMQ 4.0) unless they have a dead-letter exchange. Retries
+/// during an outage of the consumer's database must not lose messages, and since 4.3 a nack does not count
+/// toward the limit. Before 4.3 every requeue counts, so the topology check requires a dead-letter exchange
+/// or `delivery_limit = -1`. The check also requires the consumer's attempts to stay below the limit, so that
+/// consign decides when a failing message is dead-lettered.
 ///
-/// After [`Source::stop`] nothing is returned one by one: on some queues that would put it behind the backlog, and a burst
-/// of returns holds up the acknowledgements behind it. The end of the source gives it back.
+/// After [`Source::stop`], retries are requeued only when the source closes. Individual nacks would move
+/// messages behind the backlog on some queues, and a burst of nacks would delay acknowledgements.
 ///
-/// [`Receipt::ack`] of many receipts one after another, as after the commit of a batch, costs few frames: the client
-/// sends one for a finished prefix of the channel.
+/// Consecutive calls of [`Receipt::ack`], as after the commit of a batch, are combined into few frames.
 #[derive(Debug)]
 pub struct RabbitMqReceipt {
     handle: DeliveryHandle,
@@ -339,20 +339,20 @@ impl Receipt for RabbitMqReceipt {
         self.handle.ack().map_err(|lost| ReceiptLost(lost.to_string()))
     }
 
-    /// The message stays with this consumer, inside its prefetch, until the delay is over. Should the source, the process
-    /// or the channel end before, the broker delivers it again at once.
+    /// Holds the message, which still counts toward the prefetch limit, and requeues it after `delay`. If the
+    /// source, process or channel ends earlier, the broker redelivers the message immediately.
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
         let stopped = Arc::clone(&self.stopped);
         let handle = self.valid()?;
-        let hand_back = move || if stopped.load(Ordering::Acquire) { Ok(()) } else { handle.nack(true) };
+        let requeue = move || if stopped.load(Ordering::Acquire) { Ok(()) } else { handle.nack(true) };
         if delay.is_zero() {
-            return hand_back().map_err(|lost| ReceiptLost(lost.to_string()));
+            return requeue().map_err(|lost| ReceiptLost(lost.to_string()));
         }
         let due = Instant::now() + delay;
         tokio::spawn(async move {
             sleep_until(due).await;
-            if let Err(error) = hand_back() {
-                tracing::debug!(%error, "a waiting delivery went back with its channel");
+            if let Err(error) = requeue() {
+                tracing::debug!(%error, "the channel closed before the retry was due, so the broker requeued the delivery");
             }
         });
         Ok(())

@@ -1,4 +1,4 @@
-//! Events on their way to AMQP and back.
+//! Fuzzes the conversion of events to AMQP messages and back.
 
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
@@ -31,7 +31,7 @@ fn event(source: &mut Source) -> Event {
     }
 }
 
-/// What a consumer reads is what the event said; what AMQP cannot say is refused before anything is sent.
+/// A consumer reads exactly the event's data, unless the event is rejected before it is sent.
 #[test]
 fn header_mapping() {
     run("header_mapping", |source| {
@@ -56,10 +56,10 @@ fn header_mapping() {
         let header = |name: &str| {
             let mut found = read.headers.iter().filter(|(known, _)| known == name).map(|(_, value)| value);
             let first = found.next().cloned();
-            assert_eq!(found.next(), None, "{name} comes once");
+            assert_eq!(found.next(), None, "{name} must appear only once");
             first
         };
-        // A producer's header of the same name cannot stand in for what consign says.
+        // A producer's header cannot override a consign header of the same name.
         assert_eq!(
             header("consign-business-key"),
             event.business_key.clone().or_else(|| last(&event, "consign-business-key"))
@@ -74,7 +74,7 @@ fn header_mapping() {
     });
 }
 
-/// What a header holds when a producer wrote it more than once.
+/// Returns the last value of a header that the producer may have set several times.
 fn last(event: &Event, name: &str) -> Option<String> {
     event.headers.iter().rev().find(|(known, _)| known == name).map(|(_, value)| value.clone())
 }

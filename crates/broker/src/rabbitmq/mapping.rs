@@ -1,4 +1,4 @@
-//! An event as an AMQP message, and an AMQP message as a [`Message`]. Pure.
+//! Converts events to AMQP messages, and AMQP deliveries to [`Message`]s.
 
 use std::sync::Arc;
 
@@ -8,21 +8,19 @@ use consign_core::event::{Event, Headers, NAME_BYTES_MAX};
 
 use crate::envelope;
 
-/// What every message of a destination has in common.
+/// The settings that apply to every message of a destination.
 #[derive(Clone, Debug)]
 pub(super) struct Mapping {
     pub exchange: String,
     pub content_type: String,
     pub source: Arc<str>,
-    /// All properties travel in one frame, so that longer headers would be refused once they are encoded.
+    /// Maximum total size of the headers. All properties must fit in one frame.
     pub headers_bytes_max: usize,
 }
 
 impl Mapping {
-    /// The message for `event` under `routing_key`. Text headers only: streams drop or refuse nested values.
-    ///
-    /// # Errors
-    /// The event cannot be expressed in AMQP; the reason names the field.
+    /// Builds the AMQP message for `event`, or fails with a reason that names the invalid field. All headers
+    /// are strings, because streams drop or reject nested values.
     pub fn publication(&self, event: &Event, routing_key: String) -> Result<Publication, String> {
         event.check().map_err(|invalid| invalid.to_string())?;
         self.check_length(&event.headers)?;
@@ -51,7 +49,8 @@ impl Mapping {
         let bytes: usize = headers.iter().map(|(name, value)| name.len() + value.len()).sum();
         if bytes > self.headers_bytes_max {
             return Err(format!(
-                "{} headers have {bytes} bytes, and the broker takes at most {}: shorten them, or put them into the payload",
+                "the {} headers have {bytes} bytes in total, but the broker accepts at most {}: shorten \
+                 them, or move them into the payload",
                 headers.len(),
                 self.headers_bytes_max
             ));
@@ -70,12 +69,12 @@ fn check_header(name: &str) -> Result<(), String> {
     }
     // RabbitMQ reads these two as lists of further routing keys and closes the channel on anything else.
     if matches!(name, "CC" | "BCC") {
-        return Err(format!("header {name:?} has a meaning of its own in RabbitMQ: give it another name"));
+        return Err(format!("header {name:?} is reserved by RabbitMQ: rename the header"));
     }
     Ok(())
 }
 
-/// The message of a delivery from `queue`. Properties that do not decode spoil this message only.
+/// Converts a delivery from `queue`. Undecodable properties affect only this message.
 pub(super) fn message(
     properties: Result<Properties, UndecodableProperties>,
     body: bytes::Bytes,
@@ -98,7 +97,8 @@ pub(super) fn message(
     }
 }
 
-/// Quorum queues count earlier deliveries: `x-delivery-count` those that failed, and from 4.3 `x-acquired-count` all.
+/// Returns the delivery count, starting at 1. Quorum queues report earlier failed deliveries in
+/// `x-delivery-count` and, since 4.3, all earlier deliveries in `x-acquired-count`.
 fn delivery_count(headers: &FieldTable) -> u32 {
     let earlier = ["x-delivery-count", "x-acquired-count"]
         .into_iter()
@@ -108,7 +108,7 @@ fn delivery_count(headers: &FieldTable) -> u32 {
     u32::try_from(earlier.max(0)).unwrap_or(u32::MAX).saturating_add(1)
 }
 
-/// Headers whose value has a text form; lists, tables and raw bytes have none.
+/// Converts the headers to strings, omitting lists, tables and raw bytes.
 fn text_headers(headers: &FieldTable) -> Headers {
     headers.iter().filter_map(|(name, value)| Some((name.to_owned(), text(value)?))).collect()
 }
@@ -185,7 +185,7 @@ mod tests {
         assert_eq!(&publication.body[..], b"{\"amount\": 5}");
     }
 
-    /// rabbitmq/rabbitmq-server#3565: streams take no nested values.
+    /// Streams do not accept nested values (rabbitmq/rabbitmq-server#3565).
     #[test]
     fn every_header_is_plain_text() {
         let publication = publication(&event()).unwrap();
@@ -193,9 +193,9 @@ mod tests {
         assert!(publication.properties.headers.iter().all(|(_, value)| value.as_text().is_some()));
     }
 
-    /// streadway/amqp#76: what AMQP cannot express is refused before anything is sent.
+    /// Values that AMQP cannot encode must be rejected before sending (streadway/amqp#76).
     #[test]
-    fn names_beyond_255_bytes_and_reserved_headers_are_refused_by_name() {
+    fn overlong_names_and_reserved_headers_are_rejected() {
         let long = "ü".repeat(200);
         let with_header = |name: &str| Event { headers: vec![(name.into(), "1".into())], ..event() };
 
@@ -240,7 +240,7 @@ mod tests {
         assert_eq!(delivered(both).delivery_count, 5);
     }
 
-    /// pika/pika#1205: one delivery with odd properties is put aside, the consumer lives.
+    /// One delivery with invalid properties must not stop the consumer (pika/pika#1205).
     #[test]
     fn undecodable_properties_mark_the_message_and_keep_the_body() {
         let odd =
@@ -252,7 +252,7 @@ mod tests {
         assert_eq!(&message.body[..], b"x");
     }
 
-    mod strangers {
+    mod untrusted_headers {
         use std::time::{Duration, Instant};
 
         use super::*;
@@ -262,13 +262,14 @@ mod tests {
             Event { headers, ..event() }
         }
 
-        /// X5: the relay's own task does this, and all destinations of the outbox wait for it.
+        /// The conversion runs in the relay's task, so a slow conversion would delay every destination of the
+        /// outbox.
         #[test]
-        fn any_number_of_headers_is_taken_or_refused_at_once() {
-            let (crowd, crowded) = (with_headers(18_000), with_headers(100_000));
+        fn too_many_headers_are_rejected_quickly() {
+            let (many, too_many) = (with_headers(18_000), with_headers(100_000));
             let began = Instant::now();
 
-            let refused = publication(&crowded).unwrap_err();
+            let refused = publication(&too_many).unwrap_err();
 
             let took = began.elapsed();
             assert!(took < Duration::from_millis(100), "{took:?}");
@@ -276,12 +277,12 @@ mod tests {
                 refused.contains("100000 headers have") && refused.contains("at most 131072"),
                 "{refused}"
             );
-            assert!(publication(&crowd).unwrap().properties.headers.len() > 18_000);
+            assert!(publication(&many).unwrap().properties.headers.len() > 18_000);
         }
 
-        /// Threat 21: whoever calls the application may have written it.
+        /// A trace header is untrusted input: any client of the application can set it.
         #[test]
-        fn a_trace_header_travels_as_it_is_within_the_limit_of_all() {
+        fn a_trace_header_is_sent_unchanged_within_the_size_limit() {
             let traced = |text: &str| {
                 let headers = vec![("traceparent".to_owned(), text.to_owned())];
                 publication(&Event { headers, ..event() })

@@ -1,41 +1,42 @@
-//! What the broker's word on a publish comes to. Pure.
+//! Converts the AMQP client's verdict on a publish to an [`Outcome`].
 
 use consign_amqp::{ChannelError, ChannelId, CloseReason, ClosedBy, NotSent, Verdict};
 use consign_core::outcome::{ChannelId as CoreChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 
-/// Whether what happens to a channel or connection must be the message's own doing.
+/// Whether a message was the only one in flight, so that a channel or connection error can be attributed to
+/// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Company {
-    /// Nothing else was in flight.
+pub(super) enum InFlight {
     Alone,
-    /// Others were in flight too: all of them are suspects.
-    Others,
+    /// Other messages were in flight too, so any of them may have caused the error.
+    WithOthers,
 }
 
-/// The outcome of a publish on `channel`. `ended` is why the channel ended, when it has; `beside` says whether other
-/// publisher channels share its connection. The counts in a verdict are those of the channel itself.
+/// Returns the outcome of a publish. `ended` is the reason why `channel` closed, if it did. `other_channels`
+/// says whether other publishers share the connection; the verdict counts only this channel's messages.
 pub(super) fn outcome(
     verdict: Verdict,
     channel: ChannelId,
     ended: Option<ChannelError>,
-    beside: Company,
+    other_channels: InFlight,
 ) -> Outcome {
-    let on_channel = |in_flight: usize| if in_flight == 1 { Company::Alone } else { Company::Others };
-    let on_connection =
-        |in_flight| if beside == Company::Alone { on_channel(in_flight) } else { Company::Others };
+    let on_channel = |in_flight: usize| if in_flight == 1 { InFlight::Alone } else { InFlight::WithOthers };
+    let on_connection = |in_flight| {
+        if other_channels == InFlight::Alone { on_channel(in_flight) } else { InFlight::WithOthers }
+    };
     match verdict {
         Verdict::Acked { tag } => Outcome::Confirmed(Proof::PublisherConfirm {
             channel: CoreChannelId { incarnation: channel.incarnation, number: channel.number },
             tag: DeliveryTag(tag),
         }),
         Verdict::Returned { code, text } => Outcome::Unroutable { code, text },
-        Verdict::Nacked => refused("the broker refused the message (basic.nack)".to_owned()),
+        Verdict::Nacked => refused("the broker rejected the message (basic.nack)".to_owned()),
         Verdict::NotSent { reason: NotSent::Invalid(reason) } => Outcome::Rejected { reason },
         Verdict::NotSent { reason: NotSent::Unavailable(reason) } => refused(reason),
         Verdict::TimedOut { .. } => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
         Verdict::ChannelClosed { code, text, in_flight } => closed(code, text, on_channel(in_flight)),
         Verdict::ConnectionLost { reason, in_flight } => match ended {
-            Some(ChannelError::ConnectionLost(end)) if blames_a_request(&end) => {
+            Some(ChannelError::ConnectionLost(end)) if caused_by_request(&end) => {
                 closed(end.code, end.text, on_connection(in_flight))
             }
             _ => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
@@ -43,32 +44,34 @@ pub(super) fn outcome(
     }
 }
 
-/// Hard errors a broker closes the whole connection with because of something that was sent on it. 541 is an
-/// internal error, met with header types the broker cannot read; 320 (forced) is an operator's or a shutdown's.
-pub(super) fn blames_a_request(end: &CloseReason) -> bool {
+/// Returns whether the broker closed the connection because of a frame that the client sent. Code 541
+/// (internal error) occurs with header types that the broker cannot read. Code 320 (forced by an operator or
+/// a shutdown) does not count.
+pub(super) fn caused_by_request(end: &CloseReason) -> bool {
     end.by == ClosedBy::Server && matches!(end.code, 501 | 502 | 503 | 505 | 540 | 541)
 }
 
-fn closed(code: u16, text: String, company: Company) -> Outcome {
+fn closed(code: u16, text: String, sharing: InFlight) -> Outcome {
     let reason = format!("{code} {text}");
-    match (company, code) {
-        // An internal error may be the message's or the broker's: the attempt counts, nobody is given up at once.
-        (Company::Others, _) | (Company::Alone, 541) => {
+    match (sharing, code) {
+        // Either the message or the broker may cause an internal error, so count the attempt but do not mark
+        // the event DEAD.
+        (InFlight::WithOthers, _) | (InFlight::Alone, 541) => {
             Outcome::Unknown(UnknownReason::ChannelClosed(reason))
         }
-        (Company::Alone, 404) => Outcome::Unroutable { code, text },
-        (Company::Alone, 403 | 506) => refused(reason),
-        // Some brokers answer a resource alarm with 406: the message is not at fault.
-        (Company::Alone, 406) if speaks_of_resources(&text) => refused(reason),
-        // This side closed the channel, or nobody gave a code.
-        (Company::Alone, 0 | 200 | 320) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
-        (Company::Alone, _) => {
-            Outcome::Rejected { reason: format!("the broker closed the channel over it: {reason}") }
-        }
+        (InFlight::Alone, 404) => Outcome::Unroutable { code, text },
+        (InFlight::Alone, 403 | 506) => refused(reason),
+        // Some brokers report a resource alarm as 406, which is not caused by the message.
+        (InFlight::Alone, 406) if mentions_resources(&text) => refused(reason),
+        // The client or an operator closed the channel, or there is no reply code.
+        (InFlight::Alone, 0 | 200 | 320) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
+        (InFlight::Alone, _) => Outcome::Rejected {
+            reason: format!("the broker closed the channel because of this message: {reason}"),
+        },
     }
 }
 
-fn speaks_of_resources(text: &str) -> bool {
+fn mentions_resources(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     ["alarm", "disk", "memory"].iter().any(|word| text.contains(word))
 }
@@ -86,16 +89,16 @@ mod tests {
     const CHANNEL: ChannelId = ChannelId { incarnation: 7, number: 3 };
 
     fn alone(verdict: Verdict) -> Outcome {
-        outcome(verdict, CHANNEL, None, Company::Alone)
+        outcome(verdict, CHANNEL, None, InFlight::Alone)
     }
 
     fn channel_closed(code: u16, text: &str, in_flight: usize) -> Verdict {
         Verdict::ChannelClosed { code, text: text.into(), in_flight }
     }
 
-    /// amqp-rs/lapin#169: every answer of the broker has its own class.
+    /// Acks, nacks and returns must be distinguishable (amqp-rs/lapin#169).
     #[test]
-    fn answers_of_the_broker_are_told_apart() {
+    fn each_verdict_maps_to_its_own_outcome() {
         let tag = NonZeroU64::MIN;
 
         assert_eq!(
@@ -125,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_closed_with_others_in_flight_makes_suspects_of_all() {
+    fn a_channel_close_with_several_messages_in_flight_has_an_unknown_outcome() {
         for code in [403, 404, 406, 541] {
             let outcome = alone(channel_closed(code, "X", 2));
 
@@ -134,14 +137,14 @@ mod tests {
     }
 
     #[test]
-    fn a_lone_message_on_its_channel_is_judged_whoever_shares_the_connection() {
-        let lone = outcome(channel_closed(404, "NOT_FOUND", 1), CHANNEL, None, Company::Others);
+    fn a_channel_error_is_attributed_to_its_only_message_on_a_shared_connection() {
+        let lone = outcome(channel_closed(404, "NOT_FOUND", 1), CHANNEL, None, InFlight::WithOthers);
 
         assert!(matches!(lone, Outcome::Unroutable { code: 404, .. }), "{lone:?}");
     }
 
     #[test]
-    fn a_channel_closed_over_a_lone_message_is_judged_by_its_code() {
+    fn a_channel_close_with_one_message_in_flight_is_classified_by_its_code() {
         assert!(matches!(alone(channel_closed(404, "NOT_FOUND", 1)), Outcome::Unroutable { code: 404, .. }));
         assert!(matches!(alone(channel_closed(403, "ACCESS_REFUSED", 1)), Outcome::Refused { .. }));
         assert!(matches!(
@@ -159,7 +162,7 @@ mod tests {
         ));
     }
 
-    /// cloudamqp/lavinmq#2197: a resource alarm answered with 406 is no fault of the message.
+    /// LavinMQ reports a resource alarm as 406 (cloudamqp/lavinmq#2197).
     #[test]
     fn a_406_about_resources_is_refused_not_rejected() {
         let outcome = alone(channel_closed(406, "PRECONDITION_FAILED - low disk space", 1));
@@ -167,24 +170,24 @@ mod tests {
         assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
     }
 
-    fn connection_lost(code: u16, by: ClosedBy, in_flight: usize, beside: Company) -> Outcome {
+    fn connection_lost(code: u16, by: ClosedBy, in_flight: usize, other_channels: InFlight) -> Outcome {
         let end = CloseReason { code, text: "X".into(), by };
         let verdict = Verdict::ConnectionLost { reason: end.to_string(), in_flight };
-        outcome(verdict, CHANNEL, Some(ChannelError::ConnectionLost(end)), beside)
+        outcome(verdict, CHANNEL, Some(ChannelError::ConnectionLost(end)), other_channels)
     }
 
     #[test]
-    fn a_hard_error_over_a_message_makes_suspects_and_any_other_end_of_the_connection_does_not() {
-        let suspects = connection_lost(501, ClosedBy::Server, 5, Company::Alone);
-        let shared = connection_lost(501, ClosedBy::Server, 1, Company::Others);
-        let guilty = connection_lost(501, ClosedBy::Server, 1, Company::Alone);
-        let forced = connection_lost(320, ClosedBy::Server, 1, Company::Alone);
-        let network = connection_lost(0, ClosedBy::Network, 1, Company::Alone);
-        let own = connection_lost(501, ClosedBy::Client, 1, Company::Alone);
+    fn only_a_protocol_error_from_the_broker_is_attributed_to_messages() {
+        let suspects = connection_lost(501, ClosedBy::Server, 5, InFlight::Alone);
+        let shared = connection_lost(501, ClosedBy::Server, 1, InFlight::WithOthers);
+        let at_fault = connection_lost(501, ClosedBy::Server, 1, InFlight::Alone);
+        let forced = connection_lost(320, ClosedBy::Server, 1, InFlight::Alone);
+        let network = connection_lost(0, ClosedBy::Network, 1, InFlight::Alone);
+        let own = connection_lost(501, ClosedBy::Client, 1, InFlight::Alone);
 
         assert!(matches!(suspects, Outcome::Unknown(UnknownReason::ChannelClosed(_))));
         assert!(matches!(shared, Outcome::Unknown(UnknownReason::ChannelClosed(_))));
-        assert!(matches!(guilty, Outcome::Rejected { .. }));
+        assert!(matches!(at_fault, Outcome::Rejected { .. }));
         for lost in [forced, network, own] {
             assert!(matches!(lost, Outcome::Unknown(UnknownReason::ConnectionLost(_))), "{lost:?}");
         }

@@ -1,4 +1,4 @@
-//! Publishing to one exchange with confirms.
+//! Publishes to one exchange with publisher confirms.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,34 +14,35 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::connection::{Backoff, Opening, Supervisor, with_causes};
+use super::connection::{Backoff, ConnectionWatch, Supervisor, with_causes};
 use super::mapping::Mapping;
-use super::outcome::{Company, outcome};
+use super::outcome::{InFlight, outcome};
 use super::server::Server;
 
-/// More channels than these publish no faster.
+/// Maximum number of publisher channels. More channels do not increase throughput.
 pub const CHANNELS_MAX: u8 = 4;
 
-/// How to publish to one exchange.
+/// Options of a [`RabbitMqDestination`].
 #[derive(Clone, Debug)]
 pub struct DestinationOptions {
-    /// How to reach the broker.
+    /// The broker's address and credentials.
     pub connect: ConnectOptions,
     /// The exchange; empty for the default exchange, whose routing keys are queue names.
     pub exchange: String,
-    /// Window channels, 1 to [`CHANNELS_MAX`]. One is enough unless a single channel's ordering limits the throughput.
+    /// The number of publisher channels, 1 to [`CHANNELS_MAX`]. One is enough unless that channel limits
+    /// throughput.
     pub channels: u8,
     /// The default `content_type` of the messages; see [`crate::envelope::content_type`].
     pub content_type: String,
     /// The CloudEvents source.
     pub source: Arc<str>,
-    /// Larger bodies are rejected unsent; `None` takes the broker's default by its version. Set it to the broker's
-    /// `max_message_size` where that was changed.
+    /// Maximum body size; larger messages are rejected without being sent. `None` uses the default of the
+    /// broker's version. Set this if you changed the broker's `max_message_size`.
     pub message_bytes_max: Option<usize>,
 }
 
 impl DestinationOptions {
-    /// JSON messages to `exchange` over one channel.
+    /// Returns options that publish JSON messages to `exchange` on one channel.
     pub fn new(connect: ConnectOptions, exchange: impl Into<String>) -> Self {
         Self {
             connect,
@@ -54,7 +55,7 @@ impl DestinationOptions {
     }
 }
 
-/// A destination that publishes to one exchange, mandatory and persistent, one outcome for each message.
+/// A destination that publishes persistent messages to one exchange, with the `mandatory` flag and confirms.
 #[derive(Debug)]
 pub struct RabbitMqDestination {
     mapping: Mapping,
@@ -64,13 +65,13 @@ pub struct RabbitMqDestination {
     window: Vec<watch::Receiver<Option<Publisher>>>,
     next: AtomicUsize,
     quarantine: Quarantine,
-    /// Keep the window channels open; ended with the destination.
-    _keepers: JoinSet<()>,
+    /// The tasks that keep the publisher channels open. They stop when the destination is dropped.
+    _channel_tasks: JoinSet<()>,
 }
 
 impl RabbitMqDestination {
-    /// Starts connecting and returns at once. `origin` is the moment the relay's monotonic clock counts from. Must
-    /// run on a tokio runtime.
+    /// Starts connecting in the background. `origin` is the zero point of the relay's monotonic clock. Must
+    /// be called on a tokio runtime.
     pub fn new(options: DestinationOptions, origin: Instant) -> Self {
         let DestinationOptions { connect, exchange, channels, content_type, source, message_bytes_max } =
             options;
@@ -79,12 +80,12 @@ impl RabbitMqDestination {
         let limit = Arc::new(AtomicUsize::new(
             message_bytes_max.unwrap_or_else(|| Server::rabbitmq(3, 10).message_bytes_max()),
         ));
-        let mut keepers = JoinSet::new();
+        let mut channel_tasks = JoinSet::new();
         let window = (0..channels.clamp(1, CHANNELS_MAX))
             .map(|_| {
                 let (slot, receiver) = watch::channel(None);
                 let limit = message_bytes_max.is_none().then(|| Arc::clone(&limit));
-                keepers.spawn(keep_channel(supervisor.connection(), slot, limit));
+                channel_tasks.spawn(keep_channel(supervisor.connection(), slot, limit));
                 receiver
             })
             .collect();
@@ -96,7 +97,7 @@ impl RabbitMqDestination {
             window,
             next: AtomicUsize::new(0),
             quarantine: Quarantine::new(connect),
-            _keepers: keepers,
+            _channel_tasks: channel_tasks,
         }
     }
 
@@ -106,8 +107,8 @@ impl RabbitMqDestination {
         let (bytes, limit) = (publication.body.len(), self.message_bytes_max.load(Ordering::Relaxed));
         if bytes > limit {
             return Err(rejected(format!(
-                "the payload has {bytes} bytes, the broker takes at most {limit}: shrink it, or raise the broker's \
-                 max_message_size and the destination's message_bytes_max"
+                "the payload has {bytes} bytes, but the broker accepts at most {limit}: shrink it, or raise \
+                 the broker's max_message_size and the destination's message_bytes_max"
             )));
         }
         Ok(publication)
@@ -120,14 +121,15 @@ impl RabbitMqDestination {
             Err(_) => return refused("no channel was open before the publish deadline".to_owned()),
         };
         let publishing = publisher.publish(publication, deadline);
-        // On its way to the socket, or through it.
+        // The message is now queued for the socket or already written.
         failpoint::pass("publish.before_confirm");
         let verdict = publishing.await;
-        let beside = if self.window.len() == 1 { Company::Alone } else { Company::Others };
-        outcome(verdict, publisher.id(), publisher.ended(), beside)
+        let other_channels = if self.window.len() == 1 { InFlight::Alone } else { InFlight::WithOthers };
+        outcome(verdict, publisher.id(), publisher.ended(), other_channels)
     }
 
-    /// An open window channel; waits while one is being reopened on a ready connection.
+    /// Returns the next publisher channel in rotation. Waits if that channel is being reopened on a ready
+    /// connection.
     async fn window_channel(&self) -> Result<Publisher, String> {
         let turn = self.next.fetch_add(1, Ordering::Relaxed) % self.window.len();
         let slot = &self.window[turn];
@@ -158,7 +160,8 @@ fn open(publisher: Option<&Publisher>) -> Option<Publisher> {
 impl Destination for RabbitMqDestination {
     async fn publish(&self, lane: Lane, mut publish: Publish) -> Outcome {
         if lane == Lane::Quarantine {
-            // What comes here was on its way through a channel that died, and may have arrived.
+            // A quarantined event was in flight when a channel closed, so it may already have reached the
+            // broker.
             Arc::make_mut(&mut publish.event).mark_repeat();
         }
         let deadline = self.origin + publish.deadline.since_origin();
@@ -185,7 +188,7 @@ impl Destination for RabbitMqDestination {
             if now != *known {
                 return now;
             }
-            // The senders live as long as the destination, which is borrowed here.
+            // These futures cannot fail: the senders live as long as `self`.
             tokio::select! {
                 _ = readiness.changed() => {}
                 () = any_changed(&mut slots) => {}
@@ -198,7 +201,6 @@ fn is_open(slot: &mut watch::Receiver<Option<Publisher>>) -> bool {
     slot.borrow_and_update().as_ref().is_some_and(Publisher::is_open)
 }
 
-/// Resolves when any of the slots changes.
 async fn any_changed(slots: &mut [watch::Receiver<Option<Publisher>>]) {
     let mut changes: Vec<_> = slots.iter_mut().map(|slot| Box::pin(slot.changed())).collect();
     std::future::poll_fn(|context| {
@@ -211,22 +213,23 @@ async fn any_changed(slots: &mut [watch::Receiver<Option<Publisher>>]) {
     .await;
 }
 
-/// Opens a window channel, again and again: on every new connection, and after the broker closed it.
+/// Keeps a publisher channel open, reopening it after a reconnect or after the broker closes it.
 async fn keep_channel(
-    mut connections: Opening,
+    mut connections: ConnectionWatch,
     slot: watch::Sender<Option<Publisher>>,
     limit: Option<Arc<AtomicUsize>>,
 ) {
-    /// A channel that lived this long is reopened at once.
+    /// A channel that lasted this long is reopened without delay.
     const HEALTHY_AFTER: Duration = Duration::from_secs(1);
-    /// The connection lives and the culprits wait in quarantine: good messages must not wait long for a channel.
+    /// Maximum delay before reopening. It is short because the messages that close channels move to
+    /// quarantine.
     const PAUSE_MAX: Duration = Duration::from_millis(500);
     let mut backoff = Backoff::new();
     while let Some(connection) = connections.next().await {
         if let Some(limit) = &limit {
             limit.store(Server::new(connection.server()).message_bytes_max(), Ordering::Relaxed);
         }
-        let asked_at = Instant::now();
+        let opened_at = Instant::now();
         let why = match connection.open_publisher().await {
             Ok(publisher) => {
                 slot.send_replace(Some(publisher.clone()));
@@ -240,7 +243,7 @@ async fn keep_channel(
             continue;
         }
         tracing::warn!(incarnation = connection.incarnation(), reason = %why, "a publisher channel was closed");
-        if asked_at.elapsed() > HEALTHY_AFTER {
+        if opened_at.elapsed() > HEALTHY_AFTER {
             backoff.reset();
         } else {
             sleep(backoff.pause().min(PAUSE_MAX)).await;
@@ -248,8 +251,8 @@ async fn keep_channel(
     }
 }
 
-/// One message at a time, on a channel and connection of its own: what happens to either is this message's doing,
-/// and nobody else's messages share its fate.
+/// Publishes suspected poison messages one at a time on a dedicated connection, so that any error can be
+/// attributed to that message and affects no others.
 #[derive(Debug)]
 struct Quarantine {
     options: ConnectOptions,
@@ -278,7 +281,8 @@ impl Quarantine {
         let verdict = publisher.publish(publication, deadline).await;
         let ended = publisher.ended();
         let id = publisher.id();
-        // A channel that owes a confirm is not handed on: the next message would not be alone there.
+        // Do not reuse a channel with an outstanding confirm: the next message would not be the only one in
+        // flight.
         let settled = matches!(
             verdict,
             consign_amqp::Verdict::Acked { .. }
@@ -290,7 +294,7 @@ impl Quarantine {
             self.slot().replace(publisher);
         }
         drop(turn);
-        outcome(verdict, id, ended, Company::Alone)
+        outcome(verdict, id, ended, InFlight::Alone)
     }
 
     async fn open(&self) -> Result<Publisher, String> {
@@ -298,7 +302,7 @@ impl Quarantine {
             return Ok(publisher);
         }
         let connection = Connection::open(&self.options).await.map_err(|error| with_causes(&error))?;
-        // The connection lives as long as its last handle: the publisher.
+        // The publisher keeps the connection open after this handle is dropped.
         connection.open_publisher().await.map_err(|error| error.to_string())
     }
 

@@ -1,4 +1,4 @@
-//! Consuming from one topic as a member of a consumer group.
+//! Consumes from one topic as a member of a consumer group.
 
 use std::num::NonZeroU16;
 use std::sync::Arc;
@@ -10,62 +10,62 @@ use consign_rocketmq::{Consumer, Filter, Options, StartError, Subscription};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-mod holdings;
-mod keeper;
+mod driver;
 mod mapping;
+mod tracker;
 
-use holdings::{Settlement, Ticket};
-use keeper::{CLOSE_WAIT, Keeper, Shared};
+use driver::{CLOSE_WAIT, Driver, Shared};
+use tracker::{Settlement, Ticket};
 
-/// How to consume from one topic.
+/// Options of a [`RocketMqSource`].
 #[derive(Clone, Debug)]
 pub struct SourceOptions {
-    /// How to reach the proxies.
+    /// The proxies' addresses and the credentials.
     pub connect: Options,
-    /// The consumer group. It belongs to one consumer: all its members must have the same subscription, since a
-    /// proxy acknowledges for the whole group what a member did not ask for. A new group starts at the end of its topic.
+    /// The consumer group. All its members must have the same subscription, because the proxy acknowledges
+    /// messages that a member's filter excludes for the whole group. A new group starts at the end of the
+    /// topic.
     pub group: String,
     pub topic: String,
-    /// Which of its messages are wanted. What the filter does not match is acknowledged by the proxy, for the whole group.
+    /// The message filter. The proxy acknowledges non-matching messages for the whole group.
     pub filter: Filter,
-    /// At most this many messages are unsettled at a time, those asked for included.
+    /// Maximum number of unacknowledged messages, including those that pending receives may return.
     pub prefetch: NonZeroU16,
-    /// How long a message stays invisible to others after it was received. Choose it longer than the slowest handler and
-    /// the wait in front of it: a message whose time ends comes again, counted as an attempt, and is extended only late and
-    /// a few times. It counts from the moment the message was asked for, which is up to five seconds before it came. Proxies
-    /// grant 10 seconds to 12 hours by default.
+    /// How long a received message stays invisible to other consumers. Set it longer than the slowest handler
+    /// plus its queueing time: an expired message is redelivered, which counts as an attempt, and extensions
+    /// are limited. The time starts at the receive request, up to five seconds before the message arrives. By
+    /// default, proxies allow 10 seconds to 12 hours.
     pub invisible: Duration,
-    /// The group is an ordered one (`consumeMessageOrderly`): messages of one message group are handed out one after
-    /// another, and a refused one keeps its place until it is applied or given up.
+    /// Whether the group is ordered (`consumeMessageOrderly`). Messages of one message group are then
+    /// delivered one at a time, and a failed message blocks its successors until it succeeds or is
+    /// dead-lettered.
     pub ordered: bool,
-    /// Refused messages are given back to the broker, which counts their attempts and moves them to the group's dead-letter
-    /// topic at its own limit, instead of being parked in the consumer's database. An ordered group never parks them.
+    /// Whether failed messages return to the broker instead of being parked in the consumer's database. The
+    /// broker counts attempts and dead-letters at its own limit. An ordered group never parks messages.
     pub broker_retries: bool,
-    /// Messages that are given up go to the group's dead-letter topic, `%DLQ%` and the group's name, after their record in
-    /// the consumer's database was committed. Otherwise the record is all that remains of them.
+    /// Whether dead letters are also forwarded to the group's topic `%DLQ%<group>`, after they are recorded
+    /// in the consumer's database.
     pub dead_letter_topic: bool,
 }
 
-/// A source of one topic's messages. Its client reconnects by itself; what it holds stays valid over that, since handles
-/// belong to messages and not to connections.
+/// A source that consumes from one topic. It reconnects automatically. Receipts stay valid across reconnects,
+/// because RocketMQ's receipt handles are not tied to a connection.
 #[derive(Debug)]
 pub struct RocketMqSource {
     shared: Arc<Shared>,
-    keeper: JoinHandle<()>,
+    driver: JoinHandle<()>,
     stopped: bool,
 }
 
 impl RocketMqSource {
-    /// Starts receiving in the background, which also makes a new group begin now. Must run on a tokio runtime.
-    ///
-    /// # Errors
-    /// The options make no client. A proxy that is down is waited for.
+    /// Starts receiving in the background, which also fixes the start position of a new group. Must be called
+    /// on a tokio runtime. Fails if the options are invalid, but not if a proxy is down.
     pub async fn start(options: SourceOptions) -> Result<Self, StartError> {
         let subscription = Subscription { topic: options.topic.clone(), filter: options.filter.clone() };
         let consumer = Consumer::start(&options.connect, &options.group, vec![subscription]).await?;
         let shared = Arc::new(Shared::new(&options));
-        let keeper = tokio::spawn(Keeper::new(Arc::clone(&shared), consumer, options).run());
-        Ok(Self { shared, keeper, stopped: false })
+        let driver = tokio::spawn(Driver::new(Arc::clone(&shared), consumer, options).run());
+        Ok(Self { shared, driver, stopped: false })
     }
 }
 
@@ -81,38 +81,41 @@ impl Source for RocketMqSource {
         Some(Delivery { message, receipt })
     }
 
-    /// What was received and not handed out goes back, and what receives under way still bring.
+    /// Releases all buffered messages, and any that pending receives still return.
     async fn stop(&mut self) {
         self.stopped = true;
         self.shared.stop();
     }
 
-    /// Waits until the polls under way have ended, which takes a proxy up to five seconds, and until the broker has
-    /// answered every settlement.
+    /// Waits for pending long polls (up to five seconds) and for the broker to confirm all acknowledgements
+    /// and retries.
     async fn close(mut self) {
         self.shared.close();
-        if timeout(CLOSE_WAIT, &mut self.keeper).await.is_err() {
-            tracing::warn!("the broker has not answered the last settlements: their messages may come again");
+        if timeout(CLOSE_WAIT, &mut self.driver).await.is_err() {
+            tracing::warn!(
+                "the broker did not confirm the last acknowledgements before shutdown; their messages may \
+                 be redelivered"
+            );
         }
     }
 }
 
 impl Drop for RocketMqSource {
-    /// The task lives on until the receipts that are out are settled.
+    /// The background task keeps running until all outstanding receipts are settled.
     fn drop(&mut self) {
         self.shared.close();
     }
 }
 
-/// The handle on one delivery. Dropped, it gives the message back.
+/// The receipt of one delivery. Dropping it returns the message to the broker.
 ///
-/// Settlements are decided at once and told to the broker in the background, many acknowledgements in one call. One that
-/// gets no answer is sent again while the handle may be good. An acknowledgement that comes too late, or that the broker
-/// forgets in a crash, makes the message come again, and its marker makes that a repeat.
+/// The methods return immediately. A background task sends the results to the broker, batches
+/// acknowledgements, and retries unanswered calls while the handle may be valid. If an acknowledgement is
+/// late or lost in a broker crash, the message is redelivered and the consumer skips it as a duplicate.
 ///
-/// [`Receipt::retry`] gives the message back under an invisible time that is the delay: no message is published for it. In an
-/// ordered group it keeps its place here, and the broker is not asked. Each redelivery by the broker is an attempt, of
-/// which a group has 17 by default, in `retryMaxTimes`.
+/// [`Receipt::retry`] sets the message's invisible time to the delay and publishes nothing. In an ordered
+/// group, the source keeps the message and retries it without calling the broker. Each redelivery by the
+/// broker counts as an attempt; a group allows 17 by default (`retryMaxTimes`).
 #[derive(Debug)]
 pub struct RocketMqReceipt {
     shared: Arc<Shared>,
@@ -123,7 +126,7 @@ pub struct RocketMqReceipt {
 impl RocketMqReceipt {
     fn settle(mut self, settlement: Settlement) -> Result<(), ReceiptLost> {
         let settled = self.ticket.take().is_some_and(|ticket| self.shared.settle(ticket, settlement));
-        if settled { Ok(()) } else { Err(ReceiptLost("its invisible time is over".to_owned())) }
+        if settled { Ok(()) } else { Err(ReceiptLost("the message's invisible time has expired".to_owned())) }
     }
 }
 
@@ -138,7 +141,7 @@ impl Receipt for RocketMqReceipt {
 
     async fn put_aside(self, _permit: AckPermit) -> Result<(), ReceiptLost> {
         let dead_letter_topic = self.shared.dead_letter_topic;
-        self.settle(if dead_letter_topic { Settlement::PutAside } else { Settlement::Ack })
+        self.settle(if dead_letter_topic { Settlement::DeadLetter } else { Settlement::Ack })
     }
 
     fn stays_with_broker(&self) -> bool {

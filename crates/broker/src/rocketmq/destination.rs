@@ -1,4 +1,4 @@
-//! Sending to the topics of one type.
+//! Sends events to topics of one message type.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use self::batch::Batches;
-use self::groups::{Groups, TurnedBack};
+use self::groups::{Blocked, Groups};
 use self::mapping::Mapping;
 use self::outcome::{outcome, refused};
-use super::WAY_IN;
+use super::CONNECT_ADVICE;
 
 mod accepted;
 mod batch;
@@ -28,24 +28,23 @@ pub use self::mapping::{EmptyBody, MessageType};
 
 /// The default of `maxMessageSize` in broker and proxy.
 const BODY_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// How many messages are under way in requests of their own.
+/// Maximum number of concurrent unbatched requests.
 const SINGLE_REQUESTS_MAX: usize = 128;
 
-/// How to send to topics of one type.
+/// Options of a [`RocketMqDestination`].
 #[derive(Clone, Debug)]
 pub struct DestinationOptions {
-    /// How to reach the cluster.
+    /// The proxies' addresses and the credentials.
     pub connect: Options,
-    /// Topics that are known beforehand: their proxies are connected to at the start. Others are found when a route key
-    /// names them.
+    /// Topics whose proxies are connected at startup. Other topics are resolved on first use.
     pub topics: Vec<String>,
-    /// What kind of messages is sent.
+    /// The type of all messages that this destination sends.
     pub message_type: MessageType,
-    /// Which answers count as proof although the message is not yet safe.
+    /// Statuses besides `SEND_OK` that count as success, although the message is not yet durable.
     pub accepted: Vec<StoredStatus>,
-    /// Larger bodies are rejected unsent.
+    /// Maximum body size. Larger messages are rejected without being sent.
     pub body_bytes_max: usize,
-    /// What becomes of an empty payload.
+    /// How to handle an empty payload.
     pub empty_body: EmptyBody,
     /// The default CloudEvents `datacontenttype`; see [`crate::envelope::content_type`].
     pub content_type: String,
@@ -54,7 +53,7 @@ pub struct DestinationOptions {
 }
 
 impl DestinationOptions {
-    /// Normal JSON messages, of which only `SEND_OK` is proof.
+    /// Returns options for normal JSON messages, with only `SEND_OK` counting as success.
     pub fn new(connect: Options) -> Self {
         Self {
             connect,
@@ -69,10 +68,9 @@ impl DestinationOptions {
     }
 }
 
-/// A destination whose route keys are topics. Every copy of an event carries the event id as its message id.
+/// A destination whose route keys are topics. The event id is the message id, so duplicates share one id.
 ///
-/// Normal messages share requests with others of their topic. Messages with a group or a delay, and those in quarantine,
-/// travel alone.
+/// Normal messages are batched by topic. FIFO, delayed and quarantined messages are sent individually.
 pub struct RocketMqDestination {
     mapping: Mapping,
     accepted: Arc<[StoredStatus]>,
@@ -94,11 +92,9 @@ impl fmt::Debug for RocketMqDestination {
 }
 
 impl RocketMqDestination {
-    /// Starts connecting and returns at once. `origin` is the moment the relay's monotonic clock counts from. Must run
-    /// on a tokio runtime.
-    ///
-    /// # Errors
-    /// The options make no client, as with a CA file that does not load.
+    /// Starts connecting in the background. `origin` is the zero point of the relay's monotonic clock. Must
+    /// be called on a tokio runtime. Fails if the options are invalid, for example if the CA file cannot be
+    /// loaded.
     pub async fn start(options: DestinationOptions, origin: Instant) -> Result<Self, StartError> {
         let DestinationOptions {
             connect,
@@ -123,12 +119,13 @@ impl RocketMqDestination {
         })
     }
 
-    /// Ends the registration with the proxies. Publishes under way go on.
+    /// Unregisters from the proxies. In-flight publishes continue.
     pub async fn close(&self) {
         self.producer.close().await;
     }
 
-    /// Why nothing can be sent now. A connection that ended may still look open to a call, which would then end Unknown.
+    /// Returns the reason if the producer is disconnected. Sending anyway could use a connection that only
+    /// appears open, which would leave the outcome unknown.
     fn disconnected(&self) -> Option<String> {
         match &*self.producer.readiness().borrow() {
             consign_rocketmq::Readiness::Connected | consign_rocketmq::Readiness::Starting => None,
@@ -139,11 +136,11 @@ impl RocketMqDestination {
 
     async fn publish_alone(&self, message: Message, deadline: Instant) -> Outcome {
         let Ok(Ok(_permit)) = timeout_at(deadline, self.singles.acquire()).await else {
-            return refused("no request was free before the publish deadline");
+            return refused("no request slot became free before the publish deadline");
         };
-        // Boxed: a call is large, and most publishes make none of their own.
+        // Boxed, because the future is large and most publishes are batched instead.
         let sending = Box::pin(self.producer.send(message, deadline));
-        // On its way to the socket, or through it.
+        // The failpoint simulates a crash between sending and the broker's response.
         failpoint::pass("publish.before_confirm");
         match timeout_at(deadline, sending).await {
             Ok(result) => outcome(result, &self.accepted),
@@ -154,11 +151,13 @@ impl RocketMqDestination {
     async fn publish_in_order(&self, group: &str, message: Message, deadline: Instant) -> Outcome {
         let turn = match self.groups.enter(group, deadline).await {
             Ok(turn) => turn,
-            Err(TurnedBack::Broken) => {
+            Err(Blocked::PredecessorFailed) => {
                 return refused("an earlier message of its message group was not confirmed");
             }
-            Err(TurnedBack::TooLate) => {
-                return refused("earlier messages of its message group took until the publish deadline");
+            Err(Blocked::TimedOut) => {
+                return refused(
+                    "earlier messages of its message group were still in flight at the publish deadline",
+                );
             }
         };
         let outcome = self.publish_alone(message, deadline).await;
@@ -175,7 +174,7 @@ impl Destination for RocketMqDestination {
             Err(outcome) => return outcome,
         };
         if deadline <= Instant::now() {
-            return refused("the publish deadline has passed already");
+            return refused("the publish deadline has already passed");
         }
         if let Some(reason) = self.disconnected() {
             return refused(reason);
@@ -195,7 +194,7 @@ impl Destination for RocketMqDestination {
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
         let mut readiness = self.producer.readiness();
         loop {
-            let now = judged(&readiness.borrow_and_update());
+            let now = convert_readiness(&readiness.borrow_and_update());
             if now != *known {
                 return now;
             }
@@ -206,12 +205,12 @@ impl Destination for RocketMqDestination {
     }
 }
 
-fn judged(readiness: &consign_rocketmq::Readiness) -> Readiness {
+fn convert_readiness(readiness: &consign_rocketmq::Readiness) -> Readiness {
     match readiness {
         consign_rocketmq::Readiness::Connected => Readiness::Accepting,
         consign_rocketmq::Readiness::Starting => Readiness::Unavailable("not connected yet".to_owned()),
         consign_rocketmq::Readiness::NotConnected(reason) => {
-            Readiness::Unavailable(format!("{reason}; {WAY_IN}"))
+            Readiness::Unavailable(format!("{reason}; {CONNECT_ADVICE}"))
         }
         consign_rocketmq::Readiness::Closed => Readiness::Unavailable("the destination is closed".to_owned()),
     }

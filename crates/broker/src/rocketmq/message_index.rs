@@ -1,50 +1,48 @@
-//! Whether a broker finds messages by their ids, and how old ones. Pure.
+//! Determines whether a broker can find messages by id, and up to what age.
 //!
-//! A broker answers "not found" also where it has no index to look in (`DefaultMessageStore.queryMessage` of
-//! apache/rocketmq), so that its settings say what the answer is worth.
+//! A broker without an index also answers "not found" (`DefaultMessageStore.queryMessage` in
+//! apache/rocketmq), so that answer is reliable only with the right settings.
 
 use std::fmt;
 use std::time::Duration;
 
 use consign_rocketmq::admin::BrokerSettings;
 
-/// How old a message may be that is surely found, as the setting that limits it. It is shown as one.
+/// The maximum age at which a message can be found, expressed as the setting that limits it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Reach {
+pub(super) struct IndexRetention {
     pub setting: &'static str,
     pub value: u32,
-    /// What the value counts.
+    /// The unit of `value`.
     pub unit: Duration,
 }
 
-impl Reach {
-    /// From when the message was stored.
-    pub fn span(self) -> Duration {
+impl IndexRetention {
+    /// Returns the maximum age, measured from when the message was stored.
+    pub fn duration(self) -> Duration {
         self.unit.saturating_mul(self.value)
     }
 
-    /// The same setting, just high enough for messages of this age.
-    pub fn beyond(self, age: Duration) -> Self {
+    /// Returns the lowest value of this setting that covers messages of the given age.
+    pub fn covering(self, age: Duration) -> Self {
         let value = age.as_secs() / self.unit.as_secs() + 1;
         Self { value: u32::try_from(value).unwrap_or(u32::MAX), ..self }
     }
 }
 
-impl fmt::Display for Reach {
+impl fmt::Display for IndexRetention {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}={}", self.setting, self.value)
     }
 }
 
-/// How far back the broker finds messages. Settings that are not told count as shipped.
-///
-/// # Errors
-/// It finds none: what to set instead.
-pub(super) fn reach(settings: &BrokerSettings) -> Result<Reach, &'static str> {
-    let is_on = |name, shipped| settings.flag(name).unwrap_or(shipped);
-    let limit = |setting, shipped, unit| {
-        let value = settings.number(setting).unwrap_or(shipped);
-        Reach { setting, value: u32::try_from(value).unwrap_or(u32::MAX), unit }
+/// Returns how far back the broker can find messages, assuming defaults for unreported settings. If the
+/// broker has no usable index, the error is the setting that enables it.
+pub(super) fn retention(settings: &BrokerSettings) -> Result<IndexRetention, &'static str> {
+    let is_on = |name, default| settings.flag(name).unwrap_or(default);
+    let limit = |setting, default, unit| {
+        let value = settings.number(setting).unwrap_or(default);
+        IndexRetention { setting, value: u32::try_from(value).unwrap_or(u32::MAX), unit }
     };
     if !is_on("messageIndexEnable", true) {
         return Err("messageIndexEnable=true");
@@ -54,7 +52,7 @@ pub(super) fn reach(settings: &BrokerSettings) -> Result<Reach, &'static str> {
         if is_on("indexFileWriteEnable", true) { Ok(kept) } else { Err("indexFileWriteEnable=true") }
     } else if is_on("indexRocksDBEnable", false) {
         let indexed = limit("maxRocksDBIndexQueryDays", 7, Duration::from_hours(24));
-        Ok(if indexed.span() < kept.span() { indexed } else { kept })
+        Ok(if indexed.duration() < kept.duration() { indexed } else { kept })
     } else {
         Err("indexFileReadEnable=true")
     }
@@ -65,12 +63,12 @@ mod tests {
     use super::*;
 
     fn judged(lines: &str) -> Result<(u64, String), &'static str> {
-        let reach = reach(&BrokerSettings::from_lines(lines))?;
-        Ok((reach.span().as_secs() / 3600, reach.to_string()))
+        let retention = retention(&BrokerSettings::from_lines(lines))?;
+        Ok((retention.duration().as_secs() / 3600, retention.to_string()))
     }
 
     #[test]
-    fn a_broker_as_shipped_finds_what_it_keeps() {
+    fn a_default_broker_finds_all_retained_messages() {
         assert_eq!(judged(""), Ok((48, "fileReservedTime=48".to_owned())));
         assert_eq!(
             judged("fileReservedTime=72\nindexRocksDBEnable=true"),

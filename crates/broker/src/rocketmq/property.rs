@@ -1,19 +1,19 @@
-//! User properties with a meaning of their own, beside those of [`crate::envelope`].
+//! The user properties that consign sets in addition to the headers of [`crate::envelope`].
 
 use consign_rocketmq::admin::is_system_property;
 
-/// The event's id, where it cannot be the message id.
+/// The event id, when it cannot be the message id.
 pub(super) const EVENT_ID: &str = "consign-event-id";
-/// The event's type, where it cannot be the tag.
+/// The event type, when it cannot be the tag.
 pub(super) const EVENT_TYPE: &str = "consign-event-type";
-/// `1` when the payload is empty: a proxy takes no empty body, so that a placeholder stands for it.
+/// `1` if the body is a placeholder for an empty payload, which the proxy would reject.
 pub(super) const EMPTY: &str = "consign-empty";
 
-/// All of them. A producer's header of such a name does not travel: consumers rely on what consign wrote.
+/// A producer's header with one of these names is dropped, because consumers rely on consign's values.
 pub(super) const ALL: [&str; 3] = [EVENT_ID, EVENT_TYPE, EMPTY];
 
-/// Whether RocketMQ gives this name a meaning of its own, or may do so in its next version: the names that it made up
-/// since 4.x begin with underscores.
+/// Returns whether RocketMQ reserves this name or is likely to: the names added since 4.x begin with
+/// underscores.
 pub(super) fn is_reserved(name: &str) -> bool {
     is_system_property(name) || name.starts_with("__") || name.starts_with("_SYS_")
 }

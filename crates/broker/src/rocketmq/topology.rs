@@ -1,8 +1,8 @@
-//! What topics and consumer groups must be: made by `apply`, compared by `check`, over the remoting protocol of name
-//! server and brokers.
+//! The required topics and consumer groups. `apply` creates them and `check` compares them, using the
+//! remoting protocol of the name servers and brokers.
 //!
-//! Nothing that exists is ever changed: a topic's kind decides what may be sent to it, and the number of its queues
-//! which messages keep their order.
+//! Existing objects are never changed, because a topic's type determines which messages it accepts, and its
+//! number of queues affects ordering.
 
 #[cfg(test)]
 mod advice;
@@ -20,108 +20,109 @@ use consign_core::finding::Finding;
 use consign_rocketmq::admin::{Admin, AdminError, Broker, GroupConfig, TopicConfig};
 use consign_rocketmq::{Subscription, TopicKind};
 
-/// Topics and groups, and what transaction messages need.
+/// The topics, consumer groups and transaction settings that an application needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Topology {
     pub topics: Vec<Topic>,
     /// The consumer groups.
     pub groups: Vec<Group>,
-    /// What the check-back has to bear; `None` when no transaction messages are sent.
+    /// The requirements on transaction checks, or `None` if no transactional messages are sent.
     pub transactions: Option<Transactions>,
 }
 
-/// One topic, on every master of the cluster.
+/// A topic, which must exist on every master of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
     pub name: String,
-    /// What may be sent to it.
+    /// The type of message that the topic accepts.
     pub kind: TopicKind,
-    /// How many queues it has on each master, for producers and consumers alike.
+    /// The number of read queues and of write queues on each master.
     pub queues: u32,
 }
 
-/// One consumer group, on every master of the cluster.
+/// A consumer group, which must exist on every master of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
     pub name: String,
-    /// Whether messages of one message group are delivered one after the other.
+    /// Whether the messages of one message group are delivered one at a time.
     pub ordered: bool,
-    /// How often a message is delivered again before it goes to the group's dead-letter topic.
+    /// The number of redeliveries before a message goes to the group's dead-letter topic.
     pub retries: u32,
-    /// What it consumes.
+    /// The topics and filters that the group consumes.
     pub subscriptions: Vec<Subscription>,
 }
 
-/// What the check-back has to bear.
+/// The application's requirements on the broker's transaction checks (check-back).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transactions {
-    /// The longest that a local transaction may take.
+    /// The maximum duration of a local transaction.
     pub longest: Duration,
-    /// When the broker asks for the first time, if messages say so themselves.
+    /// The delay before the broker's first check, if messages specify one.
     pub first_check_after: Option<Duration>,
-    /// How long after its local transaction a message that is missing is sent again.
+    /// The period after a local transaction during which a missing message is sent again.
     pub send_again: Duration,
 }
 
-/// What `apply` made.
+/// The changes that `apply` made.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// Topics that a broker did not have.
+    /// The number of topics created, summed over all masters.
     pub topics: usize,
-    /// Groups that a broker did not have.
+    /// The number of groups created, summed over all masters.
     pub groups: usize,
-    /// Queues whose start was recorded for a group.
+    /// The number of queues in which a group's start offset was set.
     pub starts: usize,
 }
 
-/// Why a topology could not be applied. What was made before stays; applying again is safe.
+/// An error while applying a topology. Earlier changes remain, and it is safe to apply again.
 #[derive(Debug, thiserror::Error)]
 pub enum TopologyError {
-    /// A name server or broker could not be asked.
+    /// A call to a name server or broker failed.
     #[error(transparent)]
     Admin(#[from] AdminError),
-    /// Something of that name exists and is not what the topology says. Everything missing was made before.
+    /// A topic or group exists with different settings. All missing objects were still created.
     #[error(
-        "{subject} on broker {broker} has another {argument}: the topology says {wanted}, the broker has {found}; \
-         consign topology check names what to change"
+        "{subject} on broker {broker} has a different {argument}: the topology has {wanted}, the broker has \
+         {found}; run consign topology check to see the fix"
     )]
     Differs {
-        /// `topic "points"` or `group "points"`.
+        /// The object, such as `topic "points"` or `group "points"`.
         subject: String,
         /// The name of the broker.
         broker: String,
         /// The argument that differs.
         argument: &'static str,
-        /// What the topology says.
+        /// The value in the topology.
         wanted: String,
-        /// What the broker has.
+        /// The value on the broker.
         found: String,
     },
 }
 
-/// One argument that is not what the topology says.
 struct Difference {
     argument: &'static str,
     wanted: String,
     found: String,
 }
 
-/// What a check says when no name server is configured: the proxy shows neither kinds, groups nor settings.
+/// Returns the warning for a destination without a name server. The proxy alone cannot show topics, groups or
+/// settings.
 pub fn without_name_server(destination: &str) -> Finding {
     Finding::warning(
         "broker-not-visible",
         destination,
-        "no name server is configured: topics, groups, durability and the check-back budget are not checked",
+        "no name server is configured, so topics, groups, durability and transaction check settings are not \
+         checked",
         "set name_servers to host:9876 of the cluster's name servers",
     )
 }
 
 impl Topology {
-    /// Makes what is missing, on every master. Where a group has no start in a queue it consumes, the queue's present
-    /// end is recorded: without it, the broker lets a new group begin behind what was sent before its first receive.
+    /// Creates missing topics and groups on every master. Where a group has no offset in a queue, sets it to
+    /// the queue's current end; otherwise the group could skip messages sent before its first receive.
     ///
     /// # Errors
-    /// The cluster cannot be asked, refuses something, or has something else under a name.
+    /// The cluster is unreachable, rejects a call, or has a topic or group with different settings.
     pub async fn apply(&self, admin: &Admin) -> Result<Applied, TopologyError> {
         let masters = admin.masters().await?;
         let mut applied = Applied::default();
@@ -136,7 +137,7 @@ impl Topology {
                     applied.topics += 1;
                 }
             }
-            proxies::introduce(admin, broker).await?;
+            proxies::create_sync_group(admin, broker).await?;
             for group in &self.groups {
                 if let Some(found) = admin.group(&broker.address, &group.name).await? {
                     differing =
@@ -151,11 +152,8 @@ impl Topology {
         differing.map_or(Ok(applied), Err)
     }
 
-    /// The errors that [`check`](Self::check) would report about the topics that [`apply`](Self::apply) creates: those of a type
-    /// whose messages a master refuses. Changes nothing.
-    ///
-    /// # Errors
-    /// The cluster cannot be asked.
+    /// Returns an error finding wherever a master is configured to reject the message type of a topic that
+    /// [`apply`](Self::apply) would create. Changes nothing. Fails if the cluster is unreachable.
     pub async fn errors_if_applied(&self, admin: &Admin) -> Result<Vec<Finding>, TopologyError> {
         let mut errors = Vec::new();
         if self.transactions.is_none() && self.topics.iter().all(|topic| topic.kind != TopicKind::Delay) {
@@ -164,13 +162,13 @@ impl Topology {
         for broker in admin.masters().await? {
             let settings = admin.settings(&broker.address).await?;
             errors.extend(topics::delays(&self.topics, &broker.name, &settings));
-            errors.extend(self.transactions.and_then(|_| check_back::refused(&broker.name, &settings)));
+            errors.extend(self.transactions.and_then(|_| check_back::rejection(&broker.name, &settings)));
         }
         Ok(errors)
     }
 
-    /// Compares with every master and judges what the brokers are configured to do: durability, release, topics
-    /// created by accident, the check-back budget, and where groups start. Changes nothing.
+    /// Compares the topology with every master, without changing anything. Also checks durability, the broker
+    /// version, automatic group creation, transaction check settings and the groups' start offsets.
     pub async fn check(&self, admin: &Admin) -> Vec<Finding> {
         let mut findings = Vec::new();
         let masters = match admin.masters().await {
@@ -197,7 +195,7 @@ impl Topology {
         findings
     }
 
-    /// Gives the names of the groups that the broker has.
+    /// Checks one broker and returns the names of its groups.
     async fn check_broker(
         &self,
         admin: &Admin,
@@ -260,11 +258,9 @@ impl Topic {
 }
 
 impl Group {
-    /// An error for every master and every proxy that knows members of the group with another subscription: together with
-    /// them, messages get lost. A warning where members may be that nobody could be asked about.
-    ///
-    /// # Errors
-    /// A name server or broker could not be asked.
+    /// Returns an error for each master or proxy that has group members with a different subscription, which
+    /// loses messages, and a warning if the members cannot be listed. Fails if a name server or broker is
+    /// unreachable.
     pub async fn check_members(&self, admin: &Admin) -> Result<Vec<Finding>, AdminError> {
         groups::check_members(self, admin, &admin.masters().await?).await
     }

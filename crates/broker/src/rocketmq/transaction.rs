@@ -1,7 +1,8 @@
-//! Transaction messages: half messages, their ends, the broker's questions, and what the brokers hold of them.
+//! Transactional messages. A *half message* is invisible to consumers until its producer commits it. If the
+//! broker receives no decision, it sends a *transaction check* to a producer.
 //!
-//! - [`RocketMqHalves`]: the producer's side, over a proxy. [`RocketMqOrphan`]: a question.
-//! - [`RocketMqLedger`]: what the brokers hold, over their administration.
+//! - [`RocketMqHalves`] sends half messages and receives checks, each as a [`RocketMqOrphan`].
+//! - [`RocketMqLedger`] queries the brokers for the messages that they have stored.
 
 mod ledger;
 mod mapping;
@@ -17,11 +18,11 @@ use tokio::time::Instant;
 
 pub use ledger::RocketMqLedger;
 
-/// Half messages on a cluster, and its questions about those of some topics.
+/// Sends half messages and receives the broker's transaction checks for a set of topics.
 ///
-/// A proxy asks any client that declared the topic. So every instance which declares it must see the marker store, and two
-/// applications with stores of their own need topics of their own, or get each other's questions and can only let them
-/// wait.
+/// The proxy sends a check to any client that declared the topic, so all such clients need access to the same
+/// marker store. Applications with separate stores need separate topics, because they cannot answer each
+/// other's checks.
 #[derive(Clone)]
 pub struct RocketMqHalves {
     producer: Producer,
@@ -41,12 +42,12 @@ impl fmt::Debug for RocketMqHalves {
 }
 
 impl RocketMqHalves {
-    /// Starts connecting and returns at once. `topics` are those whose questions are answered here; their type is
-    /// TRANSACTION, since for MIXED ones no proxy asks. `check_after` is the age at which the broker asks for the first
-    /// time; `None` leaves it to the broker. An end that comes later than that is refused, and the question decides.
+    /// Starts connecting in the background. Fails if the options are invalid.
     ///
-    /// # Errors
-    /// The options make no client.
+    /// `topics` are the topics whose checks this client answers. They must have type TRANSACTION, because
+    /// proxies send no checks for MIXED topics. `check_after` overrides the broker's delay before the first
+    /// check. The broker rejects a commit or rollback that arrives after that delay, and uses the check's
+    /// result instead.
     pub async fn start(
         connect: &Options,
         topics: impl IntoIterator<Item = String>,
@@ -57,7 +58,7 @@ impl RocketMqHalves {
         Ok(Self { producer, orphans, check_after, call_timeout: connect.request_timeout })
     }
 
-    /// Ends the registration with the proxies: questions go to others from now on.
+    /// Unregisters from the proxies, which then send checks to other clients.
     pub async fn close(&self) {
         self.producer.close().await;
     }
@@ -75,7 +76,8 @@ impl HalfMessages for RocketMqHalves {
             CallError::Unknown { reason } => HalfError::Unknown(reason),
             CallError::Answered { code, message } => {
                 let text = format!("{code}: {message}");
-                // The proxy has one code for nearly everything that happens behind it, and another for no answer.
+                // These codes mean a failure behind the proxy or a timeout, so the message may have been
+                // stored.
                 if matches!(code, Code::INTERNAL_SERVER_ERROR | Code::PROXY_TIMEOUT) {
                     HalfError::Unknown(text)
                 } else {
@@ -101,16 +103,16 @@ impl HalfMessages for RocketMqHalves {
                 Ok(key) => {
                     return Some(RocketMqOrphan { key, orphan, call_timeout: self.call_timeout });
                 }
-                // No key of ours: whoever sent it may answer.
+                // consign did not send this message, so leave the check to its producer.
                 Err(error) => {
-                    tracing::warn!(topic = orphan.topic, %error, "question about a foreign half message");
+                    tracing::warn!(topic = orphan.topic, %error, "ignoring a transaction check for a message that consign did not send");
                 }
             }
         }
     }
 }
 
-/// A question of the broker that waits for its answer.
+/// A transaction check from the broker that awaits an answer.
 #[derive(Debug)]
 pub struct RocketMqOrphan {
     key: TransactionKey,
@@ -133,7 +135,7 @@ impl Orphan for RocketMqOrphan {
         let resolution = match verdict {
             Verdict::Commit(_) => Resolution::Commit,
             Verdict::Rollback(_) => Resolution::Rollback,
-            // Nothing is decided: the broker counts, and asks again.
+            // Without an answer, the broker counts this check and repeats it later.
             Verdict::Unknown(_) => return Ok(()),
         };
         let answered = self.orphan.answer(resolution, Instant::now() + self.call_timeout).await;

@@ -100,7 +100,7 @@ async fn acknowledgement_that_is_lost_after_the_commit_leads_to_a_duplicate_and_
     standing_still(&world).await;
 
     proxy.cut(Cut::Reset);
-    let noticed = async || consumer.log().contains("not consuming");
+    let noticed = async || consumer.log().contains("cannot consume");
     world.eventually(DEADLINE, "the consumer knows that its channel is gone", noticed).await;
     accounts.rollback().await.unwrap();
 

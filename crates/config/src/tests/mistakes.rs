@@ -253,12 +253,12 @@ fn destinations_that_cannot_work_are_refused() {
         (
             "bindings = [\"OrderPaid\"]",
             "dead_letter_strategy = \"at-least-once\"",
-            "12: destination.points.queue[0].dead_letter_strategy: needs dead_letter_exchange too: add it",
+            "12: destination.points.queue[0].dead_letter_strategy: also requires dead_letter_exchange: add it",
         ),
         (
             "bindings = [\"OrderPaid\"]",
             "dead_letter_key = \"x\"",
-            "12: destination.points.queue[0].dead_letter_key: needs dead_letter_exchange too: add it",
+            "12: destination.points.queue[0].dead_letter_key: also requires dead_letter_exchange: add it",
         ),
         (
             "bindings = [\"OrderPaid\"]",

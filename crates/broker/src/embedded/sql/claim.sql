@@ -1,7 +1,7 @@
--- Purpose: lease due messages, oldest first, under a fresh token: at most so many, and as long as those before a message
--- have fewer bytes than there is room for. Locks: the file's write lock.
--- Index: consign_queue_message_queue, read in row id order. Guard: a live lease of somebody else is skipped; one
--- whose time is over is taken, and the higher delivery count tells so.
+-- Purpose: lease up to ?4 due messages, oldest first, until their bodies reach ?5 bytes.
+-- Locks: the file's write lock. Index: consign_queue_message_queue, read in row id order.
+-- Guard: skips messages with an active lease. An expired lease is taken over, which raises the delivery
+--   count.
 UPDATE consign_queue_message
 SET lease_token = ?2,
     locked_until = CAST(unixepoch('subsec') * 1000 AS INTEGER) + ?3,

@@ -1,4 +1,4 @@
--- Purpose: is anything due in a queue? Asked before a claim, so that an idle consumer never takes the write lock.
+-- Purpose: check for due messages before a claim, so that an idle consumer never takes the write lock.
 -- Locks: none in WAL mode. Index: consign_queue_message_queue.
 SELECT EXISTS (
     SELECT 1

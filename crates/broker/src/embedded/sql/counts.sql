@@ -1,4 +1,4 @@
--- Purpose: what each queue holds, for status. Locks: none in WAL mode. Index: consign_queue_message_queue.
+-- Purpose: count each queue's messages by state. Locks: none in WAL mode. Index: consign_queue_message_queue.
 SELECT
     consign_queue.name,
     COUNT(consign_queue_message.id) FILTER (

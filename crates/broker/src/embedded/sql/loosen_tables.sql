@@ -1,6 +1,7 @@
--- Purpose: takes the word STRICT from the queue's tables. It changes no row: sqlite.org/stricttables.html says that both
--- kinds are stored alike, and sqlite.org/lang_altertable.html (7) that such a change may be written into the schema.
--- Locks: the file's write lock, taken before. Guard: the end of the text, so that a second run finds nothing.
+-- Purpose: remove STRICT from the queue's tables by editing the schema. This is safe because both kinds of
+--   table have the same storage format (sqlite.org/stricttables.html; sqlite.org/lang_altertable.html,
+--   section 7).
+-- Locks: the file's write lock, held by the caller. Guard: the LIKE condition makes a second run do nothing.
 PRAGMA writable_schema = ON;
 UPDATE sqlite_master
 SET sql = substr(sql, 1, length(sql) - length(' STRICT'))

@@ -1,7 +1,7 @@
--- Purpose: one copy of a message into every queue bound to its route key. Locks: the file's write lock.
--- Guard: DISTINCT, so that two matching topics of one queue make one copy. No row: nothing is bound.
--- It has a SELECT of its own, or the body would go through a temporary index.
--- Prefixes are compared as substrings, byte for byte: LIKE would fold case and read % and _ in topics.
+-- Purpose: insert a message into every queue bound to its route key. Locks: the file's write lock.
+-- Guard: DISTINCT prevents duplicates when two topics of one queue match. It is in a subquery to keep the
+--   body out of the temporary index. No returned row means that no queue is bound.
+-- Prefixes are compared with substr, because LIKE ignores case and treats % and _ as wildcards.
 INSERT INTO consign_queue_message (queue, message_id, type, headers, available_at, body)
 SELECT queue, ?2, ?3, ?4, CAST(unixepoch('subsec') * 1000 AS INTEGER), ?5
 FROM (

@@ -1,5 +1,5 @@
--- Purpose: hand back a message that no consumer has seen: its delivery does not count. Locks: the file's write lock.
--- Guard: the token.
+-- Purpose: release a message that no handler has seen, and undo the increment of its delivery count.
+-- Locks: the file's write lock. Guard: the lease token.
 UPDATE consign_queue_message
 SET delivery_count = delivery_count - 1,
     lease_token = NULL,

@@ -1,8 +1,8 @@
--- Purpose: the embedded queue's own tables; may share a file with the application's tables. So there is nothing in here
--- that an old SQLite cannot read: over one word that it does not know, it refuses the whole file (STRICT came with 3.37).
+-- Purpose: create the embedded queue's tables. The application may share the file, so avoid recent syntax
+--   such as STRICT (3.37): an older SQLite rejects the whole file if it meets an unknown keyword.
 -- Locks: the file's write lock, taken by the surrounding BEGIN IMMEDIATE.
--- Times are milliseconds since the Unix epoch, made by SQLite. The body stands last so that reading the other
--- columns never walks its overflow pages. The index ends in the row id by itself: one queue in order of arrival.
+-- Times are Unix milliseconds from SQLite's clock. The body is the last column, so reading other columns
+-- skips its overflow pages. The index implicitly ends in the row id, so it lists a queue in arrival order.
 CREATE TABLE IF NOT EXISTS consign_queue (
     name TEXT NOT NULL PRIMARY KEY,
     created_at INTEGER NOT NULL

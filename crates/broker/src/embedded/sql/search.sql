@@ -1,6 +1,6 @@
--- Purpose: is a message among the newest of a queue, how often was it delivered, and how many were looked at? For who follows it.
+-- Purpose: search the newest ?3 messages of a queue for a message id, for `consign trace`.
 -- Locks: none in WAL mode. Index: consign_queue_message_queue, read in row id order.
--- Why: no index leads to a message's id, since every publish would pay for it.
+-- Why: message_id has no index, because an index would slow down every publish.
 SELECT COUNT(*),
     COALESCE(SUM(message_id = ?2), 0),
     COALESCE(MAX(CASE WHEN message_id = ?2 THEN delivery_count END), 0)

@@ -1,4 +1,5 @@
--- Purpose: does the file have tables that an SQLite before 3.37 cannot read? Locks: the file's write lock, taken before.
+-- Purpose: detect STRICT tables, which SQLite before 3.37 cannot read. Locks: the caller holds the write
+--   lock.
 SELECT EXISTS (
     SELECT 1
     FROM sqlite_master

@@ -1,4 +1,4 @@
-//! What an answer means, and the reason that is stored for it.
+//! Tests how responses are interpreted and which reason is stored.
 
 use consign_core::outcome::without_body;
 
@@ -19,7 +19,7 @@ fn with_rules(rules: &[(Meaning, &[(&str, &str)])]) -> Options {
     options
 }
 
-/// `None` stands for a call in doubt.
+/// Returns `None` if the outcome is unknown.
 fn verdict(options: &Options, status: u16, body: &str) -> Option<Verdict> {
     match rules::reply(options, &response(status, &[], body)) {
         Reply::Decided(answer) => Some(answer.verdict),
@@ -83,23 +83,23 @@ fn the_empty_pointer_matches_a_plain_text_body() {
     for body in ["not ok", "okay", "OK", ""] {
         assert_eq!(verdict(&options, 200, body), None, "{body}");
     }
-    let cut = Response { whole: false, ..response(200, &[], "ok") };
+    let cut = Response { complete: false, ..response(200, &[], "ok") };
     assert!(matches!(rules::reply(&options, &cut), Reply::Open(_)));
 }
 
 #[test]
-fn conflict_and_gone_refer_to_an_earlier_copy_only_if_there_may_be_one() {
+fn statuses_409_and_410_are_in_doubt_only_on_a_retry() {
     let options = options("https://pay.example");
     let (conflict, gone) = (response(409, &[], "already refunded"), response(410, &[], "this was done"));
 
     assert!(matches!(rules::reply(&options, &conflict), Reply::Invalid(_)));
     assert!(matches!(rules::reply(&options, &gone), Reply::Undone(Outcome::Unroutable { .. })));
     assert!(matches!(
-        rules::reply_to_repeat(&options, &conflict),
+        rules::reply_to_retry(&options, &conflict),
         Reply::Open(Outcome::Doubtful { again: Some(_), .. })
     ));
     assert!(matches!(
-        rules::reply_to_repeat(&options, &gone),
+        rules::reply_to_retry(&options, &gone),
         Reply::Open(Outcome::Doubtful { again: None, reason }) if reason.ends_with("body: this was done")
     ));
 }

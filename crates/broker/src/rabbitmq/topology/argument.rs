@@ -1,7 +1,9 @@
-//! The arguments of a queue's declaration: what they hold, which types of queues take them, and since when.
+//! The arguments of a queue declaration: their value types, and the queue types and versions that support
+//! them.
 //!
-//! From `declare_args` in `rabbit_amqqueue.erl` and `capabilities` of each queue type, in 3.10.8, 4.0.5 and 4.3.5. A broker refuses
-//! an argument that only other types take, and keeps one that no type takes without a word.
+//! Source: `declare_args` in `rabbit_amqqueue.erl` and each queue type's `capabilities`, in 3.10.8, 4.0.5 and
+//! 4.3.5. RabbitMQ rejects an argument meant for another queue type, but silently accepts an unknown
+//! argument.
 
 use consign_amqp::FieldValue;
 use consign_core::declared::nearest_name;
@@ -9,34 +11,33 @@ use consign_core::declared::nearest_name;
 use super::{DeadLetterStrategy, Overflow, Queue, QueueKind, delivery_limit};
 use crate::rabbitmq::server::Server;
 
-/// What an argument holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Holds {
+enum ValueType {
     Number,
     Text,
-    Truth,
+    Bool,
 }
 
-/// The first version that consign knows.
+/// The oldest RabbitMQ version that consign supports.
 const OLDEST: (u32, u32) = (3, 10);
 
-/// An argument that brokers read.
+/// A queue argument that RabbitMQ recognizes.
 pub(super) struct Argument {
     pub name: &'static str,
-    /// The key of consign's config that says the same.
+    /// The equivalent key in consign's config.
     pub key: Option<&'static str>,
-    holds: Holds,
-    /// The types that take it, and the first version in which they do.
-    taken: &'static [(QueueKind, (u32, u32))],
+    value_type: ValueType,
+    /// The queue types that support the argument, each with the first version that does.
+    supported_by: &'static [(QueueKind, (u32, u32))],
 }
 
 const fn argument(
     name: &'static str,
     key: Option<&'static str>,
-    holds: Holds,
-    taken: &'static [(QueueKind, (u32, u32))],
+    value_type: ValueType,
+    supported_by: &'static [(QueueKind, (u32, u32))],
 ) -> Argument {
-    Argument { name, key, holds, taken }
+    Argument { name, key, value_type, supported_by }
 }
 
 const CLASSIC: (QueueKind, (u32, u32)) = (QueueKind::Classic, OLDEST);
@@ -45,99 +46,105 @@ const STREAM: (QueueKind, (u32, u32)) = (QueueKind::Stream, OLDEST);
 const QUORUM_4_3: (QueueKind, (u32, u32)) = (QueueKind::Quorum, (4, 3));
 
 const ARGUMENTS: [Argument; 28] = [
-    argument("x-queue-type", Some("type"), Holds::Text, &[CLASSIC, QUORUM, STREAM]),
-    argument("x-dead-letter-exchange", Some("dead_letter_exchange"), Holds::Text, &[CLASSIC, QUORUM]),
-    argument("x-dead-letter-routing-key", Some("dead_letter_key"), Holds::Text, &[CLASSIC, QUORUM]),
-    argument("x-dead-letter-strategy", Some("dead_letter_strategy"), Holds::Text, &[QUORUM]),
-    argument("x-single-active-consumer", Some("single_active_consumer"), Holds::Truth, &[CLASSIC, QUORUM]),
-    argument(delivery_limit::ARGUMENT, Some("delivery_limit"), Holds::Number, &[QUORUM]),
-    argument("x-max-length", Some("max_length"), Holds::Number, &[CLASSIC, QUORUM]),
-    argument("x-max-length-bytes", None, Holds::Number, &[CLASSIC, QUORUM, STREAM]),
-    argument("x-overflow", Some("overflow"), Holds::Text, &[CLASSIC, QUORUM]),
-    argument("x-expires", None, Holds::Number, &[CLASSIC, QUORUM]),
-    argument("x-message-ttl", None, Holds::Number, &[CLASSIC, QUORUM]),
-    argument("x-max-priority", None, Holds::Number, &[CLASSIC]),
-    argument("x-queue-mode", None, Holds::Text, &[CLASSIC]),
-    argument("x-queue-version", None, Holds::Number, &[CLASSIC]),
-    argument("x-queue-master-locator", None, Holds::Text, &[CLASSIC]),
-    argument("x-queue-leader-locator", None, Holds::Text, &[(QueueKind::Classic, (4, 0)), QUORUM, STREAM]),
-    argument("x-quorum-initial-group-size", None, Holds::Number, &[QUORUM]),
-    argument("x-max-in-memory-length", None, Holds::Number, &[QUORUM]),
-    argument("x-max-in-memory-bytes", None, Holds::Number, &[QUORUM]),
-    argument("x-consumer-timeout", None, Holds::Number, &[QUORUM_4_3]),
-    argument("x-consumer-disconnected-timeout", None, Holds::Number, &[QUORUM_4_3]),
-    argument("x-delayed-retry-type", None, Holds::Text, &[QUORUM_4_3]),
-    argument("x-delayed-retry-min", None, Holds::Number, &[QUORUM_4_3]),
-    argument("x-delayed-retry-max", None, Holds::Number, &[QUORUM_4_3]),
-    argument("x-max-age", None, Holds::Text, &[STREAM]),
-    argument("x-stream-max-segment-size-bytes", None, Holds::Number, &[STREAM]),
-    argument("x-stream-filter-size-bytes", None, Holds::Number, &[STREAM]),
-    argument("x-initial-cluster-size", None, Holds::Number, &[STREAM]),
+    argument("x-queue-type", Some("type"), ValueType::Text, &[CLASSIC, QUORUM, STREAM]),
+    argument("x-dead-letter-exchange", Some("dead_letter_exchange"), ValueType::Text, &[CLASSIC, QUORUM]),
+    argument("x-dead-letter-routing-key", Some("dead_letter_key"), ValueType::Text, &[CLASSIC, QUORUM]),
+    argument("x-dead-letter-strategy", Some("dead_letter_strategy"), ValueType::Text, &[QUORUM]),
+    argument("x-single-active-consumer", Some("single_active_consumer"), ValueType::Bool, &[CLASSIC, QUORUM]),
+    argument(delivery_limit::ARGUMENT, Some("delivery_limit"), ValueType::Number, &[QUORUM]),
+    argument("x-max-length", Some("max_length"), ValueType::Number, &[CLASSIC, QUORUM]),
+    argument("x-max-length-bytes", None, ValueType::Number, &[CLASSIC, QUORUM, STREAM]),
+    argument("x-overflow", Some("overflow"), ValueType::Text, &[CLASSIC, QUORUM]),
+    argument("x-expires", None, ValueType::Number, &[CLASSIC, QUORUM]),
+    argument("x-message-ttl", None, ValueType::Number, &[CLASSIC, QUORUM]),
+    argument("x-max-priority", None, ValueType::Number, &[CLASSIC]),
+    argument("x-queue-mode", None, ValueType::Text, &[CLASSIC]),
+    argument("x-queue-version", None, ValueType::Number, &[CLASSIC]),
+    argument("x-queue-master-locator", None, ValueType::Text, &[CLASSIC]),
+    argument(
+        "x-queue-leader-locator",
+        None,
+        ValueType::Text,
+        &[(QueueKind::Classic, (4, 0)), QUORUM, STREAM],
+    ),
+    argument("x-quorum-initial-group-size", None, ValueType::Number, &[QUORUM]),
+    argument("x-max-in-memory-length", None, ValueType::Number, &[QUORUM]),
+    argument("x-max-in-memory-bytes", None, ValueType::Number, &[QUORUM]),
+    argument("x-consumer-timeout", None, ValueType::Number, &[QUORUM_4_3]),
+    argument("x-consumer-disconnected-timeout", None, ValueType::Number, &[QUORUM_4_3]),
+    argument("x-delayed-retry-type", None, ValueType::Text, &[QUORUM_4_3]),
+    argument("x-delayed-retry-min", None, ValueType::Number, &[QUORUM_4_3]),
+    argument("x-delayed-retry-max", None, ValueType::Number, &[QUORUM_4_3]),
+    argument("x-max-age", None, ValueType::Text, &[STREAM]),
+    argument("x-stream-max-segment-size-bytes", None, ValueType::Number, &[STREAM]),
+    argument("x-stream-filter-size-bytes", None, ValueType::Number, &[STREAM]),
+    argument("x-initial-cluster-size", None, ValueType::Number, &[STREAM]),
 ];
 
-/// The argument of this name, when brokers read it.
 pub(super) fn known(name: &str) -> Option<&'static Argument> {
     ARGUMENTS.iter().find(|argument| argument.name == name)
 }
 
 impl Argument {
-    /// Whether queues of this type take it on some version.
+    /// Returns whether any version supports the argument for this queue type.
     pub fn is_for(&self, kind: QueueKind) -> bool {
-        self.taken.iter().any(|(taking, _)| *taking == kind)
+        self.supported_by.iter().any(|(supported, _)| *supported == kind)
     }
 
-    /// The first version on which queues of this type take it, when `server` is older.
+    /// Returns the first version that supports the argument for this queue type, if `server` is older.
     pub fn missing_until(&self, kind: QueueKind, server: &Server) -> Option<(u32, u32)> {
-        let since = self.taken.iter().find(|(taking, _)| *taking == kind)?.1;
-        (!server.from(since.0, since.1)).then_some(since)
+        let since = self.supported_by.iter().find(|(supported, _)| *supported == kind)?.1;
+        (!server.is_at_least(since.0, since.1)).then_some(since)
     }
 
-    /// A value that the broker shows without its type, as a config writes it.
-    pub fn written(&self, value: &str) -> String {
-        match self.holds {
-            Holds::Text => format!("{value:?}"),
-            Holds::Number | Holds::Truth => value.to_owned(),
+    /// Formats a value from a broker error as a TOML value.
+    pub fn to_toml(&self, value: &str) -> String {
+        match self.value_type {
+            ValueType::Text => format!("{value:?}"),
+            ValueType::Number | ValueType::Bool => value.to_owned(),
         }
     }
 
     fn fits(&self, value: &FieldValue) -> bool {
-        match self.holds {
-            Holds::Number => value.as_int().is_some(),
-            Holds::Text => value.as_text().is_some(),
-            Holds::Truth => value.as_bool().is_some(),
+        match self.value_type {
+            ValueType::Number => value.as_int().is_some(),
+            ValueType::Text => value.as_text().is_some(),
+            ValueType::Bool => value.as_bool().is_some(),
         }
     }
 }
 
-/// The key of consign's config that says what this argument of a queue says.
+/// Returns the config key that corresponds to a queue argument.
 pub fn queue_key(argument: &str) -> Option<&'static str> {
     known(argument)?.key
 }
 
 impl Queue {
-    /// Takes an argument as other programs declare it.
+    /// Sets an argument by its AMQP name, such as `x-max-length`.
     ///
     /// # Errors
-    /// No broker would take it, or do what it seems to say: why, and what to write.
+    /// The name looks misspelled or the value is invalid. The message explains the fix.
     pub fn set_argument(&mut self, name: &str, value: FieldValue) -> Result<(), String> {
         let Some(argument) = known(name) else {
             let names = ARGUMENTS.iter().map(|argument| argument.name);
             if let Some(near) = nearest_name(name, names) {
-                return Err(format!("{name:?} is no argument of a queue: did you mean {near:?}?"));
+                return Err(format!("{name:?} is not a queue argument: did you mean {near:?}?"));
             }
             self.arguments.insert(name, value);
             return Ok(());
         };
         if !argument.fits(&value) {
-            let example = match argument.holds {
-                Holds::Number => "a whole number without quotes",
-                Holds::Text => "a text in quotes",
-                Holds::Truth => "true or false without quotes",
+            let example = match argument.value_type {
+                ValueType::Number => "a whole number without quotes",
+                ValueType::Text => "a string in quotes",
+                ValueType::Bool => "true or false without quotes",
             };
-            return Err(format!("{name} has another type on the broker: write {example}"));
+            return Err(format!("{name} has the wrong type: use {example}"));
         }
         match (name, &value) {
-            ("x-queue-type", _) => return Err(format!("{name} is what type says: write it there")),
+            ("x-queue-type", _) => {
+                return Err(format!("{name} cannot be set as an argument: set the queue's type instead"));
+            }
             ("x-dead-letter-exchange", FieldValue::Text(exchange)) => {
                 self.dead_letter_exchange = Some(exchange.clone());
             }
@@ -169,7 +176,7 @@ fn one_of<T: Copy>(name: &str, word: &str, known: &[(&str, T)]) -> Result<T, Str
     let found = known.iter().find(|(known, _)| *known == word);
     found.map(|(_, value)| *value).ok_or_else(|| {
         let words: Vec<&str> = known.iter().map(|(word, _)| *word).collect();
-        format!("{name} knows no {word:?}: use one of {}", words.join(", "))
+        format!("{word:?} is not a valid value for {name}: use one of {}", words.join(", "))
     })
 }
 
@@ -186,8 +193,8 @@ mod tests {
     }
 
     #[test]
-    fn an_argument_with_a_field_of_its_own_is_the_same_queue() {
-        let mut written = classic();
+    fn known_arguments_set_their_dedicated_fields() {
+        let mut to_toml = classic();
         for (name, value) in [
             ("x-dead-letter-exchange", FieldValue::from("dead")),
             ("x-dead-letter-routing-key", "tasks".into()),
@@ -196,7 +203,7 @@ mod tests {
             ("x-single-active-consumer", true.into()),
             ("x-queue-version", 2.into()),
         ] {
-            written.set_argument(name, value).unwrap();
+            to_toml.set_argument(name, value).unwrap();
         }
 
         let fields = Queue {
@@ -208,11 +215,11 @@ mod tests {
             classic_version: Some(2),
             ..classic()
         };
-        assert_eq!(written, fields);
+        assert_eq!(to_toml, fields);
     }
 
     #[test]
-    fn what_no_broker_takes_is_refused_with_what_to_write() {
+    fn invalid_arguments_are_rejected_with_a_fix() {
         let refused = |name: &str, value: FieldValue| classic().set_argument(name, value).unwrap_err();
 
         assert!(refused("x-max-prioirty", 10.into()).contains("did you mean \"x-max-priority\"?"));

@@ -1,40 +1,42 @@
-//! What an exchange makes of the keys that queues are bound with. Pure.
+//! Checks binding keys against the type of their exchange.
 
 use consign_core::finding::Finding;
 
 use super::rules::subject;
 use super::{Binding, ExchangeKind, Queue, Topology};
 
-/// Reports keys that select other messages than they seem to.
+/// Reports keys that the exchange ignores, and patterns that it treats as literal text.
 pub(super) fn judge(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding>) {
     for Binding { exchange, key } in &queue.bindings {
         let declared = topology.exchanges.iter().find(|known| known.name == *exchange && !known.external);
         let every = || {
-            format!("exchange {exchange:?} looks at no keys: the queue gets every message, not only {key:?}")
+            format!(
+                "exchange {exchange:?} ignores routing keys: the queue gets every message, not only {key:?}"
+            )
         };
         findings.extend(match declared.map(|exchange| &exchange.kind) {
-            Some(ExchangeKind::Headers) if !is_every_key(key) => Some(Finding::error(
+            Some(ExchangeKind::Headers) if !is_catch_all(key) => Some(Finding::error(
                 "binding-key-ignored",
                 subject(queue),
                 every(),
-                "bind it with { arguments = { HEADER = \"VALUE\" } } and remove the old binding from the broker; or write \
-                 \"#\" if it should get every message",
+                "bind it with { arguments = { HEADER = \"VALUE\" } } and remove the old binding from the \
+                 broker; or use \"#\" if it should get every message",
             )),
-            Some(ExchangeKind::Fanout) if !is_every_key(key) => Some(Finding::warning(
+            Some(ExchangeKind::Fanout) if !is_catch_all(key) => Some(Finding::warning(
                 "binding-key-ignored",
                 subject(queue),
                 every(),
-                "write \"#\" if it should; use another exchange, a topic or direct one, if not",
+                "use \"#\" if it should get every message; otherwise use a topic or direct exchange",
             )),
             Some(ExchangeKind::Direct) if key.split('.').any(|word| matches!(word, "*" | "#")) => {
                 Some(Finding::error(
                     "binding-pattern-literal",
                     subject(queue),
                     format!(
-                        "exchange {exchange:?} is a direct one and knows no patterns: {key:?} takes only messages with this \
-                         very key"
+                        "exchange {exchange:?} is a direct exchange and does not support patterns: {key:?} \
+                         matches only that exact key"
                     ),
-                    "write whole keys, or use another exchange, a topic one",
+                    "use exact keys, or use a topic exchange",
                 ))
             }
             _ => None,
@@ -42,8 +44,8 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, findings: &mut Vec<Findi
     }
 }
 
-/// Whether whoever wrote it can have meant nothing but all messages.
-fn is_every_key(key: &str) -> bool {
+/// Returns whether the key is clearly meant to match all messages.
+fn is_catch_all(key: &str) -> bool {
     matches!(key, "" | "#" | "*")
 }
 
@@ -55,7 +57,7 @@ mod tests {
     use crate::rabbitmq::{Exchange, QueueKind};
 
     #[test]
-    fn keys_that_select_something_else_than_they_say_are_reported() {
+    fn misleading_binding_keys_are_reported() {
         let found = |kind, key: &str| {
             let queue = Queue::durable("q", QueueKind::Quorum).bound_to("x", key);
             let topology = Topology { exchanges: vec![Exchange::durable("x", kind)], queues: vec![queue] };

@@ -1,5 +1,5 @@
-//! Declaring and comparing on a connection. A refused declaration costs its channel, and some cost the connection, so the
-//! next one opens another.
+//! Declares and compares queues and exchanges. A rejected declaration closes the channel, and sometimes the
+//! connection, so both are reopened as needed.
 
 use std::time::Duration;
 
@@ -12,19 +12,19 @@ use tokio::time::timeout;
 use super::difference::Difference;
 use super::{Exchange, ExchangeKind, Queue, TopologyError};
 use crate::rabbitmq::connection::with_causes;
-use crate::rabbitmq::outcome::blames_a_request;
+use crate::rabbitmq::outcome::caused_by_request;
 use crate::rabbitmq::server::Server;
 
-/// How long one declaration may take: leader elections of quorum queues included.
-const CALL_WITHIN: Duration = Duration::from_secs(15);
+/// Timeout of one declaration. It allows for the leader election of a quorum queue.
+const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An exchange that every virtual host has.
-const ALWAYS_THERE: &str = "amq.direct";
+const BUILT_IN_EXCHANGE: &str = "amq.direct";
 
-/// How the subject of a refused binding begins.
+/// The prefix of a binding's description in errors.
 pub(super) const BINDING: &str = "the binding";
 
-/// What comparing a declaration with the broker came to.
+/// The result of comparing a declaration with the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Compared {
     Same,
@@ -39,9 +39,9 @@ pub(super) struct Broker {
     channel: Option<Channel>,
 }
 
-/// The broker's refusal of one call.
+/// The reply code and text of a rejected call.
 pub(super) type Refusal = (u16, String);
-/// The broker's answer to one call.
+/// The result of a call. The outer error means that the broker is unavailable.
 pub(super) type Answer<T> = Result<Result<T, Refusal>, TopologyError>;
 
 impl Broker {
@@ -70,12 +70,13 @@ impl Broker {
         name: &str,
         declaration: &QueueDeclaration,
     ) -> Result<(), TopologyError> {
-        let answer = self.declare_queue_or_its_equal(name, declaration).await?;
+        let answer = self.declare_equivalent_queue(name, declaration).await?;
         answer.map_err(|refusal| refused(format!("queue {name:?}"), refusal))
     }
 
-    /// To the broker an argument that says what happens anyway is another one than none.
-    async fn declare_queue_or_its_equal(&mut self, name: &str, declaration: &QueueDeclaration) -> Answer<()> {
+    /// Declares a queue. The broker treats an explicit default and an absent argument as different, so if
+    /// that is the only mismatch, the declaration is retried without the argument.
+    async fn declare_equivalent_queue(&mut self, name: &str, declaration: &QueueDeclaration) -> Answer<()> {
         let mut declaration = declaration.clone();
         loop {
             let answer = self.call(async |channel| channel.queue_declare(name, &declaration).await).await?;
@@ -100,52 +101,51 @@ impl Broker {
         answer.map_err(|refusal| refused(subject(), refusal))
     }
 
-    /// What the broker says of a queue, or its refusal.
+    /// Returns the queue's status, using a passive declaration.
     pub async fn queue(&mut self, name: &str) -> Answer<QueueStatus> {
         self.call(async |channel| channel.queue_declare_passive(name).await).await
     }
 
-    /// Fails unless the exchange is there.
     pub async fn require_exchange(&mut self, name: &str) -> Result<(), TopologyError> {
         let answer = self.call(async |channel| channel.exchange_declare_passive(name).await).await?;
-        answer.map_err(|refusal| refused(format!("exchange {name:?}, which others create"), refusal))
+        answer.map_err(|refusal| refused(format!("external exchange {name:?}"), refusal))
     }
 
-    /// Fails unless the queue is there.
     pub async fn require_queue(&mut self, name: &str) -> Result<(), TopologyError> {
         let answer = self.queue(name).await?;
-        answer.map(drop).map_err(|refusal| refused(format!("queue {name:?}, which others create"), refusal))
+        answer.map(drop).map_err(|refusal| refused(format!("external queue {name:?}"), refusal))
     }
 
-    /// Declares only what exists already, so that comparing never creates.
+    /// Checks existence passively first, so that comparing never creates the exchange.
     pub async fn compare_exchange(&mut self, exchange: &Exchange) -> Result<Compared, TopologyError> {
         let (name, declaration) = (&exchange.name, exchange.declaration());
-        let there = self.call(async |channel| channel.exchange_declare_passive(name).await).await?;
-        if there.is_err() || exchange.external {
-            return Ok(compared(there));
+        let existing = self.call(async |channel| channel.exchange_declare_passive(name).await).await?;
+        if existing.is_err() || exchange.external {
+            return Ok(compared(existing));
         }
         Ok(compared(self.call(async |channel| channel.exchange_declare(name, &declaration).await).await?))
     }
 
-    /// Declares only what exists already, so that comparing never creates.
+    /// Checks existence passively first, so that comparing never creates the queue.
     pub async fn compare_queue(&mut self, queue: &Queue, server: &Server) -> Result<Compared, TopologyError> {
         let name = &queue.name;
-        let there = self.queue(name).await?;
-        if there.is_err() || queue.external {
-            return Ok(compared(there.map(drop)));
+        let existing = self.queue(name).await?;
+        if existing.is_err() || queue.external {
+            return Ok(compared(existing.map(drop)));
         }
-        Ok(compared(self.declare_queue_or_its_equal(name, &queue.declaration(server)).await?))
+        Ok(compared(self.declare_equivalent_queue(name, &queue.declaration(server)).await?))
     }
 
-    /// The broker's words when it does not know this type of exchange. It looks at the type before anything else, so that
-    /// asking for an exchange that exists with another type makes nothing.
-    pub async fn lacks(&mut self, kind: &ExchangeKind) -> Result<Option<String>, TopologyError> {
+    /// Returns the broker's error text if it does not support this exchange type. The broker validates the
+    /// type first, so redeclaring a built-in exchange with that type tests it without creating anything.
+    pub async fn unsupported_type(&mut self, kind: &ExchangeKind) -> Result<Option<String>, TopologyError> {
         let asked = ExchangeDeclaration::durable(kind.as_str());
-        let answer = self.call(async |channel| channel.exchange_declare(ALWAYS_THERE, &asked).await).await?;
+        let answer =
+            self.call(async |channel| channel.exchange_declare(BUILT_IN_EXCHANGE, &asked).await).await?;
         Ok(answer.err().map(|(_, text)| text).filter(|text| text.contains("exchange type '")))
     }
 
-    /// Runs one call on an open channel, within a limit of time.
+    /// Runs one call with a timeout, reopening the connection and channel if necessary.
     async fn call<T>(&mut self, call: impl AsyncFnOnce(&Channel) -> Result<T, ChannelError>) -> Answer<T> {
         let unavailable = |error: ChannelError| TopologyError::Unavailable(error.to_string());
         if !self.connection.is_open() {
@@ -156,18 +156,18 @@ impl Broker {
             Some(channel) => channel,
             None => self.connection.open_channel().await.map_err(unavailable)?,
         };
-        let answer = timeout(CALL_WITHIN, call(&channel)).await;
+        let answer = timeout(CALL_TIMEOUT, call(&channel)).await;
         self.channel = Some(channel);
         match answer {
             Ok(Ok(value)) => Ok(Ok(value)),
             Ok(Err(ChannelError::Closed { code, text })) => Ok(Err((code, text))),
-            Ok(Err(ChannelError::ConnectionLost(end))) if blames_a_request(&end) => {
+            Ok(Err(ChannelError::ConnectionLost(end))) if caused_by_request(&end) => {
                 Ok(Err((end.code, end.text)))
             }
-            // The name or an argument cannot be expressed: as good as a refusal by the broker.
+            // AMQP cannot encode the name or an argument. Report that like a rejection by the broker.
             Ok(Err(ChannelError::Invalid(text))) => Ok(Err((0, text))),
             Ok(Err(error)) => Err(unavailable(error)),
-            Err(_) => Err(TopologyError::Unavailable(format!("no answer within {CALL_WITHIN:?}"))),
+            Err(_) => Err(TopologyError::Unavailable(format!("no response within {CALL_TIMEOUT:?}"))),
         }
     }
 }
@@ -176,7 +176,8 @@ pub(super) fn unreachable(error: &ConnectError) -> TopologyError {
     TopologyError::Unavailable(with_causes(error))
 }
 
-/// 404 is also what a broker says of a queue whose node is down, or that has crashed (`priv_absent` in `rabbit_amqqueue.erl`).
+/// Code 404 does not always mean missing: the broker also returns it for a crashed queue or one whose node is
+/// down (`priv_absent` in `rabbit_amqqueue.erl`).
 fn compared(answer: Result<(), Refusal>) -> Compared {
     let Err((code, text)) = answer else { return Compared::Same };
     match Difference::read(&text) {
@@ -198,21 +199,23 @@ fn refused(subject: String, (code, text): Refusal) -> TopologyError {
 }
 
 #[cfg(test)]
-mod strangers {
+mod tests {
     use super::*;
 
-    /// M11: the words of `priv_absent` in `rabbit_amqqueue.erl`, 3.10.8 and 4.3.5.
+    /// The texts come from `priv_absent` in `rabbit_amqqueue.erl`, versions 3.10.8 and 4.3.5.
     #[test]
-    fn a_queue_that_cannot_be_reached_is_not_one_that_does_not_exist() {
+    fn an_unavailable_queue_is_not_reported_as_missing() {
         let answer = |text: &str| compared(Err((404, format!("NOT_FOUND - {text}"))));
 
-        for there in [
+        for existing in [
             "home node 'rabbit@b' of durable queue 'q' in vhost '/' is down or inaccessible",
             "queue 'q' in vhost '/' process is stopped by supervisor",
             "queue 'q' in vhost '/' has crashed and failed to restart",
             "failed to perform operation on queue 'q' in vhost '/' due to timeout",
         ] {
-            assert!(matches!(answer(there), Compared::Refused { code: 404, text } if text.contains(there)));
+            assert!(
+                matches!(answer(existing), Compared::Refused { code: 404, text } if text.contains(existing))
+            );
         }
         assert_eq!(answer("no queue 'q' in vhost '/'"), Compared::Missing);
         assert_eq!(answer("no exchange 'x' in vhost '/'"), Compared::Missing);

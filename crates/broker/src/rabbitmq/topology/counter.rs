@@ -1,26 +1,24 @@
-//! How many messages and consumers queues have, for whoever asks again and again.
+//! Polls the message and consumer counts of queues.
 
 use consign_amqp::{ConnectOptions, QueueStatus};
 
 use super::TopologyError;
 use super::broker::{Broker, unreachable};
 
-/// Asks about queues over a connection of its own, which it keeps.
+/// Queries the status of queues over its own persistent connection.
 pub struct QueueCounter {
     connect: ConnectOptions,
     broker: Option<Broker>,
 }
 
 impl QueueCounter {
-    /// Connects with the first question, under this name.
+    /// Creates a counter that connects on first use, with `name` as the connection name.
     pub fn new(connect: ConnectOptions, name: &str) -> Self {
         Self { connect: ConnectOptions { connection_name: Some(name.into()), ..connect }, broker: None }
     }
 
-    /// What the broker says of a queue; `None` when it knows none of this name or does not show it.
-    ///
-    /// # Errors
-    /// The broker cannot be reached.
+    /// Returns the queue's status, or `None` if the queue is missing or inaccessible. Fails if the broker is
+    /// unreachable.
     pub async fn count(&mut self, queue: &str) -> Result<Option<QueueStatus>, TopologyError> {
         let broker = match &mut self.broker {
             Some(broker) => broker,

@@ -1,43 +1,46 @@
-//! What the delivery limit of a quorum queue means for its messages and its consumers, by version. Pure.
+//! Checks the delivery limit of quorum queues, whose meaning depends on the RabbitMQ version.
 
 use consign_core::finding::Finding;
 
-use super::rules::{anew, bound, subject};
+use super::rules::{bound, subject, with_redeclare};
 use super::{Queue, QueueKind, Topology};
 use crate::rabbitmq::server::Server;
 
-/// The argument of a declaration.
 pub(super) const ARGUMENT: &str = "x-delivery-limit";
 
-/// After how many returns a message is given up from RabbitMQ 4.0 on; there is no limit by default before.
+/// The default delivery limit since RabbitMQ 4.0. Earlier versions have no default limit.
 const DEFAULT_FROM_4: i64 = 20;
 
-/// The limit to declare on this server; `None` leaves the argument out.
+/// Returns the delivery limit to declare on this server, or `None` to omit the argument.
 ///
-/// "No limit" is a negative number from RabbitMQ 4.0 on, and the absence of the argument before. There a message is given
-/// up when it came back more often than the number says, which with -1 is the first time (`return_one` in
-/// `rabbit_fifo.erl`).
+/// "No limit" is a negative number since RabbitMQ 4.0, and an absent argument before. Older versions
+/// would treat -1 as exceeded on the first requeue (`return_one` in `rabbit_fifo.erl`).
 pub(super) fn declared(queue: &Queue, server: &Server) -> Option<i64> {
-    queue.delivery_limit.filter(|limit| *limit >= 0 || server.from(4, 0))
+    queue.delivery_limit.filter(|limit| *limit >= 0 || server.is_at_least(4, 0))
 }
 
-/// What is wrong with an existing queue that says "no limit" as the other versions do. Its arguments outlive an upgrade
-/// of the broker, and nothing but a new declaration changes them.
-pub(super) fn misunderstood(queue: &Queue, server: &Server, argument: &str, found: &str) -> Option<Finding> {
+/// Reports an existing queue that expresses "no limit" in the form of another RabbitMQ version. A queue keeps
+/// its arguments across broker upgrades, until it is deleted and declared again.
+pub(super) fn version_mismatch(
+    queue: &Queue,
+    server: &Server,
+    argument: &str,
+    found: &str,
+) -> Option<Finding> {
     if argument != ARGUMENT {
         return None;
     }
-    if found.starts_with('-') && !server.from(4, 0) {
+    if found.starts_with('-') && !server.is_at_least(4, 0) {
         return Some(Finding::error(
             "delivery-limit-drops",
             subject(queue),
             format!(
-                "it was declared with {ARGUMENT} = {found}, which means no limit from RabbitMQ 4.0 on only: this broker gives \
-                 a message up the first time it comes back, as all do that a consumer holds when it stops, and drops it \
-                 unless there is a dead-letter exchange"
+                "it was declared with {ARGUMENT} = {found}, which means no limit only since RabbitMQ 4.0: \
+                 this broker removes a message the first time it is requeued, as happens when a consumer \
+                 stops, and drops it unless there is a dead-letter exchange"
             ),
-            "stop what publishes to it, let a consumer empty it without a restart, delete it when it is empty, and run consign \
-             topology apply",
+            "stop its publishers, let a consumer drain it without restarting, delete it when it is empty, \
+             and run consign topology apply",
         ));
     }
     if found == "none" && queue.delivery_limit.is_some_and(|limit| limit < 0) {
@@ -45,27 +48,28 @@ pub(super) fn misunderstood(queue: &Queue, server: &Server, argument: &str, foun
             "delivery-limit-by-default",
             subject(queue),
             format!(
-                "it was declared without {ARGUMENT}, which meant no limit before RabbitMQ 4.0 only: this broker gives a \
-                 message up after {DEFAULT_FROM_4} returns, unless a policy says otherwise"
+                "it was declared without {ARGUMENT}, which meant no limit only before RabbitMQ 4.0: this \
+                 broker removes a message after {DEFAULT_FROM_4} requeues, unless a policy says otherwise"
             ),
-            "let a policy set delivery-limit = -1 for it and write external = true, or delete it when it is empty and run \
-             consign topology apply",
+            "set delivery-limit = -1 in a policy and set external = true in the config, or delete it when it is \
+             empty and run consign topology apply",
         ));
     }
     None
 }
 
-/// What becomes of a message beyond the limit.
-enum Beyond {
-    /// A queue of the topology takes it.
-    Taken(String),
-    /// The topology does not say.
+/// What happens to a message that exceeds the limit.
+enum OverLimit {
+    /// The message goes to a queue in the topology.
+    Routed(String),
+    /// The message goes to a queue or exchange outside the topology.
     Unknown(String),
-    /// Nothing takes it, as far as AMQP shows: dead-letter exchanges and limits are often set by policies, which it does not.
+    /// The message is dropped, unless a policy (which AMQP cannot show) sets another limit or a dead-letter
+    /// exchange.
     Dropped { because: String, fix: String },
 }
 
-/// Reports the limit that holds, and where a message goes beyond it.
+/// Reports the effective limit, and where messages go when they exceed it.
 pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, findings: &mut Vec<Finding>) {
     if queue.kind != QueueKind::Quorum {
         return;
@@ -74,26 +78,27 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
         findings.push(Finding::fine(
             "delivery-limit",
             subject(queue),
-            "the topology gives it no delivery limit: consign alone decides how often a message is tried; a limit that a \
-             policy sets is not visible over AMQP",
+            "the topology sets no delivery limit, so only consign decides how often a message is attempted; \
+             a limit set by a policy is not visible over AMQP",
         ));
         return;
     };
-    let beyond = beyond(queue, topology, server);
-    let returned = format!("a message returned more than {limit} times ({})", origin(queue));
+    let over_limit = over_limit(queue, topology, server);
+    let returned = format!("a message requeued more than {limit} times ({})", origin(queue));
     let counted = counted(server);
-    findings.push(match &beyond {
-        Beyond::Taken(place) => Finding::fine(
+    findings.push(match &over_limit {
+        OverLimit::Routed(place) => {
+            Finding::fine("delivery-limit", subject(queue), format!("{returned} goes to {place}; {counted}"))
+        }
+        OverLimit::Unknown(place) => Finding::fine(
             "delivery-limit",
             subject(queue),
-            format!("{returned} goes to {place}; {counted}"),
+            format!(
+                "{returned} goes to {place}, and whether a queue receives it there is not visible over \
+                 AMQP; {counted}"
+            ),
         ),
-        Beyond::Unknown(place) => Finding::fine(
-            "delivery-limit",
-            subject(queue),
-            format!("{returned} goes to {place}, and whether a queue takes it there is not visible over AMQP; {counted}"),
-        ),
-        Beyond::Dropped { because, fix } => Finding::warning(
+        OverLimit::Dropped { because, fix } => Finding::warning(
             "delivery-limit-loses",
             subject(queue),
             format!("{returned} is dropped, unless a policy says otherwise: {because}; {counted}"),
@@ -105,62 +110,64 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
     }
 }
 
-/// Consign must be the one who gives a message up, since it does so with a proof or a record. The broker counts also
-/// what consign does not: deliveries that went back unseen when a process stopped or lost its connection.
+/// Checks that consign dead-letters a message before the broker does, because consign keeps a proof or a
+/// record. The broker's count also includes deliveries that were requeued unprocessed after a shutdown or a
+/// lost connection.
 fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server) -> Finding {
     const FINE: &str = "attempts-below-delivery-limit";
     if server.nack_leaves_no_trace() {
-        let text = "consign gives a message up by itself: it returns with basic.nack, which does not count from 4.3 on";
+        let text = "consign decides when to dead-letter a message: it requeues with basic.nack, which does not \
+             count toward the limit since 4.3";
         return Finding::fine(FINE, subject(queue), text);
     }
     if i64::from(attempts_max) < limit {
         let text = format!(
-            "consign gives a message up by itself: attempts_max = {attempts_max} is below the {limit} returns after \
-             which the broker would"
+            "consign decides when to dead-letter a message: attempts_max = {attempts_max} is below the \
+             broker's limit of {limit}"
         );
         return Finding::fine(FINE, subject(queue), text);
     }
     let fix = if limit > 1 {
         format!("set attempts_max below {limit}")
     } else {
-        anew(&format!("set delivery_limit above {attempts_max}"))
+        with_redeclare(&format!("set delivery_limit above {attempts_max}"))
     };
     Finding::warning(
         "attempts-reach-delivery-limit",
         subject(queue),
         format!(
-            "the broker may give a message up before consign does: attempts_max = {attempts_max}, and {limit} returns are \
-             the broker's limit"
+            "the broker may remove a message before consign dead-letters it: attempts_max = {attempts_max} \
+             is not below the broker's limit of {limit}"
         ),
         fix,
     )
 }
 
-/// The limit that holds, as far as no policy sets a lower one; `None` when there is none.
+/// Returns the limit that applies unless a policy sets a lower one, or `None` if there is no limit.
 fn effective(queue: &Queue, server: &Server) -> Option<i64> {
-    let by_default = server.from(4, 0).then_some(DEFAULT_FROM_4);
+    let by_default = server.is_at_least(4, 0).then_some(DEFAULT_FROM_4);
     declared(queue, server).or(by_default).filter(|limit| *limit >= 0)
 }
 
 fn origin(queue: &Queue) -> &'static str {
-    if queue.delivery_limit.is_some() { "its delivery_limit" } else { "the default from RabbitMQ 4.0 on" }
+    if queue.delivery_limit.is_some() { "its delivery_limit" } else { "the default since RabbitMQ 4.0" }
 }
 
 fn counted(server: &Server) -> &'static str {
     if server.nack_leaves_no_trace() {
         "rejects and lost connections count, nacks do not"
     } else {
-        "every return counts, also while a consumer waits out an outage"
+        "every requeue counts, including retries during an outage"
     }
 }
 
-fn beyond(queue: &Queue, topology: &Topology, server: &Server) -> Beyond {
+fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit {
     let Some(exchange) = &queue.dead_letter_exchange else {
-        return Beyond::Dropped {
+        return OverLimit::Dropped {
             because: "no dead-letter exchange is declared".to_owned(),
             fix: format!(
-                "{}, or let a policy say it and write external = true",
-                anew(if server.from(4, 0) {
+                "{}, or configure that in a policy and set external = true",
+                with_redeclare(if server.is_at_least(4, 0) {
                     "set delivery_limit = -1 and let consign count the attempts"
                 } else {
                     "remove delivery_limit and let consign count the attempts"
@@ -170,25 +177,26 @@ fn beyond(queue: &Queue, topology: &Topology, server: &Server) -> Beyond {
     };
     if exchange.is_empty() {
         let Some(key) = &queue.dead_letter_key else {
-            return Beyond::Unknown("the queue that is named like its own routing key".to_owned());
+            return OverLimit::Unknown("the queue named by the message's routing key".to_owned());
         };
         let known = topology.queues.iter().any(|other| other.name == *key);
         let place = format!("queue {key:?}");
-        return if known { Beyond::Taken(place) } else { Beyond::Unknown(place) };
+        return if known { OverLimit::Routed(place) } else { OverLimit::Unknown(place) };
     }
     let listed = topology.exchanges.iter().any(|known| known.name == *exchange && !known.external);
-    // What comes back to the queue it was given up by is dropped as a cycle.
+    // The broker drops a message that is dead-lettered back to its own queue, to break the cycle.
     let others = bound(topology, exchange).filter(|other| other.name != queue.name);
-    let takers: Vec<String> = others.map(subject).collect();
-    match (takers.is_empty(), listed) {
-        (false, _) => {
-            Beyond::Taken(format!("{} through dead-letter exchange {exchange:?}", takers.join(" and ")))
-        }
-        (true, true) => Beyond::Dropped {
+    let receivers: Vec<String> = others.map(subject).collect();
+    match (receivers.is_empty(), listed) {
+        (false, _) => OverLimit::Routed(format!(
+            "{} through dead-letter exchange {exchange:?}",
+            receivers.join(" and ")
+        )),
+        (true, true) => OverLimit::Dropped {
             because: format!("no other queue of the topology is bound to dead-letter exchange {exchange:?}"),
             fix: "bind a durable queue to it".to_owned(),
         },
-        (true, false) => Beyond::Unknown(format!("dead-letter exchange {exchange:?}")),
+        (true, false) => OverLimit::Unknown(format!("dead-letter exchange {exchange:?}")),
     }
 }
 
@@ -204,7 +212,7 @@ mod tests {
         Queue::durable("points", QueueKind::Quorum).bound_to("orders", "order.*")
     }
 
-    /// With a queue behind the dead-letter exchange `dead`, and none behind `void`.
+    /// Checks `queue` in a topology where the exchange `dead` has a bound queue and `void` has none.
     fn findings(queue: Queue, version: &str) -> Vec<Finding> {
         let exchange = |name: &str| Exchange::durable(name, ExchangeKind::Fanout);
         let graveyard = Queue::durable("graveyard", QueueKind::Classic).bound_to("dead", "");
@@ -231,7 +239,7 @@ mod tests {
         Queue { dead_letter_exchange: Some(exchange.into()), ..quorum() }
     }
 
-    /// Reported as rabbitmq/rabbitmq-server#11937.
+    /// See rabbitmq/rabbitmq-server#11937.
     #[test]
     fn the_limit_is_twenty_from_4_0_on_and_none_before_unless_declared() {
         let limited = Queue { delivery_limit: Some(7), ..quorum() };
@@ -239,7 +247,7 @@ mod tests {
 
         assert_eq!(of(&findings(quorum(), "3.10.8")), [("delivery-limit", Severity::Fine)]);
         assert!(text(quorum(), "3.10.8").contains("no delivery limit"));
-        assert!(text(quorum(), "4.0.5").contains("more than 20 times (the default from RabbitMQ 4.0 on)"));
+        assert!(text(quorum(), "4.0.5").contains("more than 20 times (the default since RabbitMQ 4.0)"));
         for version in ["3.10.8", "4.0.5"] {
             assert!(text(limited.clone(), version).contains("more than 7 times (its delivery_limit)"));
         }
@@ -257,14 +265,14 @@ mod tests {
     }
 
     #[test]
-    fn the_place_beyond_the_limit_is_named_and_its_absence_is_an_error() {
+    fn the_finding_says_where_messages_over_the_limit_go() {
         let by_key = |key: &str| Queue { dead_letter_key: Some(key.into()), ..dead_lettered("") };
         let fine = [
             (dead_lettered("dead"), "queue \"graveyard\" through dead-letter exchange \"dead\""),
             (dead_lettered("elsewhere"), "dead-letter exchange \"elsewhere\", and whether"),
             (by_key("graveyard"), "goes to queue \"graveyard\";"),
             (by_key("elsewhere"), "queue \"elsewhere\", and whether"),
-            (dead_lettered(""), "named like its own routing key, and whether"),
+            (dead_lettered(""), "named by the message's routing key, and whether"),
         ];
         for (queue, place) in fine {
             assert_eq!(of(&findings(queue.clone(), "4.0.5")), [("delivery-limit", Severity::Fine)]);
@@ -283,7 +291,7 @@ mod tests {
 
     #[test]
     fn what_counts_against_the_limit_depends_on_the_version() {
-        assert!(text(quorum(), "4.2.1").contains("every return counts"));
+        assert!(text(quorum(), "4.2.1").contains("every requeue counts"));
         assert!(text(quorum(), "4.3.0").contains("nacks do not"));
     }
 
@@ -317,6 +325,6 @@ mod tests {
         };
 
         assert_eq!(fix(2), "set attempts_max below 2");
-        assert!(fix(1).starts_with("set delivery_limit above 5;"), "attempts_max is 1 at least");
+        assert!(fix(1).starts_with("set delivery_limit above 5;"), "attempts_max must be at least 1");
     }
 }

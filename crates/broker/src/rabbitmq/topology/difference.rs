@@ -1,10 +1,10 @@
-//! What a config must say so that it is what the broker has. Nothing here advises to delete what can be written down.
+//! Parses a declaration mismatch and suggests a fix. Changing the config is preferred to deleting a queue.
 
 use consign_core::finding::Finding;
 
 use super::argument;
 
-/// An argument that is one thing on the broker and another in the topology.
+/// An argument whose value on the broker differs from the topology.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Difference {
     pub argument: String,
@@ -12,25 +12,24 @@ pub(super) struct Difference {
     pub found: String,
 }
 
-/// What the absence of an argument says.
+/// The values that apply when an argument is absent.
 const DEFAULTS: [(&str, &str); 3] =
     [("x-queue-type", "classic"), ("x-overflow", "drop-head"), ("x-dead-letter-strategy", "at-most-once")];
 
 impl Difference {
-    /// Reads `inequivalent arg 'durable' for queue 'q' in vhost '/': received 'true' but current is 'false'`, or with
-    /// `received the value 'x' of type 'longstr' but current is none`.
+    /// Parses `inequivalent arg 'durable' for queue 'q' in vhost '/': received 'true' but current is
+    /// 'false'`, or the variant with `received the value 'x' of type 'longstr' but current is none`.
     pub fn read(text: &str) -> Option<Self> {
         let (argument, rest) = text.split_once("inequivalent arg '")?.1.split_once('\'')?;
         let (wanted, found) = rest.split_once("received ")?.1.split_once(" but current is ")?;
         Some(Self { argument: argument.to_owned(), wanted: value(wanted), found: value(found) })
     }
 
-    /// Whether the topology spells out what the broker does anyway.
+    /// Returns whether the topology only states the broker's default explicitly.
     pub fn is_a_default(&self) -> bool {
         self.found == "none" && DEFAULTS.contains(&(self.argument.as_str(), self.wanted.as_str()))
     }
 
-    /// The finding about `subject`.
     pub fn finding(&self, code: &'static str, subject: String) -> Finding {
         let Self { argument, wanted, found } = self;
         let text = format!("{argument} is {found} on the broker and {wanted} in the topology");
@@ -38,41 +37,42 @@ impl Difference {
     }
 }
 
-/// What to write where the broker has `found`.
+/// Returns the fix for an argument whose value on the broker is `found`.
 pub(super) fn fix(argument: &str, found: &str) -> String {
-    const OTHERS: &str = "or write external = true, if others create it";
+    const OR_EXTERNAL: &str = "or set external = true if another application creates it";
     match (argument, found) {
-        // It would be lost with the next restart.
+        // Never advise matching a non-durable object: it is lost when the broker restarts.
         ("durable", "false") => format!(
-            "delete it when it is empty and run consign topology apply, since a restart of the broker takes it away; {OTHERS}"
+            "delete it when it is empty and run consign topology apply, because it does not survive a \
+             broker restart; {OR_EXTERNAL}"
         ),
-        ("durable", _) => format!("write durable = {found}; {OTHERS}"),
+        ("durable", _) => format!("write durable = {found}; {OR_EXTERNAL}"),
         ("auto_delete" | "internal", _) => {
-            format!("write external = true: consign creates none with {argument} = {found}")
+            format!("set external = true: consign cannot create it with {argument} = {found}")
         }
-        ("type", _) => format!("write type = {found:?}; {OTHERS}"),
+        ("type", _) => format!("write type = {found:?}; {OR_EXTERNAL}"),
         (_, "none") => {
             if let Some((_, default)) = DEFAULTS.iter().find(|(known, _)| *known == argument) {
-                return format!("write {}; {OTHERS}", as_found(argument, default));
+                return format!("write {}; {OR_EXTERNAL}", config_line(argument, default));
             }
             let place = argument::queue_key(argument)
                 .map_or_else(|| format!("{argument:?} from its arguments"), str::to_owned);
-            format!("remove {place}; {OTHERS}")
+            format!("remove {place}; {OR_EXTERNAL}")
         }
-        _ => format!("write {}; {OTHERS}", as_found(argument, found)),
+        _ => format!("write {}; {OR_EXTERNAL}", config_line(argument, found)),
     }
 }
 
-/// What the broker has, as a config says it.
-fn as_found(argument: &str, found: &str) -> String {
-    // To the broker, false and nothing are two things.
+/// Formats the broker's value as a line of config.
+fn config_line(argument: &str, found: &str) -> String {
+    // The broker distinguishes `false` from an absent argument, and only `arguments` can express `false`.
     let known = argument::known(argument).filter(|_| found != "false");
     let value = match known {
-        // Newer brokers show the milliseconds that they make of it, and take a number with its unit only.
+        // Newer brokers report this value in milliseconds, but accept it only with a unit.
         Some(known) if known.name == "x-max-age" && found.bytes().all(|byte| byte.is_ascii_digit()) => {
             format!("\"{}s\"", found.parse::<u64>().unwrap_or_default() / 1000)
         }
-        Some(known) => known.written(found),
+        Some(known) => known.to_toml(found),
         None if found == "false" => found.to_owned(),
         None => format!("{found:?}"),
     };
@@ -82,7 +82,7 @@ fn as_found(argument: &str, found: &str) -> String {
     }
 }
 
-/// The quoted value of `the value 'x' of type 'longstr'`, or the words as they are.
+/// Extracts `x` from `the value 'x' of type 'longstr'`. Text without quotes is returned unchanged.
 fn value(words: &str) -> String {
     words
         .split_once('\'')
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_differing_argument_and_both_values_are_read_from_the_brokers_words() {
+    fn the_argument_and_both_values_are_parsed_from_the_error() {
         let flag = "PRECONDITION_FAILED - inequivalent arg 'durable' for queue 'q' in vhost '/': received 'true' but current is 'false'";
         let absent = "PRECONDITION_FAILED - inequivalent arg 'x-max-length' for queue 'q' in vhost '/': received the value '5' of type 'long' but current is none";
         let other = "PRECONDITION_FAILED - inequivalent arg 'x-overflow' for queue 'q' in vhost '/': received none but current is the value 'drop-head' of type 'longstr'";
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn the_fix_is_what_a_config_can_say() {
+    fn the_fix_is_a_config_change() {
         assert!(fix("x-max-priority", "10").starts_with("write arguments = { \"x-max-priority\" = 10 };"));
         assert!(fix("x-max-length", "5").starts_with("write max_length = 5;"));
         assert!(fix("x-queue-type", "classic").starts_with("write type = \"classic\";"));

@@ -1,39 +1,39 @@
-//! What an exchange is.
+//! Exchange definitions.
 
 use consign_amqp::{ExchangeDeclaration, FieldTable};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Exchange {
-    /// Its name; the default exchange exists always and is not listed.
+    /// The name. The default exchange always exists and must not be listed.
     pub name: String,
     pub kind: ExchangeKind,
-    /// Whether it survives a restart of the broker.
+    /// Whether the exchange survives a broker restart.
     pub durable: bool,
-    /// Further arguments of its declaration, such as `alternate-exchange`.
+    /// Additional declaration arguments, such as `alternate-exchange`.
     pub arguments: FieldTable,
-    /// Whether others create it: it must be there, and nothing else about it is looked at.
+    /// Whether another application creates the exchange. If so, consign checks only that it exists.
     pub external: bool,
 }
 
 /// The type of an exchange.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExchangeKind {
-    /// Routes by equal keys.
+    /// Routes by exact key.
     Direct,
-    /// Routes by patterns of words.
+    /// Routes by key pattern.
     Topic,
-    /// Routes everything to every queue.
+    /// Routes every message to all bound queues.
     Fanout,
     /// Routes by headers.
     Headers,
-    /// Spreads messages over its queues by their key, each key to one of them. A plugin brings it.
+    /// Distributes messages over the bound queues by a hash of the key. Requires a plugin.
     ConsistentHash,
-    /// A type that another plugin brings.
+    /// A type provided by another plugin.
     Other(String),
 }
 
 impl ExchangeKind {
-    /// The type's name on the wire.
+    /// Returns the AMQP name of the type.
     pub fn as_str(&self) -> &str {
         match self {
             Self::Direct => "direct",
@@ -45,7 +45,6 @@ impl ExchangeKind {
         }
     }
 
-    /// Whether every broker knows it.
     pub(super) const fn is_built_in(&self) -> bool {
         match self {
             Self::Direct | Self::Topic | Self::Fanout | Self::Headers => true,

@@ -1,4 +1,4 @@
-//! What a queue is.
+//! Queue definitions.
 
 use consign_amqp::{FieldTable, FieldValue, QueueDeclaration};
 
@@ -8,7 +8,7 @@ use crate::rabbitmq::server::Server;
 /// The type of a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QueueKind {
-    /// On one node.
+    /// Stored on one node.
     Classic,
     /// Replicated by consensus.
     Quorum,
@@ -17,7 +17,7 @@ pub enum QueueKind {
 }
 
 impl QueueKind {
-    /// The type's name on the wire.
+    /// Returns the AMQP name of the type.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Classic => "classic",
@@ -27,21 +27,21 @@ impl QueueKind {
     }
 }
 
-/// What happens to messages beyond a queue's length.
+/// What a queue does when it is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Overflow {
-    /// The oldest are dropped, confirmed or not: the broker's default.
+    /// Drops the oldest messages, even if they were confirmed. This is the broker's default.
     DropHead,
-    /// New ones are refused with a nack.
+    /// Rejects new messages with a nack.
     RejectPublish,
-    /// New ones are refused with a nack and dead-lettered; classic queues only.
+    /// Rejects new messages with a nack and dead-letters them. Classic queues only.
     RejectPublishDlx,
 }
 
 impl Overflow {
     pub const ALL: [Self; 3] = [Self::DropHead, Self::RejectPublish, Self::RejectPublishDlx];
 
-    /// Its name on the wire.
+    /// Returns the value of the `x-overflow` argument.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::DropHead => "drop-head",
@@ -54,16 +54,16 @@ impl Overflow {
 /// How messages are moved to the dead-letter exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeadLetterStrategy {
-    /// Without confirms: a message can vanish on its way.
+    /// Without confirms, so a message can be lost.
     AtMostOnce,
-    /// With confirms; quorum queues with overflow reject-publish only.
+    /// With confirms. Requires a quorum queue with overflow `reject-publish`.
     AtLeastOnce,
 }
 
 impl DeadLetterStrategy {
     pub const ALL: [Self; 2] = [Self::AtMostOnce, Self::AtLeastOnce];
 
-    /// Its name on the wire.
+    /// Returns the value of the `x-dead-letter-strategy` argument.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::AtMostOnce => "at-most-once",
@@ -72,7 +72,7 @@ impl DeadLetterStrategy {
     }
 }
 
-/// A binding of a queue.
+/// A binding of a queue to an exchange by routing key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Binding {
     pub exchange: String,
@@ -84,52 +84,55 @@ pub struct Binding {
 #[derive(Clone, Debug, PartialEq)]
 pub struct HeadersBinding {
     pub exchange: String,
-    /// The headers that a message must have, and how many of them, in `x-match`.
+    /// The headers to match, plus `x-match` to choose between all and any.
     pub arguments: FieldTable,
 }
 
-/// One queue. Never exclusive: its messages outlive connections.
+/// A queue definition. The queue is never exclusive, because its messages must outlive connections.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a switch of the broker's own")]
+#[expect(clippy::struct_excessive_bools, reason = "each bool is an independent broker flag")]
 pub struct Queue {
     pub name: String,
     pub kind: QueueKind,
-    /// Whether it survives a restart of the broker.
+    /// Whether the queue survives a broker restart.
     pub durable: bool,
-    /// Whether it goes with its last consumer.
+    /// Whether the broker deletes the queue when its last consumer disconnects.
     pub auto_delete: bool,
     pub bindings: Vec<Binding>,
     pub headers_bindings: Vec<HeadersBinding>,
-    /// Where rejected, expired and too often returned messages go; empty text is the default exchange.
+    /// The exchange for messages that are rejected, expire or exceed the delivery limit. An empty string
+    /// means the default exchange.
     pub dead_letter_exchange: Option<String>,
-    /// The routing key they go under; theirs when absent.
+    /// The routing key of dead letters. `None` keeps each message's own key.
     pub dead_letter_key: Option<String>,
-    /// How they get there; the broker's default is [`DeadLetterStrategy::AtMostOnce`].
+    /// How dead letters are moved. The broker's default is [`DeadLetterStrategy::AtMostOnce`].
     pub dead_letter_strategy: Option<DeadLetterStrategy>,
-    /// Whether it delivers to one consumer at a time, and to the next one when that is gone. Not for streams.
+    /// Whether only one consumer at a time receives messages, with failover to the next. Not supported by
+    /// streams.
     pub single_active_consumer: bool,
-    /// After how many returns a quorum queue gives a message up; -1 is never, on every version of the broker.
+    /// The number of requeues after which a quorum queue removes a message. -1 means no limit on every broker
+    /// version.
     pub delivery_limit: Option<i64>,
-    /// How many ready messages it holds at most.
+    /// Maximum number of ready messages.
     pub max_length: Option<u64>,
-    /// How many bytes of ready messages it holds at most.
+    /// Maximum total size of ready messages, in bytes.
     pub max_length_bytes: Option<u64>,
-    /// What happens beyond that.
+    /// What the queue does when it reaches either maximum.
     pub overflow: Option<Overflow>,
     /// The storage version of a classic queue, 1 or 2.
     pub classic_version: Option<u8>,
-    /// Further arguments of its declaration, such as `x-max-priority`. [`Queue::set_argument`] puts those that have a field
-    /// of their own there, where they are judged.
+    /// Additional declaration arguments, such as `x-max-priority`. Use [`Queue::set_argument`], which moves
+    /// an argument to its dedicated field, where it is validated.
     pub arguments: FieldTable,
-    /// Whether others create it: it must be there, and nothing else about it is looked at.
+    /// Whether another application creates the queue. If so, consign checks only that it exists.
     pub external: bool,
-    /// How often consign's consumers of it try a message before they put it aside; `None` when it has no such
-    /// consumer. Not declared: the check compares it with the delivery limit.
+    /// Maximum attempts per message of consign's consumers of this queue, if there are any. The value is not
+    /// sent to the broker; the check compares it with the delivery limit.
     pub attempts_max: Option<u32>,
 }
 
 impl Queue {
-    /// A durable queue of this type with the broker's defaults and no bindings.
+    /// Returns a durable queue with the broker's defaults and no bindings.
     pub fn durable(name: impl Into<String>, kind: QueueKind) -> Self {
         Self {
             name: name.into(),
@@ -153,25 +156,25 @@ impl Queue {
         }
     }
 
-    /// The same queue with a further binding.
+    /// Adds a binding.
     #[must_use]
     pub fn bound_to(mut self, exchange: impl Into<String>, key: impl Into<String>) -> Self {
         self.bindings.push(Binding { exchange: exchange.into(), key: key.into() });
         self
     }
 
-    /// The exchanges it is bound to, one for each binding.
+    /// Returns the exchange of each binding.
     pub(super) fn bound_exchanges(&self) -> impl Iterator<Item = &str> {
         let by_key = self.bindings.iter().map(|binding| binding.exchange.as_str());
         by_key.chain(self.headers_bindings.iter().map(|binding| binding.exchange.as_str()))
     }
 
-    /// Whether there is a number of messages or bytes that it does not go beyond.
+    /// Returns whether the queue has a length or size limit.
     pub(super) const fn is_limited(&self) -> bool {
         self.max_length.is_some() || self.max_length_bytes.is_some()
     }
 
-    /// The declaration in the words of this server.
+    /// Returns the declaration for this server's version.
     pub(super) fn declaration(&self, server: &Server) -> QueueDeclaration {
         QueueDeclaration {
             durable: self.durable,
@@ -188,7 +191,7 @@ impl Queue {
             ("x-dead-letter-exchange", self.dead_letter_exchange.clone().map(FieldValue::Text)),
             ("x-dead-letter-routing-key", self.dead_letter_key.clone().map(FieldValue::Text)),
             ("x-dead-letter-strategy", self.dead_letter_strategy.map(|strategy| strategy.as_str().into())),
-            // Absent and false are not the same to the broker.
+            // The broker distinguishes an absent argument from `false`.
             ("x-single-active-consumer", self.single_active_consumer.then_some(true.into())),
             (delivery_limit::ARGUMENT, delivery_limit.map(FieldValue::Int)),
             ("x-max-length", self.max_length.map(number)),

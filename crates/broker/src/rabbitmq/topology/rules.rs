@@ -1,15 +1,15 @@
-//! Rules over a topology that know the broker's version. Pure.
+//! Checks a topology against rules that depend on the broker's version.
 
 use consign_core::finding::Finding;
 
-use super::mistakes::Mistake;
+use super::validation::Mistake;
 use super::{
     DeadLetterStrategy, Exchange, ExchangeKind, Overflow, Queue, QueueKind, Topology, argument, bindings,
     delivery_limit,
 };
 use crate::rabbitmq::server::Server;
 
-/// Everything that can be said without asking the broker again.
+/// Returns all findings that need no further calls to the broker.
 pub(super) fn judge(topology: &Topology, server: &Server) -> Vec<Finding> {
     let mut findings = vec![judge_server(server)];
     for exchange in topology.exchanges.iter().filter(|exchange| !exchange.external) {
@@ -36,27 +36,30 @@ fn judge_server(server: &Server) -> Finding {
         return Finding::warning(
             "broker-unknown",
             subject,
-            "consign's rules are written for RabbitMQ; durability and confirms of this broker are not known to them",
+            "consign's checks are written for RabbitMQ, so they cannot verify this broker's durability or \
+             confirms",
             "use RabbitMQ where a lost message matters, or check what a publisher confirm means on this broker",
         );
     }
-    if !server.from(3, 10) {
+    if !server.is_at_least(3, 10) {
         return Finding::warning(
             "broker-old",
             subject,
-            "consign is tested from 3.10 on",
+            "consign is tested with 3.10 and later",
             "upgrade to a supported release",
         );
     }
-    let mirrored = if server.from(4, 0) {
+    let mirrored = if server.is_at_least(4, 0) {
         "mirrored-queue policies no longer exist: only quorum queues and streams replicate"
     } else {
-        "only quorum queues and streams are replicated safely; mirrored classic queues end with version 4"
+        "only quorum queues and streams are replicated safely; mirrored classic queues are removed in \
+         version 4"
     };
     Finding::fine("broker-version", subject, mirrored)
 }
 
-/// The broker's limit can be raised, which AMQP does not show: whoever wrote a larger one may have done that.
+/// Notes a message size above the broker's default. This is not a warning, because AMQP cannot show whether
+/// the broker's limit was raised.
 pub(super) fn judge_size(message_bytes: usize, server: &Server) -> Option<Finding> {
     let by_default = server.message_bytes_max();
     (message_bytes > by_default).then(|| {
@@ -64,8 +67,8 @@ pub(super) fn judge_size(message_bytes: usize, server: &Server) -> Option<Findin
             "message-size",
             format!("{} {}", server.product, server.text),
             format!(
-                "message_bytes_max = {message_bytes} is right if its max_message_size was raised from {by_default}: what it \
-                 does not take goes DEAD"
+                "message_bytes_max = {message_bytes} requires that the broker's max_message_size was raised \
+                 from {by_default}: events that the broker rejects are marked DEAD"
             ),
         )
     })
@@ -75,12 +78,10 @@ pub(super) fn subject(queue: &Queue) -> String {
     format!("queue {:?}", queue.name)
 }
 
-/// The fix where `change` is one of the queue's declaration, which a broker keeps for as long as the queue exists.
-pub(super) fn anew(change: &str) -> String {
+pub(super) fn with_redeclare(change: &str) -> String {
     format!("{change}; if the queue exists, delete it when it is empty and run consign topology apply")
 }
 
-/// Queues that are bound to an exchange.
 pub(super) fn bound<'a>(topology: &'a Topology, exchange: &'a str) -> impl Iterator<Item = &'a Queue> {
     topology.queues.iter().filter(move |queue| queue.bound_exchanges().any(|bound| bound == exchange))
 }
@@ -91,7 +92,7 @@ fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<F
         findings.push(Finding::error(
             "exchange-unnamed",
             subject,
-            "the default exchange exists always and cannot be declared",
+            "the default exchange always exists and cannot be declared",
             "remove it from the topology",
         ));
         return;
@@ -100,43 +101,45 @@ fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<F
         findings.push(Finding::error(
             "exchange-not-durable",
             subject.clone(),
-            "it is gone after a restart of the broker, and every publish to it closes the channel",
-            "set durable = true; delete one that exists and run consign topology apply, which binds the queues of the topology \
-             to the new one",
+            "it is lost when the broker restarts, after which every publish to it closes the channel",
+            "set durable = true; if the exchange exists, delete it and run consign topology apply, which \
+             recreates it and binds the topology's queues",
         ));
     }
-    // A topology without any queue on it is that of a service that publishes to queues of others.
+    // An exchange without queues is valid: the service publishes to queues that other services declare.
     let mut bound = bound(topology, &exchange.name).peekable();
     if bound.peek().is_some() && !bound.any(|queue| queue.durable) {
         findings.push(Finding::error(
             "exchange-without-durable-queue",
             subject,
-            "all queues of the topology that are bound to it are gone after a restart of the broker",
-            anew("set durable = true for one of them"),
+            "every queue in the topology that is bound to it is lost when the broker restarts",
+            with_redeclare("set durable = true for one of them"),
         ));
     }
 }
 
 fn judge_durability(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) {
     if !queue.durable {
-        let refused = if server.from(4, 3) {
-            ", and RabbitMQ 4.3 declares it only where the deprecated feature transient_nonexcl_queues is permitted"
+        let refused = if server.is_at_least(4, 3) {
+            ", and RabbitMQ 4.3 accepts it only if the deprecated feature transient_nonexcl_queues is \
+             permitted"
         } else {
             ""
         };
         findings.push(Finding::error(
             "queue-not-durable",
             subject(queue),
-            format!("it is gone after a restart of the broker, persistent messages included{refused}"),
-            anew("set durable = true"),
+            format!("it is lost when the broker restarts, including its persistent messages{refused}"),
+            with_redeclare("set durable = true"),
         ));
     }
     if queue.auto_delete {
         findings.push(Finding::error(
             "queue-auto-delete",
             subject(queue),
-            "it goes with its last consumer, and with it every message that was confirmed and not consumed",
-            anew("set auto_delete = false"),
+            "it is deleted when its last consumer disconnects, together with all confirmed but unconsumed \
+             messages",
+            with_redeclare("set auto_delete = false"),
         ));
     }
 }
@@ -157,12 +160,13 @@ fn judge_replication(queue: &Queue, server: &Server, findings: &mut Vec<Finding>
         QueueKind::Classic => Finding::warning(
             "queue-not-replicated",
             subject(queue),
-            if server.from(4, 0) {
-                "it lives on one node: lost with its disk, unavailable with its node; mirroring no longer exists"
+            if server.is_at_least(4, 0) {
+                "it is stored on one node, so it is unavailable when that node is down and lost if its disk \
+                 fails; mirroring no longer exists"
             } else {
-                "it lives on one node unless a policy mirrors it, and mirroring ends with version 4"
+                "it is stored on one node unless a policy mirrors it, and mirroring is removed in version 4"
             },
-            "use another queue, a quorum one, where a lost message matters",
+            "use a quorum queue if messages must not be lost",
         ),
     });
 }
@@ -175,7 +179,8 @@ fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Fin
             "dead-letter-unrouted",
             subject(queue),
             format!("no queue of the topology is bound to its dead-letter exchange {exchange:?}: dead letters are dropped"),
-            "bind a durable queue to it, or write external = true for the exchange if others do that",
+            "bind a durable queue to it, or set external = true for the exchange if another application \
+             does that",
         ));
     }
     if queue.dead_letter_strategy == Some(DeadLetterStrategy::AtLeastOnce)
@@ -185,27 +190,28 @@ fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Fin
         findings.push(Finding::error(
             "dead-letter-strategy-ignored",
             subject(queue),
-            "at-least-once dead-lettering needs overflow reject-publish: the broker moves dead letters without confirms \
-             instead, and one can vanish on its way",
-            anew("write overflow = \"reject-publish\""),
+            "at-least-once dead-lettering needs overflow reject-publish: without it, the broker moves dead \
+             letters without confirms and can lose them",
+            with_redeclare("write overflow = \"reject-publish\""),
         ));
         return;
     }
     let (text, fix) = match (queue.kind, queue.dead_letter_strategy) {
         (QueueKind::Stream, _) | (QueueKind::Quorum, Some(DeadLetterStrategy::AtLeastOnce)) => return,
         (QueueKind::Quorum, Some(DeadLetterStrategy::AtMostOnce) | None) => (
-            "dead letters are moved without confirms: one can vanish on its way",
+            "dead letters are moved without confirms and can be lost",
             "set dead_letter_strategy = \"at-least-once\" and overflow = \"reject-publish\"",
         ),
         (QueueKind::Classic, _) => (
-            "classic queues move dead letters without confirms: one can vanish on its way",
-            "remove dead_letter_exchange and let consign publish dead letters itself, with dead_letter of the consumer",
+            "classic queues move dead letters without confirms and can lose them",
+            "remove dead_letter_exchange and set the consumer's dead_letter, so that consign publishes dead \
+             letters itself",
         ),
     };
-    findings.push(Finding::warning("dead-letter-at-most-once", subject(queue), text, anew(fix)));
+    findings.push(Finding::warning("dead-letter-at-most-once", subject(queue), text, with_redeclare(fix)));
 }
 
-/// What happens beyond a queue's length.
+/// Warns about duplicates in other queues when this queue is full and rejects a publish.
 fn judge_overflow(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding>) {
     if !queue.is_limited() || matches!(queue.overflow, None | Some(Overflow::DropHead)) {
         return;
@@ -215,22 +221,22 @@ fn judge_overflow(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding
         let kind = topology.exchanges.iter().find(|known| known.name == exchange);
         let routes = match kind.map(|exchange| &exchange.kind) {
             Some(ExchangeKind::Fanout) => "every message",
-            _ => "a message that both take",
+            _ => "a message routed to several queues",
         };
         findings.push(Finding::warning(
             "overflow-mixed",
             subject(queue),
             format!(
-                "other queues are bound to exchange {exchange:?} too: when this one is full, {routes} is nacked although \
-                 the others took it, and comes to them again"
+                "other queues are also bound to exchange {exchange:?}: when this queue is full, {routes} is \
+                 nacked although the other queues accepted it, so they receive duplicates"
             ),
-            "bind the queue to an exchange of its own and remove the old binding from the broker; or let it be, where consumers \
-             are idempotent, as consign's inbox is",
+            "bind the queue to its own exchange and remove the old binding from the broker; or ignore this \
+             if the consumers are idempotent, as consign's are",
         ));
     }
 }
 
-/// What depends on the version: arguments that came or went with it.
+/// Reports arguments that this broker version does not support yet, or no longer supports.
 fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) {
     for (name, _) in queue.declared_arguments(queue.delivery_limit).iter() {
         let since = argument::known(name).and_then(|argument| argument.missing_until(queue.kind, server));
@@ -238,32 +244,39 @@ fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) 
             findings.push(Finding::error(
                 "queue-argument-unsupported",
                 subject(queue),
-                format!("{name} is for {} queues from RabbitMQ {major}.{minor} on", queue.kind.as_str()),
+                format!(
+                    "{name} on {} queues requires RabbitMQ {major}.{minor} or later",
+                    queue.kind.as_str()
+                ),
                 format!("remove {name}, or upgrade the broker"),
             ));
         }
     }
-    if queue.arguments.get("x-queue-master-locator").is_some() && server.from(4, 3) {
+    if queue.arguments.get("x-queue-master-locator").is_some() && server.is_at_least(4, 3) {
         findings.push(Finding::error(
             "queue-argument-unsupported",
             subject(queue),
-            "RabbitMQ 4.3 refuses x-queue-master-locator",
-            anew("write \"x-queue-leader-locator\" = \"balanced\" or \"client-local\""),
+            "RabbitMQ 4.3 rejects x-queue-master-locator",
+            with_redeclare("write \"x-queue-leader-locator\" = \"balanced\" or \"client-local\""),
         ));
     }
     match queue.classic_version {
-        Some(1) if queue.kind == QueueKind::Classic && server.from(4, 3) => findings.push(Finding::error(
-            "queue-argument-unsupported",
-            subject(queue),
-            "RabbitMQ 4.3 refuses storage version 1",
-            anew("remove x-queue-version"),
-        )),
-        Some(1) if queue.kind == QueueKind::Classic && server.from(4, 0) => findings.push(Finding::warning(
-            "classic-version-ignored",
-            subject(queue),
-            "storage version 1 no longer exists from RabbitMQ 4.0 on: version 2 is used",
-            anew("remove x-queue-version"),
-        )),
+        Some(1) if queue.kind == QueueKind::Classic && server.is_at_least(4, 3) => {
+            findings.push(Finding::error(
+                "queue-argument-unsupported",
+                subject(queue),
+                "RabbitMQ 4.3 rejects storage version 1",
+                with_redeclare("remove x-queue-version"),
+            ));
+        }
+        Some(1) if queue.kind == QueueKind::Classic && server.is_at_least(4, 0) => {
+            findings.push(Finding::warning(
+                "classic-version-ignored",
+                subject(queue),
+                "storage version 1 was removed in RabbitMQ 4.0: version 2 is used",
+                with_redeclare("remove x-queue-version"),
+            ));
+        }
         Some(_) | None => {}
     }
 }
@@ -307,7 +320,8 @@ mod tests {
             .collect()
     }
 
-    /// rabbitmq/rabbitmq-server#11937: from 4.0 a quorum queue drops a message after 20 returns by default.
+    /// Since 4.0, a quorum queue drops a message after 20 requeues by default
+    /// (rabbitmq/rabbitmq-server#11937).
     #[test]
     fn a_quorum_queue_without_dead_letters_loses_messages_from_4_0_on() {
         assert_eq!(problems(&findings(quorum(), "3.13.7")), Vec::<&str>::new());
@@ -319,7 +333,8 @@ mod tests {
         assert_eq!(problems(&findings(limited, "3.13.7")), ["delivery-limit-loses"]);
     }
 
-    /// rabbitmq/rabbitmq-server#3100: dead-lettering is at-most-once unless two settings say otherwise.
+    /// At-least-once dead-lettering needs both the strategy and the overflow setting
+    /// (rabbitmq/rabbitmq-server#3100).
     #[test]
     fn dead_lettering_without_confirms_is_a_warning() {
         let elsewhere = Queue { dead_letter_exchange: Some("dead".into()), ..quorum() };
@@ -347,7 +362,7 @@ mod tests {
         assert_eq!(severity(&findings, "dead-letter-unrouted"), Some(Severity::Error));
     }
 
-    /// Queue Length Limit page of RabbitMQ's documentation: drop-head loses confirmed messages.
+    /// drop-head loses confirmed messages (see "Queue Length Limit" in RabbitMQ's documentation).
     #[test]
     fn a_length_limit_that_drops_the_head_is_an_error() {
         let by_default = Queue { max_length: Some(10), ..quorum() };
@@ -357,7 +372,7 @@ mod tests {
         assert_eq!(problems(&findings(refusing, "3.10.8")), Vec::<&str>::new());
     }
 
-    /// rabbitmq/rabbitmq-server#8495: with fan-out a nack means that one of several queues refused.
+    /// With fan-out, one full queue causes a nack for the whole publish (rabbitmq/rabbitmq-server#8495).
     #[test]
     fn a_limited_queue_beside_others_on_one_exchange_is_a_warning() {
         let limited = Queue { max_length: Some(10), overflow: Some(Overflow::RejectPublish), ..quorum() };
@@ -369,11 +384,11 @@ mod tests {
         assert_eq!(severity(&findings, "overflow-mixed"), Some(Severity::Warning));
     }
 
-    /// rabbitmq/rabbitmq-server#1877: queues that go by themselves. RabbitMQ 4.3 refuses some of them.
+    /// See rabbitmq/rabbitmq-server#1877. RabbitMQ 4.3 rejects some of these queues.
     #[test]
     fn queues_that_do_not_outlive_restarts_or_consumers_are_errors() {
         let transient = Queue { durable: false, kind: QueueKind::Classic, ..quorum() };
-        let fleeting = Queue { auto_delete: true, kind: QueueKind::Classic, ..quorum() };
+        let auto_delete = Queue { auto_delete: true, kind: QueueKind::Classic, ..quorum() };
 
         let old = findings(transient.clone(), "4.0.5");
         let new = findings(transient, "4.3.6");
@@ -384,7 +399,7 @@ mod tests {
             findings.iter().find(|finding| finding.code == "queue-not-durable").unwrap().text.clone()
         };
         assert!(!text(&old).contains("4.3") && text(&new).contains("4.3"));
-        assert_eq!(severity(&findings(fleeting, "4.0.5"), "queue-auto-delete"), Some(Severity::Error));
+        assert_eq!(severity(&findings(auto_delete, "4.0.5"), "queue-auto-delete"), Some(Severity::Error));
     }
 
     #[test]
@@ -400,7 +415,7 @@ mod tests {
         assert_eq!(
             problems(&judge(&published, &server("4.0.5"))),
             Vec::<&str>::new(),
-            "others own the queues"
+            "another service declares the queues"
         );
     }
 

@@ -1,21 +1,23 @@
-//! What no version of the broker does as a queue says. A config that asks for it is refused. Pure.
+//! Detects queue settings that are invalid on every RabbitMQ version. A config that contains them is
+//! rejected.
 
 use super::{Overflow, Queue, QueueKind, argument};
 
-/// Something that a queue says and no broker does.
+/// A queue setting that no RabbitMQ version honours.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
-    /// The finding that reports it where no config did.
+    /// The finding code, used when the topology was not loaded from a config file.
     pub(super) code: &'static str,
-    /// The key of consign's config that it is about.
+    /// The config key that has the error.
     pub key: &'static str,
     pub text: String,
-    /// What to write instead.
+    /// How to fix the setting.
     pub fix: String,
 }
 
 impl Queue {
-    /// Everything that this queue would not be, or would do otherwise than it says.
+    /// Returns the settings of this queue that the broker would reject or ignore, or that would lose
+    /// messages.
     pub fn mistakes(&self) -> Vec<Mistake> {
         let mut mistakes = Vec::new();
         if self.external {
@@ -39,15 +41,15 @@ impl Queue {
             add("queue-argument-unsupported", "durable", &text, "remove durable = false");
         }
         if self.dead_letter_exchange.is_none() {
-            let lonely = [
+            let dependent = [
                 ("dead_letter_key", self.dead_letter_key.is_some()),
                 ("dead_letter_strategy", self.dead_letter_strategy.is_some()),
             ];
-            for (key, _) in lonely.into_iter().filter(|(_, written)| *written) {
-                add("dead-letter-without-exchange", key, "needs dead_letter_exchange too", "add it");
+            for (key, _) in dependent.into_iter().filter(|(_, written)| *written) {
+                add("dead-letter-without-exchange", key, "also requires dead_letter_exchange", "add it");
             }
         }
-        // `return_one` in `rabbit_fifo.erl`: given up when it came back more often than that.
+        // The broker removes a message whose requeues exceed the limit (`return_one` in `rabbit_fifo.erl`).
         if self.kind == QueueKind::Quorum
             && self.delivery_limit == Some(0)
             && self.dead_letter_exchange.is_none()
@@ -55,22 +57,23 @@ impl Queue {
             add(
                 "delivery-limit-drops",
                 "delivery_limit",
-                "0 drops a message the first time it comes back, as all do that a consumer holds when it dies",
+                "0 drops a message the first time it is requeued, as happens when a consumer crashes",
                 "write -1 for no limit, or add dead_letter_exchange",
             );
         }
-        // With a dead-letter exchange they go there.
+        // With a dead-letter exchange, overflowing messages are moved instead of dropped.
         if self.is_limited() && self.kind != QueueKind::Stream && self.dead_letter_exchange.is_none() {
             let limit = if self.max_length.is_some() { "max_length" } else { "arguments" };
             match (self.kind, self.overflow) {
                 (_, None) => add(
                     "overflow-drops-head",
                     limit,
-                    "drops the oldest messages beyond it, although they were confirmed",
-                    "write overflow = \"reject-publish\", which refuses new ones instead, or overflow = \"drop-head\" if \
-                     the oldest may go",
+                    "drops the oldest messages when the queue is full, even though they were confirmed",
+                    "write overflow = \"reject-publish\" to reject new messages instead, or overflow = \
+                     \"drop-head\" if losing the oldest is acceptable",
                 ),
-                // It warns in its own log, and takes the default (`overflow` in `rabbit_quorum_queue.erl`).
+                // The broker logs a warning and falls back to drop-head (`overflow` in
+                // `rabbit_quorum_queue.erl`).
                 (QueueKind::Quorum, Some(Overflow::RejectPublishDlx)) => add(
                     "queue-argument-unsupported",
                     "overflow",
@@ -93,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_type_does_not_take_is_named_by_the_key_that_says_it() {
+    fn unsupported_arguments_are_reported_by_config_key() {
         let queue = |kind| Queue::durable("q", kind);
         let mut priorities = queue(QueueKind::Quorum);
         priorities.set_argument("x-max-priority", 10.into()).unwrap();
@@ -110,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_limit_without_a_single_return_is_one_without_dead_letters_only() {
+    fn a_delivery_limit_of_zero_needs_a_dead_letter_exchange() {
         let limited = Queue { delivery_limit: Some(0), ..Queue::durable("q", QueueKind::Quorum) };
 
         assert_eq!(keys(&limited), ["delivery_limit"]);
@@ -119,9 +122,9 @@ mod tests {
         assert_eq!(keys(&moved), Vec::<&str>::new());
     }
 
-    /// `overflow` in `rabbit_quorum_queue.erl` of rabbitmq/rabbitmq-server: the default is drop-head, for unknown words too.
+    /// RabbitMQ uses drop-head if the value is absent or unknown (`overflow` in `rabbit_quorum_queue.erl`).
     #[test]
-    fn a_limit_whose_loss_nobody_asked_for_is_a_mistake() {
+    fn a_length_limit_needs_an_explicit_overflow_or_a_dead_letter_exchange() {
         let limited = |kind, overflow| Queue { max_length: Some(9), overflow, ..Queue::durable("q", kind) };
         for kind in [QueueKind::Classic, QueueKind::Quorum] {
             assert_eq!(keys(&limited(kind, None)), ["max_length"]);

@@ -1,4 +1,4 @@
-//! The task behind a source: it keeps receives in flight, and tells the broker what was decided.
+//! The background task of a source. It keeps long polls running and sends settlements to the broker.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -10,43 +10,43 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
 use super::SourceOptions;
-use super::holdings::{Answer, Ask, Call, Holdings, Settlement, Terms, Ticket};
 use super::mapping::arrival;
-use crate::rocketmq::WAY_IN;
+use super::tracker::{Answer, Call, Limits, Request, Settlement, Ticket, Tracker};
+use crate::rocketmq::CONNECT_ADVICE;
 
-/// How long a receive waits for a message: the least a proxy does. A consumer that dies leaves its polls behind, and what
-/// they take meanwhile is late, or lost by a broker that is not set up for it (docs/guides/rocketmq.md).
+/// Long-poll duration, set to the proxy's minimum. Polls outlive a crashed consumer, and messages that they
+/// receive are delayed, or lost if the broker is misconfigured (see docs/guides/rocketmq.md).
 const POLL: Duration = Duration::from_secs(5);
-/// No proxy gives more at once.
+/// The most messages that a proxy returns per receive.
 const RECEIVE_MAX: usize = 32;
-/// Receives side by side at least, so that the next one is asked while an answer is read.
+/// Minimum number of concurrent receives, so that one is pending while another's response is read.
 const RECEIVES_MIN: usize = 2;
-/// Receives side by side at most.
+/// Maximum number of concurrent receives.
 const RECEIVES_MAX: usize = 16;
-/// How often it is looked how many lanes there are to poll.
-const LANES_EVERY: Duration = Duration::from_secs(30);
-/// How often the proxies are asked what the group is like, while nothing is received because of it.
-const GROUP_EVERY: Duration = Duration::from_secs(3);
-/// How long one settlement may take.
+/// Interval between refreshes of the number of receive targets.
+const TARGETS_INTERVAL: Duration = Duration::from_secs(30);
+/// Interval between queries of the group's settings while a mismatch blocks receiving.
+const GROUP_INTERVAL: Duration = Duration::from_secs(3);
+/// Timeout of one settlement call.
 const CALL_WAIT: Duration = Duration::from_secs(3);
-/// Settlements in flight, and how many acknowledgements share one.
+/// Maximum number of concurrent settlement calls.
 const CALLS_MAX: usize = 8;
 const ACKS_PER_CALL: usize = 64;
-/// How long a closing source waits for the broker: a poll has to end by itself, since one that is cancelled may lose a
+/// How long a closing source waits for the broker. Polls must finish, because cancelling one can lose a
 /// message.
 pub(super) const CLOSE_WAIT: Duration = Duration::from_secs(8);
-/// The pauses after a receive that failed.
+/// Initial backoff after a failed receive.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// What a source, its receipts and its task share.
+/// State shared by a source, its receipts and its background task.
 #[derive(Debug)]
 pub(super) struct Shared {
-    holdings: Mutex<Holdings<Handle>>,
+    tracker: Mutex<Tracker<Handle>>,
     origin: Instant,
-    /// A message may be ready.
+    /// Notified when a message may be ready.
     arrived: Notify,
-    /// Something was decided.
+    /// Notified when the background task has new work.
     decided: Notify,
     closing: watch::Sender<bool>,
     pub ordered: bool,
@@ -57,9 +57,9 @@ pub(super) struct Shared {
 impl Shared {
     pub fn new(options: &SourceOptions) -> Self {
         let SourceOptions { prefetch, invisible, ordered, .. } = *options;
-        let terms = Terms { prefetch: prefetch.get().into(), invisible, ordered };
+        let limits = Limits { prefetch: prefetch.get().into(), invisible, ordered };
         Self {
-            holdings: Mutex::new(Holdings::new(terms)),
+            tracker: Mutex::new(Tracker::new(limits)),
             origin: Instant::now(),
             arrived: Notify::new(),
             decided: Notify::new(),
@@ -70,8 +70,8 @@ impl Shared {
         }
     }
 
-    fn holdings(&self) -> MutexGuard<'_, Holdings<Handle>> {
-        self.holdings.lock().unwrap_or_else(PoisonError::into_inner)
+    fn tracker(&self) -> MutexGuard<'_, Tracker<Handle>> {
+        self.tracker.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn moment(&self, instant: Instant) -> Monotonic {
@@ -82,13 +82,13 @@ impl Shared {
         self.moment(Instant::now())
     }
 
-    /// The next message to hand out. Dropping the future loses nothing.
+    /// Waits for the next message. Cancel safe.
     pub async fn next(&self) -> (Ticket, consign_core::delivery::Message) {
-        if self.holdings().want() {
+        if self.tracker().record_demand() {
             self.decided.notify_one();
         }
         loop {
-            let next = self.holdings().next(self.now());
+            let next = self.tracker().next(self.now());
             if let Some(next) = next {
                 return next;
             }
@@ -96,21 +96,21 @@ impl Shared {
         }
     }
 
-    /// Decides about a message that is out; `false` when its handle has lapsed.
+    /// Records the result of a delivery. Returns `false` if its handle has expired.
     pub fn settle(&self, ticket: Ticket, settlement: Settlement) -> bool {
-        let settled = self.holdings().settle(ticket, settlement, self.now());
+        let settled = self.tracker().settle(ticket, settlement, self.now());
         self.decided.notify_one();
-        // In an ordered group the one behind it may have its turn now.
+        // In an ordered group, the next message may now be ready.
         self.arrived.notify_one();
         settled.is_ok()
     }
 
     pub fn stop(&self) {
-        self.holdings().stop(self.now());
+        self.tracker().stop(self.now());
         self.decided.notify_one();
     }
 
-    /// Lets the task end when nothing is out any more.
+    /// Tells the background task to finish once all receipts are settled.
     pub fn close(&self) {
         self.stop();
         self.closing.send_replace(true);
@@ -118,17 +118,16 @@ impl Shared {
     }
 }
 
-/// What a call brought.
-type Answered = (Vec<(Ticket, Ask, Answer<Handle>)>, Instant);
+/// The answers of one call, and the time at which it was sent.
+type Answered = (Vec<(Ticket, Request, Answer<Handle>)>, Instant);
 
-/// What a receive brought.
 struct Receive {
     slots: usize,
-    asked: Instant,
+    requested: Instant,
     result: Result<Vec<Received>, CallError>,
 }
 
-pub(super) struct Keeper {
+pub(super) struct Driver {
     shared: Arc<Shared>,
     consumer: Consumer,
     options: SourceOptions,
@@ -136,19 +135,19 @@ pub(super) struct Keeper {
     receiving: JoinSet<Receive>,
     calling: JoinSet<Answered>,
     counting: JoinSet<Result<usize, CallError>>,
-    lanes: usize,
+    targets: usize,
     count_at: Instant,
     receive_at: Instant,
-    /// When to ask again what the group is like, while it is not what the options say.
+    /// When to query the group's settings again, while they do not match the options.
     group_at: Option<Instant>,
     pause: Duration,
-    /// The last trouble that was logged, so that an absent topic is one line.
-    said: String,
-    /// When a closing source gives up on the broker.
+    /// The last failure that was logged, so that a missing topic produces only one warning.
+    last_logged: String,
+    /// When a closing source stops waiting for the broker.
     end_by: Option<Instant>,
 }
 
-impl Keeper {
+impl Driver {
     pub fn new(shared: Arc<Shared>, consumer: Consumer, options: SourceOptions) -> Self {
         let now = Instant::now();
         Self {
@@ -159,22 +158,22 @@ impl Keeper {
             receiving: JoinSet::new(),
             calling: JoinSet::new(),
             counting: JoinSet::new(),
-            lanes: 1,
+            targets: 1,
             count_at: now,
             receive_at: now,
             group_at: None,
             pause: PAUSE_MIN,
-            said: String::new(),
+            last_logged: String::new(),
             end_by: None,
         }
     }
 
-    /// Runs until the source is closed and nothing is held, or the broker was waited for long enough.
+    /// Runs until the source is closed and either all messages are settled or `CLOSE_WAIT` has passed.
     pub async fn run(mut self) {
         let shared = Arc::clone(&self.shared);
         loop {
             self.start();
-            if self.over() {
+            if self.is_finished() {
                 break;
             }
             let wake_at = self.wake_at();
@@ -186,7 +185,7 @@ impl Keeper {
                 () = shared.decided.notified() => {}
                 () = sleep_until(wake_at) => {}
             }
-            // A pause may be over, or a message may have come.
+            // A retry may have become due, or a message may have arrived.
             shared.arrived.notify_one();
         }
         self.consumer.close().await;
@@ -194,21 +193,21 @@ impl Keeper {
 
     fn start(&mut self) {
         if !*self.shared.closing.borrow() {
-            self.count_lanes();
+            self.count_targets();
             self.start_receives();
         }
         self.start_calls();
     }
 
-    fn over(&mut self) -> bool {
+    fn is_finished(&mut self) -> bool {
         if !*self.shared.closing.borrow() {
             return false;
         }
-        let holdings = self.shared.holdings();
-        if holdings.idle() {
+        let tracker = self.shared.tracker();
+        if tracker.idle() {
             return true;
         }
-        if holdings.any_out() {
+        if tracker.any_delivered() {
             return false;
         }
         let end_by = *self.end_by.get_or_insert_with(|| Instant::now() + CLOSE_WAIT);
@@ -216,117 +215,119 @@ impl Keeper {
     }
 
     fn wake_at(&self) -> Instant {
-        let far = Instant::now() + LANES_EVERY;
-        let held = self.shared.holdings().next_moment();
+        let far = Instant::now() + TARGETS_INTERVAL;
+        let held = self.shared.tracker().next_deadline();
         let held = held.map(|moment| self.shared.origin + moment.since_origin());
-        let to_come = |at: &Instant| *at > Instant::now();
-        let (receive, group) = (Some(self.receive_at).filter(to_come), self.group_at.filter(to_come));
+        let in_future = |at: &Instant| *at > Instant::now();
+        let (receive, group) = (Some(self.receive_at).filter(in_future), self.group_at.filter(in_future));
         [held, receive, group, self.end_by].into_iter().flatten().fold(far, Instant::min)
     }
 
-    fn count_lanes(&mut self) {
+    fn count_targets(&mut self) {
         if Instant::now() >= self.count_at && self.counting.is_empty() {
-            self.count_at = Instant::now() + LANES_EVERY;
+            self.count_at = Instant::now() + TARGETS_INTERVAL;
             let consumer = self.consumer.clone();
             self.counting.spawn(async move { consumer.lanes(Instant::now() + CALL_WAIT).await });
         }
     }
 
     fn counted(&mut self, counted: &Result<Result<usize, CallError>, JoinError>) {
-        if let Ok(Ok(lanes)) = counted {
-            self.lanes = *lanes;
+        if let Ok(Ok(targets)) = counted {
+            self.targets = *targets;
         }
     }
 
-    /// Keeps one receive in flight for each lane, within what may be unsettled.
+    /// Keeps one receive pending per target, within the prefetch limit.
     fn start_receives(&mut self) {
         if Instant::now() < self.receive_at || !self.may_receive() {
             return;
         }
-        let side_by_side = self.lanes.clamp(RECEIVES_MIN, RECEIVES_MAX);
-        let share = (usize::from(self.options.prefetch.get()) / side_by_side).clamp(1, RECEIVE_MAX);
-        while self.receiving.len() < side_by_side {
-            let slots = self.shared.holdings().reserve(share);
+        let concurrency = self.targets.clamp(RECEIVES_MIN, RECEIVES_MAX);
+        let share = (usize::from(self.options.prefetch.get()) / concurrency).clamp(1, RECEIVE_MAX);
+        while self.receiving.len() < concurrency {
+            let slots = self.shared.tracker().reserve(share);
             if slots == 0 {
                 return;
             }
             let (consumer, invisible) = (self.consumer.clone(), self.options.invisible);
-            let max = u32::try_from(slots).expect("a receive takes few messages");
+            let max = u32::try_from(slots).expect("the count is at most RECEIVE_MAX");
             self.receiving.spawn(async move {
-                let asked = Instant::now();
+                let requested = Instant::now();
                 let result = consumer.receive(max, invisible, POLL).await;
-                Receive { slots, asked, result }
+                Receive { slots, requested, result }
             });
         }
     }
 
-    /// The broker and the options must agree whether the group is an ordered one: an unordered group delivers side by
-    /// side (apache/rocketmq#8154), and an ordered one loses its order to parked deliveries.
+    /// Returns whether the broker and the options agree that the group is ordered or unordered. An unordered
+    /// group delivers in parallel (apache/rocketmq#8154), and parking messages would break an ordered group's
+    /// order.
     fn may_receive(&mut self) -> bool {
-        let told = self.settings.borrow_and_update().and_then(|settings| settings.fifo);
-        let differs = match (self.options.ordered, told) {
+        let fifo_on_broker = self.settings.borrow_and_update().and_then(|settings| settings.fifo);
+        let differs = match (self.options.ordered, fifo_on_broker) {
             (true, Some(true)) | (false, Some(false) | None) => {
                 self.group_at = None;
                 return true;
             }
             (true, None) => return false,
             (true, Some(false)) => {
-                "the group is missing, or not ordered at the broker: run consign topology apply, and if it is there, do what consign \
-                 topology check says"
+                "the group is missing or not ordered on the broker: run consign topology apply, or follow \
+                 the advice of consign topology check if the group exists"
             }
             (false, Some(true)) => {
-                "the group is ordered at the broker and not in the config: do what consign topology check says"
+                "the group is ordered on the broker but not in the config: follow the advice of consign \
+                 topology check"
             }
         };
-        self.say(differs);
-        // Nobody tells when it is made or changed.
+        self.log_failure(differs);
+        // The proxy does not announce new or changed groups, so poll for the settings.
         let now = Instant::now();
         if self.group_at.is_none_or(|at| at <= now) {
             self.consumer.ask_for_settings();
-            self.group_at = Some(now + GROUP_EVERY);
+            self.group_at = Some(now + GROUP_INTERVAL);
         }
         false
     }
 
     fn received(&mut self, received: Result<Receive, JoinError>) {
-        let Some(Receive { slots, asked, result }) = finished(received) else { return };
-        let (arrivals, trouble) = match result {
+        let Some(Receive { slots, requested, result }) = finished(received) else { return };
+        let (arrivals, failure) = match result {
             Ok(received) => (received.into_iter().map(arrival).collect(), None),
             Err(error) => (Vec::new(), Some(error)),
         };
-        let (asked, now) = (self.shared.moment(asked), self.shared.now());
-        self.shared.holdings().received(slots, arrivals, asked, now);
-        match trouble {
+        let (requested, now) = (self.shared.moment(requested), self.shared.now());
+        self.shared.tracker().received(slots, arrivals, requested, now);
+        match failure {
             None => {
                 self.pause = PAUSE_MIN;
-                self.said.clear();
+                self.last_logged.clear();
             }
             Some(error) => {
-                self.say(&format!("{error}; {WAY_IN}"));
+                self.log_failure(&format!("{error}; {CONNECT_ADVICE}"));
                 self.receive_at = Instant::now() + self.pause;
                 self.pause = (self.pause * 2).min(PAUSE_MAX);
             }
         }
     }
 
-    fn say(&mut self, reason: &str) {
+    fn log_failure(&mut self, reason: &str) {
         let SourceOptions { group, topic, .. } = &self.options;
-        if reason == self.said {
-            tracing::debug!(%group, %topic, reason, "still not receiving");
+        if reason == self.last_logged {
+            tracing::debug!(%group, %topic, reason, "still cannot receive messages");
         } else {
-            tracing::warn!(%group, %topic, reason, "not receiving, trying again");
-            reason.clone_into(&mut self.said);
+            tracing::warn!(%group, %topic, reason, "cannot receive messages; retrying");
+            reason.clone_into(&mut self.last_logged);
         }
     }
 
     fn start_calls(&mut self) {
         while self.calling.len() < CALLS_MAX {
             let now = self.shared.now();
-            let calls = self.shared.holdings().calls(ACKS_PER_CALL, now);
+            let calls = self.shared.tracker().calls(ACKS_PER_CALL, now);
             if calls.is_empty() {
                 return;
             }
-            let acks = |call: &Call<Handle>| call.ask == Ask::Settle(Settlement::Ack);
+            let acks = |call: &Call<Handle>| call.request == Request::Settle(Settlement::Ack);
             let (acks, others): (Vec<_>, Vec<_>) = calls.into_iter().partition(acks);
             if !acks.is_empty() {
                 self.calling.spawn(acknowledge(self.consumer.clone(), acks));
@@ -341,19 +342,19 @@ impl Keeper {
     fn answered(&mut self, answered: Result<Answered, JoinError>) {
         let Some((answers, sent)) = finished(answered) else { return };
         let (sent, now) = (self.shared.moment(sent), self.shared.now());
-        let mut holdings = self.shared.holdings();
-        for (ticket, ask, answer) in answers {
-            holdings.answered(ticket, ask, answer, sent, now);
+        let mut tracker = self.shared.tracker();
+        for (ticket, request, answer) in answers {
+            tracker.answered(ticket, request, answer, sent, now);
         }
     }
 }
 
-/// What a task came to; `None` when the runtime ended before it did, and with it everything here.
+/// Returns a task's result, or `None` if the runtime is shutting down.
 fn finished<T>(task: Result<T, JoinError>) -> Option<T> {
     match task {
         Ok(done) => Some(done),
         Err(error) if error.is_cancelled() => None,
-        Err(error) => panic!("a receive and a settlement do not panic: {error}"),
+        Err(error) => panic!("a receive or settlement task panicked: {error}"),
     }
 }
 
@@ -363,41 +364,45 @@ async fn acknowledge(consumer: Consumer, calls: Vec<Call<Handle>>) -> Answered {
         calls.into_iter().map(|call| (call.ticket, call.handle)).unzip();
     let results = consumer.ack_many(handles, sent + CALL_WAIT).await;
     let answers = tickets.into_iter().zip(results).map(|(ticket, result)| {
-        let answer = result.map_or_else(judge, |()| Answer::Done);
-        (ticket, Ask::Settle(Settlement::Ack), answer)
+        let answer = result.map_or_else(classify, |()| Answer::Done);
+        (ticket, Request::Settle(Settlement::Ack), answer)
     });
     (answers.collect(), sent)
 }
 
 async fn one_call(consumer: Consumer, call: Call<Handle>, max_attempts: Option<u32>) -> Answered {
-    let Call { ticket, handle, ask, attempt } = call;
+    let Call { ticket, handle, request, attempt } = call;
     let sent = Instant::now();
     let deadline = sent + CALL_WAIT;
-    let result = match ask {
-        Ask::Settle(Settlement::Ack) => consumer.ack(handle, deadline).await.map(|()| Answer::Done),
-        Ask::Settle(Settlement::PutAside) => {
+    let result = match request {
+        Request::Settle(Settlement::Ack) => consumer.ack(handle, deadline).await.map(|()| Answer::Done),
+        Request::Settle(Settlement::DeadLetter) => {
             let max_attempts = max_attempts.unwrap_or(attempt);
             let forwarded = consumer.forward_to_dead_letter(handle, attempt, max_attempts, deadline).await;
             forwarded.map(|()| Answer::Done)
         }
-        Ask::Settle(Settlement::Return(delay)) => {
+        Request::Settle(Settlement::Return(delay)) => {
             consumer.change_invisible(handle, delay, deadline).await.map(|_| Answer::Done)
         }
-        Ask::Settle(Settlement::Release) => consumer.release(handle, deadline).await.map(|()| Answer::Done),
-        Ask::Extend(span) => consumer.change_invisible(handle, span, deadline).await.map(Answer::Extended),
+        Request::Settle(Settlement::Release) => {
+            consumer.release(handle, deadline).await.map(|()| Answer::Done)
+        }
+        Request::Extend(duration) => {
+            consumer.change_invisible(handle, duration, deadline).await.map(Answer::Extended)
+        }
     };
-    (vec![(ticket, ask, result.unwrap_or_else(judge))], sent)
+    (vec![(ticket, request, result.unwrap_or_else(classify))], sent)
 }
 
-/// What a failed settlement means. Servers hide many passing troubles behind their codes from 50000 on.
-fn judge(kept: HandleKept) -> Answer<Handle> {
-    const SERVERS_FAULT: i32 = 50_000;
+/// Classifies a failed call. Codes from 50000 are server errors, which are often temporary.
+fn classify(kept: HandleKept) -> Answer<Handle> {
+    const SERVER_ERROR_MIN: i32 = 50_000;
     let HandleKept { handle, error } = kept;
-    tracing::debug!(message = handle.message_id(), %error, "not settled");
+    tracing::debug!(message = handle.message_id(), %error, "cannot settle the message");
     match error.code() {
-        Some(Code::INVALID_RECEIPT_HANDLE) => Answer::Lapsed,
-        None | Some(Code::TOO_MANY_REQUESTS | Code::UNRECOGNIZED_CLIENT_TYPE) => Answer::Again(handle),
-        Some(code) if code.number() >= SERVERS_FAULT => Answer::Again(handle),
+        Some(Code::INVALID_RECEIPT_HANDLE) => Answer::Expired,
+        None | Some(Code::TOO_MANY_REQUESTS | Code::UNRECOGNIZED_CLIENT_TYPE) => Answer::Retry(handle),
+        Some(code) if code.number() >= SERVER_ERROR_MIN => Answer::Retry(handle),
         Some(_) => Answer::Refused(handle),
     }
 }

@@ -1,4 +1,4 @@
-//! A RocketMQ message as a [`Message`]. Pure.
+//! Converts a received RocketMQ message to a [`Message`].
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,12 @@ use bytes::Bytes;
 use consign_core::delivery::Message;
 use consign_rocketmq::{Handle, Received};
 
-use super::holdings::Arrival;
+use super::tracker::Arrival;
 use crate::rocketmq::property::{EMPTY, EVENT_ID, EVENT_TYPE};
 
-/// Where a trace context stands among the headers.
 const TRACE_PARENT: &str = "traceparent";
 
-/// The message of a delivery, with what keeps its order and what settles it.
+/// Splits a delivery into its message, ordering key and receipt handle.
 pub(super) fn arrival(received: Received) -> Arrival<Handle> {
     let Received {
         topic,
@@ -31,12 +30,12 @@ pub(super) fn arrival(received: Received) -> Arrival<Handle> {
     } = received;
     let wire =
         Wire { topic, message_id, tag, body, undecodable, properties, trace_context, delivery_attempt };
-    // Without a message group, what came in one queue keeps its order.
+    // Messages without a message group are ordered by their queue.
     let group = group.unwrap_or_else(|| format!("{broker}/{queue_id}"));
     Arrival { message: wire.message(), group, handle }
 }
 
-/// What a delivery says about its message.
+/// The fields of a delivery that make up its message.
 #[derive(Debug, Default)]
 struct Wire {
     topic: String,
@@ -122,7 +121,8 @@ mod tests {
         assert_eq!(message.headers, []);
     }
 
-    /// DBZ-6760, DBZ-5654: a placeholder never reaches a handler, and NULL stays told from empty.
+    /// A handler must never see the placeholder, and NULL must differ from empty (Debezium DBZ-6760,
+    /// DBZ-5654).
     #[test]
     fn a_placeholder_stands_for_an_empty_body() {
         let empty = wire(&[(EMPTY, "1")]).message();
@@ -144,15 +144,15 @@ mod tests {
     }
 
     #[test]
-    fn a_second_delivery_says_so() {
+    fn a_second_delivery_is_marked_as_redelivered() {
         let message = Wire { delivery_attempt: 2, ..wire(&[]) }.message();
 
         assert_eq!((message.redelivered, message.delivery_count), (true, 2));
     }
 
-    /// A body whose digest does not fit is put aside with its reason, and the consumer lives.
+    /// A body with a wrong checksum is dead-lettered with the reason, and the consumer keeps running.
     #[test]
-    fn what_cannot_be_decoded_keeps_its_body_and_says_why() {
+    fn an_undecodable_message_keeps_its_body_and_the_reason() {
         let message = Wire { undecodable: Some("crc32 differs".into()), ..wire(&[]) }.message();
 
         assert_eq!(message.undecodable.as_deref(), Some("crc32 differs"));

@@ -1,24 +1,24 @@
-//! What a source has received and not settled. Pure: it is told the time and the answers, and says which calls to make.
+//! Tracks the messages that a source has received and not yet settled. This state machine does no I/O: it
+//! takes the time and the broker's responses, and returns the calls to make.
 //!
 //! ```text
-//!  received ─► line ─► out ─► settling ─► gone
-//!     │ order: waiting ─┘ ▲     │ refused, in order: paused
-//!     │                   └─────┘
-//!     └ lapsed: forgotten, it comes again
+//! received ─► (Waiting) ─► Ready ─► Delivered ─► Settling ─► removed
+//!                            ▲          │ failed, in an ordered group
+//!                            └─ Paused ◄┘
 //! ```
 //!
-//! **Time.** A message stays invisible to others for a span that began when the broker took it out of its queue, which is
-//! after the receive was asked for and before it was answered. So it is *surely held* until the span has passed since
-//! the asking, and *surely lapsed* when it has passed since the answer.
+//! **Invisible time** starts on the broker at some point between the receive request and its response. A
+//! message is therefore *certainly held* until request time + duration, and *certainly expired* after
+//! response time + duration. An expired message is removed, and the broker redelivers it.
 //!
-//! **Extending** is the exception, not a heartbeat: an extension writes a new record at the broker, is known to be
-//! ignored at times (apache/rocketmq#9583) and refused under load (apache/rocketmq#9515), and what lapses after it counts
-//! as an attempt (apache/rocketmq-clients#951). So it is asked for once, late, for twice the time before, a few times at
-//! most. The old handle is kept unless the broker answers OK; after that only the new one is used.
+//! **Extensions** are rare, not a heartbeat. Each writes a record on the broker, may be ignored
+//! (apache/rocketmq#9583) or rejected under load (apache/rocketmq#9515), and a later expiry counts as an
+//! attempt (apache/rocketmq-clients#951). So an extension is requested late, doubles the duration, and is
+//! limited to a few times. The new handle replaces the old one only when the broker responds OK.
 //!
-//! **Order.** With an ordered group, a message is handed out when the one before it in its message group is settled. A
-//! refused one keeps its place and is handed out again from here. One that has to be left to the broker takes those
-//! behind it along, since the broker will deliver all of them again.
+//! **Order.** In an ordered group, a message is delivered only after its predecessor in the message group is
+//! settled. A failed message keeps its position and is retried locally. When a message returns to the broker,
+//! its successors are released too, because the broker redelivers all of them.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::time::Duration;
@@ -26,257 +26,256 @@ use std::time::Duration;
 use consign_core::delivery::Message;
 use consign_core::time::Monotonic;
 
-mod tenure;
+mod visibility;
 
-use tenure::Tenure;
+use visibility::Visibility;
 
 #[cfg(test)]
 mod tests;
 
-/// The first pause before a settlement that got no answer is sent again; it doubles with every try.
-const AGAIN_MIN: Duration = Duration::from_millis(100);
-/// The longest such pause.
-const AGAIN_MAX: Duration = Duration::from_secs(2);
-/// How often giving a message back is tried: it comes again by itself.
+/// Initial delay before an unanswered settlement is retried. The delay doubles with each attempt.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
+/// Maximum attempts to return a message. After that, it is redelivered when its invisible time expires.
 const RETURN_TRIES: u32 = 3;
 
-/// On what terms messages are held.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Terms {
-    /// Unsettled messages at most.
+pub(super) struct Limits {
+    /// Maximum number of unsettled messages.
     pub prefetch: usize,
-    /// How long a message is invisible after it was received.
     pub invisible: Duration,
-    /// Messages of one message group are handed out one after another.
+    /// Whether the messages of one message group are delivered one at a time.
     pub ordered: bool,
 }
 
-/// Names one held message.
+/// Identifies a tracked message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Ticket(u64);
 
-/// A message as it came.
 #[derive(Debug)]
 pub(super) struct Arrival<H> {
     pub message: Message,
-    /// What keeps its order: its message group, or its queue when it has none.
+    /// The ordering key: the message group, or the queue if the message has no group.
     pub group: String,
     pub handle: H,
 }
 
-/// What is to become of a message.
+/// The action that finishes a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Settlement {
-    /// Acknowledged.
     Ack,
-    /// Moved to the group's dead-letter topic.
-    PutAside,
-    /// Given back, to come again after about this span.
+    /// Move the message to the group's dead-letter topic.
+    DeadLetter,
+    /// Redeliver the message after approximately this delay.
     Return(Duration),
-    /// Given back without a try: it comes again at once, and this delivery is not to count. In an ordered group the broker
-    /// counts it all the same.
+    /// Redeliver an unprocessed message immediately, without counting an attempt. Ordered groups count it
+    /// anyway.
     Release,
 }
 
 impl Settlement {
-    /// Whether the message comes again.
-    fn gives_back(self) -> bool {
+    fn redelivers(self) -> bool {
         match self {
             Self::Return(_) | Self::Release => true,
-            Self::Ack | Self::PutAside => false,
+            Self::Ack | Self::DeadLetter => false,
         }
     }
 }
 
-/// What to ask the broker for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ask {
-    /// Settle it.
+pub(super) enum Request {
     Settle(Settlement),
-    /// Keep it invisible for this span from now.
+    /// Keep the message invisible for this duration from now.
     Extend(Duration),
 }
 
-/// One call to make. The handle goes along and comes back with the answer.
+/// A call to make to the broker. The handle is returned with the answer.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Call<H> {
     pub ticket: Ticket,
     pub handle: H,
-    pub ask: Ask,
-    /// Which delivery of the message this is, from 1.
+    pub request: Request,
+    /// The delivery attempt, starting at 1.
     pub attempt: u32,
 }
 
-/// What became of a call.
+/// The result of a call.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Answer<H> {
-    /// Settled.
     Done,
-    /// Extended: only the new handle counts now.
+    /// The invisible time was extended, and only the new handle is valid.
     Extended(H),
-    /// The handle has lapsed: somebody else may have the message.
-    Lapsed,
-    /// Refused for a reason that will not pass.
+    /// The handle has expired, so another consumer may have the message.
+    Expired,
+    /// A permanent failure.
     Refused(H),
-    /// Not sent, not answered, or refused for now.
-    Again(H),
+    /// A temporary failure: not sent, not answered, or rejected for now.
+    Retry(H),
 }
 
-/// The handle has lapsed, and the message comes again.
+/// The handle has expired, and the broker will redeliver the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Lapsed;
+pub(super) struct Expired;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// Behind another of its message group.
+    /// Blocked by an earlier message of its message group.
     Waiting,
-    /// Next to be handed out.
-    Line,
-    /// With a consumer.
-    Out,
-    /// Refused in its place of the order, to be handed out again then.
+    Ready,
+    /// Being processed by the consumer.
+    Delivered,
+    /// Failed in an ordered group, and due for a local retry at this time.
     Paused(Monotonic),
-    /// Decided; what is left is telling the broker.
-    Settling { settlement: Settlement, tries: u32, not_before: Monotonic },
+    /// The result is decided, but the broker has not confirmed it yet.
+    Settling {
+        settlement: Settlement,
+        tries: u32,
+        not_before: Monotonic,
+    },
 }
 
 #[derive(Debug)]
 struct Entry<H> {
     stage: Stage,
-    /// `None` while a call has it.
+    /// `None` while a call is using the handle.
     handle: Option<H>,
-    /// What is handed out; kept in an ordered group, where it may be handed out again.
+    /// Taken on delivery, except in an ordered group, which keeps it for local retries.
     message: Option<Message>,
     attempt: u32,
     group: String,
-    tenure: Tenure,
+    visibility: Visibility,
 }
 
-/// Everything a source holds.
 #[derive(Debug)]
-pub(super) struct Holdings<H> {
-    terms: Terms,
+pub(super) struct Tracker<H> {
+    limits: Limits,
     entries: HashMap<Ticket, Entry<H>>,
-    /// Slots that receives under way may fill.
+    /// Prefetch slots reserved for pending receives.
     reserved: usize,
     next_ticket: u64,
-    line: VecDeque<Ticket>,
-    /// Who comes after whom, in an ordered group.
+    ready: VecDeque<Ticket>,
+    /// The messages of each message group in order. Used only in an ordered group.
     groups: HashMap<String, VecDeque<Ticket>>,
-    /// To be looked at for a call.
+    /// Messages that may need a call to the broker.
     pending: VecDeque<Ticket>,
-    /// To be looked at then; what has changed meanwhile is ignored.
+    /// When to check each message again. Outdated timers have no effect.
     timers: BTreeSet<(Monotonic, Ticket)>,
-    /// A message lapsed in line, and nobody has asked for one since: receiving it again would only make the broker count.
-    unwanted: bool,
+    /// Set when a ready message expired and the consumer has not requested one since. Receiving pauses,
+    /// because each further expiry would use up a delivery attempt.
+    demand_paused: bool,
     stopped: bool,
 }
 
-impl<H> Holdings<H> {
-    pub fn new(terms: Terms) -> Self {
+impl<H> Tracker<H> {
+    pub fn new(limits: Limits) -> Self {
         Self {
-            terms,
+            limits,
             entries: HashMap::new(),
             reserved: 0,
             next_ticket: 0,
-            line: VecDeque::new(),
+            ready: VecDeque::new(),
             groups: HashMap::new(),
             pending: VecDeque::new(),
             timers: BTreeSet::new(),
-            unwanted: false,
+            demand_paused: false,
             stopped: false,
         }
     }
 
-    /// Slots for further messages; none after a stop, or while nobody wants any.
-    fn room(&self) -> usize {
-        if self.stopped || self.unwanted {
+    /// Returns the number of free prefetch slots, which is 0 while receiving is stopped or paused.
+    fn free_slots(&self) -> usize {
+        if self.stopped || self.demand_paused {
             return 0;
         }
-        self.terms.prefetch.saturating_sub(self.entries.len() + self.reserved)
+        self.limits.prefetch.saturating_sub(self.entries.len() + self.reserved)
     }
 
-    /// Somebody waits for a message. True when there was room for none until now.
-    pub fn want(&mut self) -> bool {
-        std::mem::replace(&mut self.unwanted, false)
+    /// Records that the consumer is waiting for a message. Returns true if that resumes receiving.
+    pub fn record_demand(&mut self) -> bool {
+        std::mem::replace(&mut self.demand_paused, false)
     }
 
-    /// Keeps at most `wanted` slots for a receive that is about to be asked for, and says how many there are.
+    /// Reserves up to `wanted` slots for a receive, and returns the number reserved.
     pub fn reserve(&mut self, wanted: usize) -> usize {
-        let slots = wanted.min(self.room());
+        let slots = wanted.min(self.free_slots());
         self.reserved += slots;
         slots
     }
 
-    /// A receive ended that had `slots` reserved, was asked for at `asked` and answered now.
-    pub fn received(&mut self, slots: usize, arrivals: Vec<Arrival<H>>, asked: Monotonic, now: Monotonic) {
+    /// Records the result of a receive that reserved `slots` and was sent at `requested`.
+    pub fn received(
+        &mut self,
+        slots: usize,
+        arrivals: Vec<Arrival<H>>,
+        requested: Monotonic,
+        now: Monotonic,
+    ) {
         self.reserved -= slots;
         for arrival in arrivals {
-            self.hold(arrival, Tenure::new(asked, now, self.terms.invisible), now);
+            self.hold(arrival, Visibility::new(requested, now, self.limits.invisible), now);
         }
     }
 
-    fn hold(&mut self, arrival: Arrival<H>, tenure: Tenure, now: Monotonic) {
+    fn hold(&mut self, arrival: Arrival<H>, visibility: Visibility, now: Monotonic) {
         let ticket = Ticket(self.next_ticket);
         self.next_ticket += 1;
         let Arrival { message, group, handle } = arrival;
         let mut first = true;
-        if self.terms.ordered {
+        if self.limits.ordered {
             let queue = self.groups.entry(group.clone()).or_default();
             first = queue.is_empty();
             queue.push_back(ticket);
         }
-        let stage = if first { Stage::Line } else { Stage::Waiting };
+        let stage = if first { Stage::Ready } else { Stage::Waiting };
         let attempt = message.delivery_count;
-        let entry = Entry { stage, handle: Some(handle), message: Some(message), attempt, group, tenure };
+        let entry = Entry { stage, handle: Some(handle), message: Some(message), attempt, group, visibility };
         self.entries.insert(ticket, entry);
         if first {
-            self.line.push_back(ticket);
+            self.ready.push_back(ticket);
         }
-        self.watch_tenure(ticket);
+        self.schedule_timers(ticket);
         if self.stopped {
-            self.give_back(ticket, now);
+            self.release(ticket, now);
         }
     }
 
-    /// The next message to hand out, unless it has lapsed.
+    /// Returns the next message to deliver, skipping expired ones.
     pub fn next(&mut self, now: Monotonic) -> Option<(Ticket, Message)> {
-        while let Some(ticket) = self.line.pop_front() {
-            let ordered = self.terms.ordered;
+        while let Some(ticket) = self.ready.pop_front() {
+            let ordered = self.limits.ordered;
             let Some(entry) = self.entries.get_mut(&ticket) else { continue };
-            if entry.stage != Stage::Line {
+            if entry.stage != Stage::Ready {
                 continue;
             }
-            if entry.tenure.surely_held(now) {
+            if entry.visibility.certainly_held(now) {
                 let message = if ordered { entry.message.clone() } else { entry.message.take() };
-                entry.stage = Stage::Out;
-                return Some((ticket, message.expect("a message in line has not been handed out")));
+                entry.stage = Stage::Delivered;
+                return Some((ticket, message.expect("a ready message has not been delivered yet")));
             }
-            self.forsake(ticket, now);
+            self.abandon(ticket, now);
         }
         None
     }
 
-    /// Decides about a message that is out. The broker is told by the calls that follow.
-    ///
-    /// # Errors
-    /// Its handle has lapsed: nothing is left to do here.
-    pub fn settle(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) -> Result<(), Lapsed> {
-        let entry = self.entries.get_mut(&ticket).filter(|entry| entry.stage == Stage::Out).ok_or(Lapsed)?;
-        if entry.tenure.surely_lapsed(now) {
-            if settlement.gives_back() {
-                self.forsake(ticket, now);
+    /// Records the result of a delivery, which later calls send to the broker. Fails if the handle has
+    /// expired.
+    pub fn settle(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) -> Result<(), Expired> {
+        let entry =
+            self.entries.get_mut(&ticket).filter(|entry| entry.stage == Stage::Delivered).ok_or(Expired)?;
+        if entry.visibility.certainly_expired(now) {
+            if settlement.redelivers() {
+                self.abandon(ticket, now);
             } else {
                 self.remove(ticket);
             }
-            return Err(Lapsed);
+            return Err(Expired);
         }
         match settlement {
-            // A consumer that was stopped hands back at once what it had not begun; what it refuses waits.
+            // A stopped consumer returns unprocessed messages without a delay. Failed messages have a delay.
             Settlement::Return(Duration::ZERO) if self.stopped => {
-                self.begin(ticket, Settlement::Release, now);
+                self.begin_settling(ticket, Settlement::Release, now);
             }
-            Settlement::Return(delay) if self.terms.ordered && !self.stopped => {
+            Settlement::Return(delay) if self.limits.ordered && !self.stopped => {
                 entry.attempt = entry.attempt.saturating_add(1);
                 if let Some(message) = &mut entry.message {
                     message.delivery_count = entry.attempt;
@@ -286,46 +285,46 @@ impl<H> Holdings<H> {
                 entry.stage = Stage::Paused(until);
                 self.timers.insert((until, ticket));
             }
-            Settlement::Return(_) | Settlement::Release | Settlement::Ack | Settlement::PutAside => {
-                self.begin(ticket, settlement, now);
+            Settlement::Return(_) | Settlement::Release | Settlement::Ack | Settlement::DeadLetter => {
+                self.begin_settling(ticket, settlement, now);
             }
         }
         Ok(())
     }
 
-    /// Nothing more is handed out or received; what was not handed out goes back.
+    /// Stops receiving and delivering, and releases all messages that the consumer is not processing.
     pub fn stop(&mut self, now: Monotonic) {
         self.stopped = true;
         let mut kept: Vec<_> = self
             .entries
             .iter()
-            .filter(|(_, entry)| !matches!(entry.stage, Stage::Out | Stage::Settling { .. }))
+            .filter(|(_, entry)| !matches!(entry.stage, Stage::Delivered | Stage::Settling { .. }))
             .map(|(ticket, _)| *ticket)
             .collect();
         kept.sort_unstable();
         for ticket in kept {
-            self.give_back(ticket, now);
+            self.release(ticket, now);
         }
     }
 
-    /// True when nothing is held: every message was settled, and the broker has answered or let it lapse.
+    /// Returns whether no message is tracked and no receive is pending.
     pub fn idle(&self) -> bool {
         self.entries.is_empty() && self.reserved == 0
     }
 
-    /// True while a consumer has a message.
-    pub fn any_out(&self) -> bool {
-        self.entries.values().any(|entry| entry.stage == Stage::Out)
+    /// Returns whether the consumer is processing any message.
+    pub fn any_delivered(&self) -> bool {
+        self.entries.values().any(|entry| entry.stage == Stage::Delivered)
     }
 
-    /// The calls to make now, at most `limit`.
+    /// Returns up to `limit` calls that are due.
     pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<Call<H>> {
         while let Some(&(due, ticket)) = self.timers.first() {
             if due > now {
                 break;
             }
             self.timers.pop_first();
-            self.look(ticket, now);
+            self.on_timer(ticket, now);
         }
         let mut calls = Vec::new();
         while calls.len() < limit
@@ -336,40 +335,47 @@ impl<H> Holdings<H> {
         calls
     }
 
-    /// When [`Holdings::calls`] is to be asked again, if nothing happens before.
-    pub fn next_moment(&self) -> Option<Monotonic> {
+    /// Returns the time at which [`Tracker::calls`] must run again at the latest.
+    pub fn next_deadline(&self) -> Option<Monotonic> {
         self.timers.first().map(|(due, _)| *due)
     }
 
-    /// What became of a call that was sent at `sent`.
-    pub fn answered(&mut self, ticket: Ticket, ask: Ask, answer: Answer<H>, sent: Monotonic, now: Monotonic) {
-        match ask {
-            Ask::Settle(settlement) => self.settled(ticket, settlement, answer, now),
-            Ask::Extend(span) => self.extended(ticket, span, answer, sent, now),
+    /// Records the result of a call that was sent at `sent`.
+    pub fn answered(
+        &mut self,
+        ticket: Ticket,
+        request: Request,
+        answer: Answer<H>,
+        sent: Monotonic,
+        now: Monotonic,
+    ) {
+        match request {
+            Request::Settle(settlement) => self.settled(ticket, settlement, answer, now),
+            Request::Extend(duration) => self.extended(ticket, duration, answer, sent, now),
         }
     }
 
-    fn settled(&mut self, ticket: Ticket, asked: Settlement, answer: Answer<H>, now: Monotonic) {
+    fn settled(&mut self, ticket: Ticket, requested: Settlement, answer: Answer<H>, now: Monotonic) {
         let Some(entry) = self.entries.get_mut(&ticket) else { return };
         let Stage::Settling { settlement, tries, not_before } = &mut entry.stage else { return };
         let handle = match answer {
-            // Put aside is an acknowledgement with a favour on top: the message is recorded already.
-            Answer::Refused(handle) if asked == Settlement::PutAside => {
+            // The dead letter is already recorded in the database, so a plain acknowledgement is enough.
+            Answer::Refused(handle) if requested == Settlement::DeadLetter => {
                 *settlement = Settlement::Ack;
                 handle
             }
-            Answer::Done | Answer::Lapsed | Answer::Extended(_) | Answer::Refused(_) => {
+            Answer::Done | Answer::Expired | Answer::Extended(_) | Answer::Refused(_) => {
                 return self.remove(ticket);
             }
-            Answer::Again(handle) => handle,
+            Answer::Retry(handle) => handle,
         };
         entry.handle = Some(handle);
-        let pause = AGAIN_MIN.saturating_mul(1 << (*tries).min(5)).min(AGAIN_MAX);
+        let pause = RETRY_DELAY_MIN.saturating_mul(1 << (*tries).min(5)).min(RETRY_DELAY_MAX);
         *tries += 1;
         *not_before = now.plus(pause);
         let (due, tries) = (*not_before, *tries);
-        let hopeless = asked.gives_back() && tries >= RETURN_TRIES;
-        if hopeless || entry.tenure.surely_lapsed(due) {
+        let exhausted = requested.redelivers() && tries >= RETURN_TRIES;
+        if exhausted || entry.visibility.certainly_expired(due) {
             return self.remove(ticket);
         }
         self.timers.insert((due, ticket));
@@ -378,7 +384,7 @@ impl<H> Holdings<H> {
     fn extended(
         &mut self,
         ticket: Ticket,
-        span: Duration,
+        duration: Duration,
         answer: Answer<H>,
         sent: Monotonic,
         now: Monotonic,
@@ -387,68 +393,69 @@ impl<H> Holdings<H> {
         match answer {
             Answer::Extended(handle) => {
                 entry.handle = Some(handle);
-                entry.tenure.extend(sent, now, span);
+                entry.visibility.extend(sent, now, duration);
             }
-            Answer::Refused(handle) | Answer::Again(handle) => {
+            Answer::Refused(handle) | Answer::Retry(handle) => {
                 entry.handle = Some(handle);
-                entry.tenure.not_extended(now);
+                entry.visibility.not_extended(now);
             }
-            Answer::Lapsed | Answer::Done => entry.tenure.lapse(now),
+            Answer::Expired | Answer::Done => entry.visibility.expire(now),
         }
-        self.watch_tenure(ticket);
+        self.schedule_timers(ticket);
         self.pending.push_back(ticket);
     }
 
-    fn watch_tenure(&mut self, ticket: Ticket) {
+    fn schedule_timers(&mut self, ticket: Ticket) {
         let Some(entry) = self.entries.get(&ticket) else { return };
-        self.timers.extend(entry.tenure.moments().map(|moment| (moment, ticket)));
+        self.timers.extend(entry.visibility.moments().map(|moment| (moment, ticket)));
     }
 
-    /// A moment of this message has come, perhaps.
-    fn look(&mut self, ticket: Ticket, now: Monotonic) {
+    /// Handles a message's timer, which may be outdated.
+    fn on_timer(&mut self, ticket: Ticket, now: Monotonic) {
         let Some(entry) = self.entries.get_mut(&ticket) else { return };
         match entry.stage {
             Stage::Settling { .. } => return self.pending.push_back(ticket),
             Stage::Paused(until) if until <= now => {
-                entry.stage = Stage::Line;
-                self.line.push_back(ticket);
+                entry.stage = Stage::Ready;
+                self.ready.push_back(ticket);
             }
-            Stage::Out | Stage::Paused(_) | Stage::Line | Stage::Waiting => {}
+            Stage::Delivered | Stage::Paused(_) | Stage::Ready | Stage::Waiting => {}
         }
         let entry = &self.entries[&ticket];
-        if entry.stage != Stage::Out && !entry.tenure.surely_held(now) {
-            self.unwanted |= entry.stage == Stage::Line;
-            return self.forsake(ticket, now);
+        if entry.stage != Stage::Delivered && !entry.visibility.certainly_held(now) {
+            self.demand_paused |= entry.stage == Stage::Ready;
+            return self.abandon(ticket, now);
         }
-        if entry.tenure.wants_extension(now) {
+        if entry.visibility.wants_extension(now) {
             self.pending.push_back(ticket);
         }
     }
 
     fn call(&mut self, ticket: Ticket, now: Monotonic) -> Option<Call<H>> {
         let entry = self.entries.get_mut(&ticket)?;
-        let ask = match entry.stage {
+        let request = match entry.stage {
             Stage::Settling { not_before, .. } if not_before > now => return None,
-            Stage::Settling { settlement, .. } => Ask::Settle(settlement),
-            _ if entry.tenure.wants_extension(now) => Ask::Extend(entry.tenure.extension()),
+            Stage::Settling { settlement, .. } => Request::Settle(settlement),
+            _ if entry.visibility.wants_extension(now) => Request::Extend(entry.visibility.extension()),
             _ => return None,
         };
         let attempt = entry.attempt;
         let Some(handle) = entry.handle.take() else {
-            // An extension has it and its answer comes back here. Without one, the message has lapsed.
-            if entry.tenure.surely_lapsed(now) && matches!(ask, Ask::Settle(_)) {
+            // A pending extension has the handle, and its answer will queue this message again. If no answer
+            // arrives, the message expires.
+            if entry.visibility.certainly_expired(now) && matches!(request, Request::Settle(_)) {
                 self.remove(ticket);
             }
             return None;
         };
-        Some(Call { ticket, handle, ask, attempt })
+        Some(Call { ticket, handle, request, attempt })
     }
 
-    /// From here on the message is the broker's business. The next message of its group may be handed out, unless this one
-    /// is returned.
-    fn begin(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) {
-        if settlement.gives_back() {
-            self.send_back_behind(ticket, now);
+    /// Queues the settlement for the broker. This unblocks the next message of the group, unless this message
+    /// is being returned.
+    fn begin_settling(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) {
+        if settlement.redelivers() {
+            self.release_successors(ticket, now);
         }
         self.leave_group(ticket);
         if let Some(entry) = self.entries.get_mut(&ticket) {
@@ -458,7 +465,7 @@ impl<H> Holdings<H> {
         }
     }
 
-    fn give_back(&mut self, ticket: Ticket, now: Monotonic) {
+    fn release(&mut self, ticket: Ticket, now: Monotonic) {
         self.leave_group(ticket);
         if let Some(entry) = self.entries.get_mut(&ticket) {
             entry.message = None;
@@ -467,26 +474,27 @@ impl<H> Holdings<H> {
         }
     }
 
-    /// Lets a message go that was not finished and comes again.
-    fn forsake(&mut self, ticket: Ticket, now: Monotonic) {
-        self.send_back_behind(ticket, now);
+    /// Drops an unfinished message, which the broker will redeliver.
+    fn abandon(&mut self, ticket: Ticket, now: Monotonic) {
+        self.release_successors(ticket, now);
         self.remove(ticket);
     }
 
-    /// Those behind an unfinished message must not overtake it. Copies that came after it lapsed have it in front of them.
-    fn send_back_behind(&mut self, ticket: Ticket, now: Monotonic) {
+    /// Releases the successors of an unfinished message so that they cannot overtake it. Messages received
+    /// after it expired are kept, because its redelivery precedes them.
+    fn release_successors(&mut self, ticket: Ticket, now: Monotonic) {
         let Some(entry) = self.entries.get(&ticket) else { return };
         let Some(queue) = self.groups.get(&entry.group) else { return };
-        let lapses = entry.tenure.held_until();
+        let expires = entry.visibility.held_until();
         let behind: Vec<_> = queue
             .iter()
             .skip_while(|other| **other != ticket)
             .skip(1)
             .copied()
-            .filter(|other| self.entries[other].tenure.received() < lapses)
+            .filter(|other| self.entries[other].visibility.received() < expires)
             .collect();
         for other in behind {
-            self.give_back(other, now);
+            self.release(other, now);
         }
     }
 
@@ -495,7 +503,7 @@ impl<H> Holdings<H> {
         self.entries.remove(&ticket);
     }
 
-    /// Takes a message out of its order, and lets the next one have its turn.
+    /// Removes a message from its message group and makes the next one ready.
     fn leave_group(&mut self, ticket: Ticket) {
         let Some(entry) = self.entries.get(&ticket) else { return };
         let Some(queue) = self.groups.get_mut(&entry.group) else { return };
@@ -507,8 +515,8 @@ impl<H> Holdings<H> {
         if let Some(next) = self.entries.get_mut(&first)
             && next.stage == Stage::Waiting
         {
-            next.stage = Stage::Line;
-            self.line.push_back(first);
+            next.stage = Stage::Ready;
+            self.ready.push_back(first);
         }
     }
 }

@@ -1,15 +1,15 @@
-//! Answers that say "stored, not yet safe", and which of them are proof enough.
+//! Send statuses that mean "stored, but not yet durable".
 
 use consign_rocketmq::Code;
 
-/// An answer that says that the broker has the message, though less safely than it is configured to.
+/// A status meaning that the broker stored the message with less durability than it is configured for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoredStatus {
-    /// The master did not flush to disk in time (`FLUSH_DISK_TIMEOUT` in older words).
+    /// The master did not flush to disk in time (formerly `FLUSH_DISK_TIMEOUT`).
     MasterPersistenceTimeout,
-    /// A slave did not follow in time (`FLUSH_SLAVE_TIMEOUT`).
+    /// A replica did not acknowledge in time (formerly `FLUSH_SLAVE_TIMEOUT`).
     SlavePersistenceTimeout,
-    /// There was no slave to follow (`SLAVE_NOT_AVAILABLE`).
+    /// No replica was available (formerly `SLAVE_NOT_AVAILABLE`).
     HaNotAvailable,
 }
 
@@ -17,7 +17,7 @@ impl StoredStatus {
     pub const ALL: [Self; 3] =
         [Self::MasterPersistenceTimeout, Self::SlavePersistenceTimeout, Self::HaNotAvailable];
 
-    /// The protocol's name.
+    /// Returns the status's name in the RocketMQ protocol.
     pub const fn name(self) -> &'static str {
         match self {
             Self::MasterPersistenceTimeout => "MASTER_PERSISTENCE_TIMEOUT",

@@ -1,6 +1,5 @@
-//! Messages of a topic share a request.
-//!
-//! Nobody waits for a batch to fill: what comes while every request is under way leaves together in the next one.
+//! Batches messages by topic. There is no linger time: messages that arrive while all request slots are busy
+//! are sent together in the next request.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -16,67 +15,67 @@ use tokio::time::{Instant, timeout_at};
 use super::accepted::StoredStatus;
 use super::outcome::{outcome, refused};
 
-/// How many requests are under way at once.
+/// Maximum number of concurrent requests.
 const REQUESTS_MAX: usize = 6;
-/// How many messages share a request.
+/// Maximum number of messages per request.
 const MESSAGES_MAX: usize = 64;
-/// How many bytes share a request. The broker takes a batch of at most its `maxMessageSize`, 4 MiB by default.
+/// Maximum bytes per request. The broker limits a batch to `maxMessageSize`, 4 MiB by default.
 const BYTES_MAX: usize = 1024 * 1024;
-/// How many messages wait in front of the dispatcher before those behind them wait for room.
+/// Capacity of the dispatcher's channel. Publishers wait when the channel is full.
 const WAITING_MAX: usize = 4096;
 
-/// A message on its way into a batch.
-struct Parcel {
+struct Queued {
     message: Message,
     bytes: usize,
     deadline: Instant,
-    /// Set by whoever is first: the dispatcher that sends it, or the publish that gives up before.
+    /// Set by the dispatcher when it sends the message, or by the publisher at its deadline. The first to set
+    /// it wins.
     taken: Arc<AtomicBool>,
     answer: oneshot::Sender<Outcome>,
 }
 
-/// The way into batches. Its task ends with it; requests under way end, too.
+/// A handle to the dispatcher task. Dropping it cancels the task and its in-flight requests.
 #[derive(Debug)]
 pub(super) struct Batches {
-    parcels: mpsc::Sender<Parcel>,
+    sender: mpsc::Sender<Queued>,
     _dispatcher: JoinSet<()>,
 }
 
 impl Batches {
     pub fn start(producer: Producer, accepted: Arc<[StoredStatus]>) -> Self {
-        let (parcels, waiting) = mpsc::channel(WAITING_MAX);
+        let (sender, waiting) = mpsc::channel(WAITING_MAX);
         let mut dispatcher = JoinSet::new();
         dispatcher.spawn(Dispatcher { producer, accepted, backlog: Backlog::default() }.run(waiting));
-        Self { parcels, _dispatcher: dispatcher }
+        Self { sender, _dispatcher: dispatcher }
     }
 
-    /// Sends the message with whatever others of its topic wait, and resolves by the deadline.
+    /// Sends the message in a batch with others of its topic, and returns by the deadline.
     pub async fn publish(&self, message: Message, deadline: Instant) -> Outcome {
         let taken = Arc::new(AtomicBool::new(false));
         let (answer, answered) = oneshot::channel();
         let bytes = size(&message);
-        let parcel = Parcel { message, bytes, deadline, taken: Arc::clone(&taken), answer };
+        let queued = Queued { message, bytes, deadline, taken: Arc::clone(&taken), answer };
         let exchange = async {
-            if self.parcels.send(parcel).await.is_err() {
+            if self.sender.send(queued).await.is_err() {
                 return refused("the destination is closed");
             }
-            // On its way to the socket, or through it.
+            // The message is now queued for sending or already sent.
             failpoint::pass("publish.before_confirm");
             answered.await.unwrap_or_else(|_| {
                 Outcome::Unknown(UnknownReason::ConnectionLost(
-                    "the destination was closed meanwhile".to_owned(),
+                    "the destination was closed during the publish".to_owned(),
                 ))
             })
         };
         match timeout_at(deadline, exchange).await {
             Ok(outcome) => outcome,
             Err(_) if taken.swap(true, Ordering::AcqRel) => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
-            Err(_) => refused("no request was free before the publish deadline"),
+            Err(_) => refused("no request slot became free before the publish deadline"),
         }
     }
 }
 
-/// About what a message adds to a request and to the broker's batch.
+/// Estimates the bytes that a message adds to a batch.
 fn size(message: &Message) -> usize {
     const FRAME_BYTES: usize = 128;
     let properties: usize = message.properties.iter().map(|(name, value)| name.len() + value.len() + 2).sum();
@@ -84,33 +83,32 @@ fn size(message: &Message) -> usize {
     message.body.len() + properties + keys + message.message_id.len() + FRAME_BYTES
 }
 
-/// The messages that wait, by topic; topics take turns.
+/// The waiting messages by topic. Topics are served round-robin.
 #[derive(Default)]
 struct Backlog {
-    waiting: HashMap<String, VecDeque<Parcel>>,
+    waiting: HashMap<String, VecDeque<Queued>>,
     turns: VecDeque<String>,
 }
 
 impl Backlog {
-    fn push(&mut self, parcel: Parcel) {
-        let topic = parcel.message.topic.clone();
+    fn push(&mut self, queued: Queued) {
+        let topic = queued.message.topic.clone();
         let queue = self.waiting.entry(topic.clone()).or_default();
         if queue.is_empty() {
             self.turns.push_back(topic);
         }
-        queue.push_back(parcel);
+        queue.push_back(queued);
     }
 
-    /// The next batch, of one topic.
-    fn next(&mut self) -> Option<Vec<Parcel>> {
+    fn next(&mut self) -> Option<Vec<Queued>> {
         let topic = self.turns.pop_front()?;
         let queue = self.waiting.get_mut(&topic)?;
         let (mut batch, mut bytes) = (Vec::new(), 0);
-        while let Some(parcel) = queue.front() {
-            if batch.len() == MESSAGES_MAX || (!batch.is_empty() && bytes + parcel.bytes > BYTES_MAX) {
+        while let Some(queued) = queue.front() {
+            if batch.len() == MESSAGES_MAX || (!batch.is_empty() && bytes + queued.bytes > BYTES_MAX) {
                 break;
             }
-            bytes += parcel.bytes;
+            bytes += queued.bytes;
             batch.extend(queue.pop_front());
         }
         if queue.is_empty() {
@@ -129,24 +127,24 @@ struct Dispatcher {
 }
 
 impl Dispatcher {
-    async fn run(mut self, mut waiting: mpsc::Receiver<Parcel>) {
+    async fn run(mut self, mut waiting: mpsc::Receiver<Queued>) {
         let mut requests = JoinSet::new();
         loop {
             tokio::select! {
-                parcel = waiting.recv() => match parcel {
-                    Some(parcel) => self.backlog.push(parcel),
+                queued = waiting.recv() => match queued {
+                    Some(queued) => self.backlog.push(queued),
                     None => return,
                 },
                 Some(_) = requests.join_next() => {}
             }
-            // Those who publish at the same time get to send theirs before the request leaves.
+            // Let concurrent publishers enqueue their messages before the request is built.
             tokio::task::yield_now().await;
-            while let Ok(parcel) = waiting.try_recv() {
-                self.backlog.push(parcel);
+            while let Ok(queued) = waiting.try_recv() {
+                self.backlog.push(queued);
             }
             while requests.len() < REQUESTS_MAX {
                 let Some(batch) = self.backlog.next() else { break };
-                let batch = still_wanted(batch);
+                let batch = take_unexpired(batch);
                 if !batch.is_empty() {
                     requests.spawn(send(self.producer.clone(), Arc::clone(&self.accepted), batch));
                 }
@@ -155,28 +153,28 @@ impl Dispatcher {
     }
 }
 
-/// Leaves out messages whose publish has given up, which from now on must wait for what becomes of theirs.
-fn still_wanted(batch: Vec<Parcel>) -> Vec<Parcel> {
-    batch.into_iter().filter(|parcel| !parcel.taken.swap(true, Ordering::AcqRel)).collect()
+/// Drops messages whose publish has timed out, and marks the others as sent.
+fn take_unexpired(batch: Vec<Queued>) -> Vec<Queued> {
+    batch.into_iter().filter(|queued| !queued.taken.swap(true, Ordering::AcqRel)).collect()
 }
 
-async fn send(producer: Producer, accepted: Arc<[StoredStatus]>, batch: Vec<Parcel>) {
-    // Each publish keeps its own deadline; the request may take as long as the last of them.
-    let Some(deadline) = batch.iter().map(|parcel| parcel.deadline).max() else { return };
-    let messages: Vec<Message> = batch.iter().map(|parcel| parcel.message.clone()).collect();
+async fn send(producer: Producer, accepted: Arc<[StoredStatus]>, batch: Vec<Queued>) {
+    // The request uses the latest deadline. Each publish enforces its own deadline separately.
+    let Some(deadline) = batch.iter().map(|queued| queued.deadline).max() else { return };
+    let messages: Vec<Message> = batch.iter().map(|queued| queued.message.clone()).collect();
     let alone = messages.len() == 1;
     let results = producer.send_many(messages, deadline).await;
     let outcomes = results.into_iter().map(|result| outcome(result, &accepted));
     let mut suspects = Vec::new();
-    for (parcel, outcome) in batch.into_iter().zip(outcomes) {
-        // The broker stores a batch as a whole or not at all, and does not say whose fault a refusal was.
+    for (queued, outcome) in batch.into_iter().zip(outcomes) {
+        // The broker rejects a batch as a whole without naming the cause, so retry each message individually.
         if !alone && matches!(outcome, Outcome::Rejected { .. }) {
-            suspects.push(parcel);
+            suspects.push(queued);
         } else {
-            let _ = parcel.answer.send(outcome);
+            let _ = queued.answer.send(outcome);
         }
     }
-    for Parcel { message, deadline, answer, .. } in suspects {
+    for Queued { message, deadline, answer, .. } in suspects {
         let result = Box::pin(producer.send(message, deadline)).await;
         let _ = answer.send(outcome(result, &accepted));
     }
@@ -186,9 +184,9 @@ async fn send(producer: Producer, accepted: Arc<[StoredStatus]>, batch: Vec<Parc
 mod tests {
     use super::*;
 
-    fn parcel(topic: &str, id: usize, bytes: usize) -> Parcel {
+    fn queued(topic: &str, id: usize, bytes: usize) -> Queued {
         let message = Message { topic: topic.into(), message_id: id.to_string(), ..Message::default() };
-        Parcel {
+        Queued {
             message,
             bytes,
             deadline: Instant::now(),
@@ -197,15 +195,15 @@ mod tests {
         }
     }
 
-    fn ids(batch: &[Parcel]) -> Vec<&str> {
-        batch.iter().map(|parcel| parcel.message.message_id.as_str()).collect()
+    fn ids(batch: &[Queued]) -> Vec<&str> {
+        batch.iter().map(|queued| queued.message.message_id.as_str()).collect()
     }
 
     #[tokio::test]
     async fn a_batch_has_one_topic_and_topics_take_turns() {
         let mut backlog = Backlog::default();
         for (id, topic) in ["a", "b", "a", "b", "a"].into_iter().enumerate() {
-            backlog.push(parcel(topic, id, 10));
+            backlog.push(queued(topic, id, 10));
         }
 
         assert_eq!(ids(&backlog.next().unwrap()), ["0", "2", "4"]);
@@ -217,26 +215,26 @@ mod tests {
     async fn a_batch_ends_before_it_has_too_many_messages_or_bytes() {
         let mut backlog = Backlog::default();
         for id in 0..=MESSAGES_MAX {
-            backlog.push(parcel("many", id, 10));
+            backlog.push(queued("many", id, 10));
         }
         for (id, bytes) in [BYTES_MAX / 2, BYTES_MAX / 2, 1, 2 * BYTES_MAX, 1].into_iter().enumerate() {
-            backlog.push(parcel("large", id, bytes));
+            backlog.push(queued("large", id, bytes));
         }
 
         let mut batches = std::iter::from_fn(|| backlog.next().map(|batch| batch.len()));
 
         assert_eq!(batches.by_ref().take(2).collect::<Vec<_>>(), [MESSAGES_MAX, 2]);
-        assert_eq!(batches.collect::<Vec<_>>(), [1, 1, 1, 1], "the one too large travels alone");
+        assert_eq!(batches.collect::<Vec<_>>(), [1, 1, 1, 1], "the oversized message is sent alone");
     }
 
     #[tokio::test]
-    async fn a_message_whose_publish_gave_up_is_left_out() {
-        let (kept, gone) = (parcel("t", 0, 1), parcel("t", 1, 1));
+    async fn a_message_whose_publish_timed_out_is_not_sent() {
+        let (kept, gone) = (queued("t", 0, 1), queued("t", 1, 1));
         gone.taken.store(true, Ordering::Release);
 
-        let batch = still_wanted(vec![kept, gone]);
+        let batch = take_unexpired(vec![kept, gone]);
 
         assert_eq!(ids(&batch), ["0"]);
-        assert!(batch[0].taken.load(Ordering::Acquire), "from now on its publish must wait");
+        assert!(batch[0].taken.load(Ordering::Acquire), "the remaining message is marked as sent");
     }
 }

@@ -1,4 +1,4 @@
-//! One message of a message group at a time.
+//! Allows one in-flight message per message group.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,43 +6,42 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, timeout_at};
 
-/// The message groups that have a message under way or waiting.
+/// The message groups that have an in-flight or waiting message.
 ///
-/// Order needs more than the right queue: the next message may leave only when the broker has confirmed the previous one
-/// (apache/rocketmq's own rule for FIFO). When one does not end Confirmed, those that wait behind it are turned back
-/// unsent, so that none of them overtakes its retry. Which event is next after that is for the relay to say: in ordered
-/// mode it hands out the next event of an aggregate only when the row before it is settled.
+/// RocketMQ guarantees FIFO order only if each message is sent after the previous one is confirmed. When a
+/// message is not confirmed, the messages waiting behind it fail without being sent, so that they cannot
+/// overtake its retry. The relay then decides which event is next: in ordered mode it publishes an
+/// aggregate's next event only after the previous one is settled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Groups(Arc<Mutex<HashMap<String, Gate>>>);
 
 #[derive(Debug, Default)]
 struct Gate {
-    /// Messages under way or waiting.
-    inside: usize,
-    /// How many did not end Confirmed since the gate is here.
-    broken: u64,
+    /// The number of in-flight and waiting messages.
+    members: usize,
+    /// The number of unconfirmed messages since this gate was created.
+    failures: u64,
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// Why a message of a group may not be sent now.
+/// The reason why a message cannot be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TurnedBack {
-    /// An earlier message of its group was not confirmed.
-    Broken,
-    /// Earlier messages took until the deadline.
-    TooLate,
+pub(super) enum Blocked {
+    PredecessorFailed,
+    /// Earlier messages were still in flight at the deadline.
+    TimedOut,
 }
 
-/// The right to send one message of a group.
+/// Permission to send one message of a group.
 #[derive(Debug)]
 pub(super) struct Turn {
-    place: Place,
+    membership: Membership,
     confirmed: bool,
     _lock: OwnedMutexGuard<()>,
 }
 
 impl Turn {
-    /// Ends the turn. Without this call, as when the publish was dropped, the group counts as broken.
+    /// Ends the turn. A turn that is dropped without this call counts as unconfirmed.
     pub fn end(mut self, confirmed: bool) {
         self.confirmed = confirmed;
     }
@@ -51,50 +50,50 @@ impl Turn {
 impl Drop for Turn {
     fn drop(&mut self) {
         if !self.confirmed {
-            self.place.with(|gate| gate.broken += 1);
+            self.membership.with(|gate| gate.failures += 1);
         }
     }
 }
 
-/// A message's place in its group, under way or waiting.
+/// Keeps the group's gate alive while a message is in flight or waiting.
 #[derive(Debug)]
-struct Place {
+struct Membership {
     groups: Groups,
     name: String,
 }
 
-impl Place {
+impl Membership {
     fn with<T>(&self, act: impl FnOnce(&mut Gate) -> T) -> T {
-        act(self.groups.lock().get_mut(&self.name).expect("a gate stays while a place in it is held"))
+        act(self.groups.lock().get_mut(&self.name).expect("a gate exists while it has members"))
     }
 }
 
-impl Drop for Place {
+impl Drop for Membership {
     fn drop(&mut self) {
         let mut groups = self.groups.lock();
-        let gate = groups.get_mut(&self.name).expect("a gate stays while a place in it is held");
-        gate.inside -= 1;
-        if gate.inside == 0 {
+        let gate = groups.get_mut(&self.name).expect("a gate exists while it has members");
+        gate.members -= 1;
+        if gate.members == 0 {
             groups.remove(&self.name);
         }
     }
 }
 
 impl Groups {
-    /// Waits behind the messages of the group that came earlier.
-    pub async fn enter(&self, group: &str, deadline: Instant) -> Result<Turn, TurnedBack> {
-        let (place, turn, broken) = {
+    /// Waits until the earlier messages of the group have completed.
+    pub async fn enter(&self, group: &str, deadline: Instant) -> Result<Turn, Blocked> {
+        let (membership, turn, failures) = {
             let mut groups = self.lock();
             let gate = groups.entry(group.to_owned()).or_default();
-            gate.inside += 1;
-            let place = Place { groups: self.clone(), name: group.to_owned() };
-            (place, Arc::clone(&gate.turn), gate.broken)
+            gate.members += 1;
+            let membership = Membership { groups: self.clone(), name: group.to_owned() };
+            (membership, Arc::clone(&gate.turn), gate.failures)
         };
-        let turn = timeout_at(deadline, turn.lock_owned()).await.map_err(|_| TurnedBack::TooLate)?;
-        if place.with(|gate| gate.broken) != broken {
-            return Err(TurnedBack::Broken);
+        let turn = timeout_at(deadline, turn.lock_owned()).await.map_err(|_| Blocked::TimedOut)?;
+        if membership.with(|gate| gate.failures) != failures {
+            return Err(Blocked::PredecessorFailed);
         }
-        Ok(Turn { place, confirmed: false, _lock: turn })
+        Ok(Turn { membership, confirmed: false, _lock: turn })
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<String, Gate>> {
@@ -120,22 +119,20 @@ mod tests {
         let other = groups.enter("order:2", soon()).await;
 
         assert!(other.is_ok(), "another group does not wait");
-        assert!(futures_now(second.as_mut()).await.is_none());
+        assert!(poll_once(second.as_mut()).await.is_none());
         first.end(true);
         assert!(second.await.is_ok());
     }
 
-    /// apache/rocketmq: copies 1, 2, 1 are possible only when 2 is sent before 1 is settled.
+    /// Consumers can see the order 1, 2, 1 only if message 2 is sent before message 1 is settled.
     #[tokio::test(start_paused = true)]
-    async fn those_behind_a_message_without_a_confirm_are_turned_back_and_later_ones_are_not() {
+    async fn an_unconfirmed_message_fails_only_the_messages_already_waiting() {
         let groups = Groups::default();
         for dropped in [false, true] {
             let first = groups.enter("order:1", soon()).await.unwrap();
             let (mut second, mut third) =
                 (Box::pin(groups.enter("order:1", soon())), Box::pin(groups.enter("order:1", soon())));
-            assert!(
-                futures_now(second.as_mut()).await.is_none() && futures_now(third.as_mut()).await.is_none()
-            );
+            assert!(poll_once(second.as_mut()).await.is_none() && poll_once(third.as_mut()).await.is_none());
 
             if dropped {
                 drop(first);
@@ -143,23 +140,25 @@ mod tests {
                 first.end(false);
             }
 
-            assert_eq!(second.await.unwrap_err(), TurnedBack::Broken);
-            assert_eq!(third.await.unwrap_err(), TurnedBack::Broken);
-            assert!(groups.enter("order:1", soon()).await.is_ok(), "the relay has settled it by now");
+            assert_eq!(second.await.unwrap_err(), Blocked::PredecessorFailed);
+            assert_eq!(third.await.unwrap_err(), Blocked::PredecessorFailed);
+            assert!(
+                groups.enter("order:1", soon()).await.is_ok(),
+                "a message that arrives later may be sent"
+            );
         }
-        assert!(groups.lock().is_empty(), "nothing is kept of a group without messages");
+        assert!(groups.lock().is_empty(), "an empty group is removed");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_message_behind_a_slow_one_is_turned_back_at_its_deadline() {
+    async fn a_message_behind_a_slow_one_fails_at_its_deadline() {
         let groups = Groups::default();
         let _first = groups.enter("order:1", soon()).await.unwrap();
 
-        assert_eq!(groups.enter("order:1", soon()).await.unwrap_err(), TurnedBack::TooLate);
+        assert_eq!(groups.enter("order:1", soon()).await.unwrap_err(), Blocked::TimedOut);
     }
 
-    /// What the future comes to at its first poll, if anything.
-    async fn futures_now<F: Future + Unpin>(future: F) -> Option<F::Output> {
+    async fn poll_once<F: Future + Unpin>(future: F) -> Option<F::Output> {
         tokio::select! {
             biased;
             output = future => Some(output),

@@ -1,5 +1,5 @@
-//! An event as a RocketMQ message. Pure. What the proxy would refuse is refused here, by name: it answers most
-//! refusals of the broker with one and the same code.
+//! Converts events to RocketMQ messages. Invalid events are rejected here with a specific reason, because the
+//! proxy reports most of the broker's rejections with the same code.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -15,44 +15,44 @@ use sha2::{Digest, Sha256};
 use crate::envelope;
 use crate::rocketmq::property;
 
-/// The longest topic, in bytes (`Validators.TOPIC_MAX_LENGTH` of apache/rocketmq).
+/// Maximum topic length in bytes (`Validators.TOPIC_MAX_LENGTH` in apache/rocketmq).
 const TOPIC_BYTES_MAX: usize = 127;
-/// How many user properties a proxy takes by default (`userPropertyMaxNum`).
+/// The proxy's default limit on the number of user properties (`userPropertyMaxNum`).
 const PROPERTIES_MAX: usize = 128;
-/// How many bytes of user properties, tag and keys a proxy takes by default (`maxUserPropertySize`).
+/// The proxy's default limit on the total bytes of user properties, tag and keys (`maxUserPropertySize`).
 const PROPERTIES_BYTES_MAX: usize = 16 * 1024;
-/// A message group must be shorter (`maxMessageGroupSize`).
+/// Exclusive upper bound on the length of a message group (`maxMessageGroupSize`).
 const GROUP_BYTES_END: usize = 64;
-/// The proxy's words for what stands between an event's CloudEvents attributes and their values, as the `CloudEvents`
-/// SDK binds them to RocketMQ.
+/// The prefix of CloudEvents attributes in the RocketMQ binding of the `CloudEvents` SDK.
 const CLOUD_EVENTS_PREFIX: &str = "CE_";
-/// What stands for an empty body, as in the `CloudEvents` SDK.
+/// The replacement for an empty body, as in the `CloudEvents` SDK.
 pub(in crate::rocketmq) const PLACEHOLDER: &[u8] = &[0];
 
-/// What kind of messages a destination sends. RocketMQ's types exclude each other, and a topic takes one.
+/// The type of message that a destination sends. Each RocketMQ topic accepts exactly one type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MessageType {
-    /// Without order; sent in batches.
+    /// Unordered, and sent in batches.
     #[default]
     Normal,
-    /// In order within an aggregate, one message of it at a time. Needs a relay in ordered mode.
+    /// Ordered within each aggregate, and sent one at a time per aggregate. Requires a relay in ordered mode.
     Fifo,
-    /// Visible to consumers this long after the event's `created_at`. The proxy takes at most 24 hours ahead.
+    /// Visible to consumers this long after the event's `created_at`. The proxy allows at most 24 hours from
+    /// now.
     Delay(Duration),
 }
 
-/// What becomes of an event whose payload is empty or NULL: a proxy takes no empty body.
+/// How to handle an empty or NULL payload, which the proxy does not accept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum EmptyBody {
-    /// It is rejected.
+    /// Reject the event.
     #[default]
     Reject,
-    /// One zero byte stands for it, and the property `consign-empty` says so. A source of consign gives it out as
-    /// empty; others see the byte.
+    /// Send one zero byte and the property `consign-empty`. consign's consumers see an empty body; other
+    /// consumers see the byte.
     Placeholder,
 }
 
-/// What every message of a destination has in common.
+/// The settings that apply to every message of a destination.
 #[derive(Clone, Debug)]
 pub(super) struct Mapping {
     pub message_type: MessageType,
@@ -63,27 +63,26 @@ pub(super) struct Mapping {
 }
 
 impl Mapping {
-    /// The message for `event` in `topic`.
-    ///
-    /// # Errors
-    /// The outcome of a message that cannot be sent, which names the field and the fix.
+    /// Builds the message for `event`, or fails with an outcome that names the invalid field and the fix.
     pub fn message(&self, event: &Event, topic: String) -> Result<Message, Outcome> {
         check_topic(&topic)?;
-        self.expressed(event, topic).map_err(|reason| Outcome::Rejected { reason })
+        self.convert(event, topic).map_err(|reason| Outcome::Rejected { reason })
     }
 
-    fn expressed(&self, event: &Event, topic: String) -> Result<Message, String> {
+    fn convert(&self, event: &Event, topic: String) -> Result<Message, String> {
         event.check().map_err(|invalid| invalid.to_string())?;
         let id = event.id.as_str();
         if id.chars().all(char::is_whitespace) {
-            return Err("event_id is blank, which RocketMQ takes for none: give every event an id".to_owned());
+            return Err(
+                "event_id is blank, which RocketMQ treats as missing: give every event an id".to_owned()
+            );
         }
         check_characters("event_id", id)?;
         check_characters("event_type", &event.event_type)?;
         let (body, empty) = self.body(event)?;
-        let (tag, spelled_out) = tag(&event.event_type);
+        let (tag, type_in_property) = tag(&event.event_type);
         let mut properties = self.properties(event)?;
-        if spelled_out {
+        if type_in_property {
             properties.insert(property::EVENT_TYPE.to_owned(), event.event_type.clone());
         }
         if empty {
@@ -100,18 +99,18 @@ impl Mapping {
             trace_context: properties.get("traceparent").cloned(),
             properties,
             kind: self.kind(event)?,
-            born_at: event.created_at_micros.and_then(date),
+            born_at: event.created_at_micros.and_then(timestamp),
             check_after: None,
         })
     }
 
-    /// The body, and whether it stands for an empty one.
+    /// Returns the body, and whether it is the placeholder for an empty payload.
     fn body(&self, event: &Event) -> Result<(Bytes, bool), String> {
         let body = event.payload.clone().unwrap_or_default();
         if body.len() > self.body_bytes_max {
             return Err(format!(
-                "the payload has {} bytes, the destination takes at most {}: shrink it, or raise the broker's and the \
-                 proxy's maxMessageSize and the destination's message_bytes_max",
+                "the payload has {} bytes, but the destination accepts at most {}: shrink it, or raise \
+                 maxMessageSize on the broker and the proxy and the destination's message_bytes_max",
                 body.len(),
                 self.body_bytes_max
             ));
@@ -122,14 +121,15 @@ impl Mapping {
         match self.empty_body {
             EmptyBody::Placeholder => Ok((Bytes::from_static(PLACEHOLDER), true)),
             EmptyBody::Reject => {
-                Err("the payload is empty or NULL, and RocketMQ takes no empty body: write a \
-                                      payload, or set empty_body = \"placeholder\""
+                Err("the payload is empty or NULL, and RocketMQ does not accept an empty body: add a \
+                     payload, or set empty_body = \"placeholder\""
                     .to_owned())
             }
         }
     }
 
-    /// The event's headers and envelope. RocketMQ has no property with an empty value: such a header does not travel.
+    /// Converts the event's headers and envelope. Empty headers are omitted, because RocketMQ has no empty
+    /// properties.
     fn properties(&self, event: &Event) -> Result<BTreeMap<String, String>, String> {
         let mut properties = BTreeMap::new();
         for (name, value) in envelope::headers(event, &self.source) {
@@ -141,7 +141,7 @@ impl Mapping {
             }
             check_property(&name, &value)?;
             properties.insert(name, value);
-            // A row may have any number of headers: no more is built than a proxy takes.
+            // Check inside the loop to stop early, because a row can have any number of headers.
             check_count(properties.len())?;
         }
         if properties.contains_key("CE_id")
@@ -157,10 +157,10 @@ impl Mapping {
             MessageType::Normal => Ok(Kind::Normal),
             MessageType::Fifo => Ok(Kind::Fifo { group: group(event) }),
             MessageType::Delay(delay) => {
-                let created_at = event.created_at_micros.and_then(date);
+                let created_at = event.created_at_micros.and_then(timestamp);
                 let deliver_at = created_at.and_then(|at| at.checked_add(delay)).ok_or_else(|| {
-                    "created_at is missing or out of range, and the delay counts from it: fill it, or use another \
-                     message_type"
+                    "created_at is missing or out of range, but the delay is measured from it: set it, or \
+                     use another message_type"
                         .to_owned()
                 })?;
                 Ok(Kind::Delay { deliver_at })
@@ -176,31 +176,32 @@ fn check_topic(topic: &str) -> Result<(), Outcome> {
     }
     let code = u16::try_from(Code::ILLEGAL_TOPIC.number()).unwrap_or(u16::MAX);
     let text = format!(
-        "the route key is the topic, and this is no name for one: use 1 to {TOPIC_BYTES_MAX} letters, digits, _ and -"
+        "the route key is not a valid topic name: use 1 to {TOPIC_BYTES_MAX} letters, digits, _ and -"
     );
     Err(Outcome::Unroutable { code, text })
 }
 
-/// Control characters separate a message's properties inside the broker.
+/// Rejects control characters, which the broker uses as separators between properties.
 pub(in crate::rocketmq) fn check_characters(field: &str, text: &str) -> Result<(), String> {
     if text.chars().any(char::is_control) {
-        return Err(format!("{field} has a control character, which RocketMQ refuses: remove it"));
+        return Err(format!("{field} has a control character, which RocketMQ rejects: remove it"));
     }
     Ok(())
 }
 
 pub(in crate::rocketmq) fn check_property(name: &str, value: &str) -> Result<(), String> {
     if name.is_empty() {
-        return Err("a header has an empty name: name it".to_owned());
+        return Err("a header has an empty name: give it a name".to_owned());
     }
     if name.chars().chain(value.chars()).any(char::is_control) {
         let name: String = name.escape_debug().take(40).collect();
         return Err(format!(
-            "header \"{name}\" has a control character in its name or value, which RocketMQ refuses: remove it"
+            "header \"{name}\" has a control character in its name or value, which RocketMQ rejects: remove \
+             it"
         ));
     }
     if property::is_reserved(name) {
-        return Err(format!("header {name:?} has a meaning of its own in RocketMQ: give it another name"));
+        return Err(format!("header {name:?} is reserved by RocketMQ: rename the header"));
     }
     Ok(())
 }
@@ -208,7 +209,8 @@ pub(in crate::rocketmq) fn check_property(name: &str, value: &str) -> Result<(),
 fn check_count(properties: usize) -> Result<(), String> {
     if properties > PROPERTIES_MAX {
         return Err(format!(
-            "the event makes {properties} user properties or more, RocketMQ takes at most {PROPERTIES_MAX}: write fewer headers"
+            "the event needs {properties} user properties or more, but RocketMQ accepts at most \
+             {PROPERTIES_MAX}: use fewer headers"
         ));
     }
     Ok(())
@@ -224,15 +226,15 @@ pub(in crate::rocketmq) fn check_size(
     let bytes = named + tag.map_or(0, str::len) + keys.iter().map(String::len).sum::<usize>();
     if bytes > PROPERTIES_BYTES_MAX {
         return Err(format!(
-            "headers, event_type and keys have {bytes} bytes together, RocketMQ takes at most {PROPERTIES_BYTES_MAX}: \
-             shorten the headers"
+            "headers, event_type and keys have {bytes} bytes in total, but RocketMQ accepts at most \
+             {PROPERTIES_BYTES_MAX}: shorten the headers"
         ));
     }
     Ok(())
 }
 
-/// The tag, and whether the type must be spelled out in a property because it cannot be one: a `|` separates tags in a
-/// subscription, which also trims them, and `*` means all of them there.
+/// Returns the tag, and whether the event type must go into a property instead. Subscriptions split tags at
+/// `|`, trim them and treat `*` as a wildcard, so such types cannot be tags.
 pub(in crate::rocketmq) fn tag(event_type: &str) -> (Option<String>, bool) {
     if event_type.is_empty() {
         return (None, false);
@@ -243,7 +245,7 @@ pub(in crate::rocketmq) fn tag(event_type: &str) -> (Option<String>, bool) {
     (Some(event_type.to_owned()), false)
 }
 
-/// Event id and business key, by which the broker's index finds the message.
+/// Returns the keys under which the broker indexes the message: the event id and the business key.
 fn keys(event: &Event) -> Vec<String> {
     let mut keys = vec![key(event.id.as_str())];
     let business_key = event.business_key.as_deref().filter(|key| !key.is_empty()).map(key);
@@ -251,14 +253,14 @@ fn keys(event: &Event) -> Vec<String> {
     keys
 }
 
-/// Spaces separate keys in the broker, so that white space is written as in a URL, and so is the percent sign.
+/// Percent-encodes whitespace, control characters and `%`, because the broker separates keys with spaces.
 pub(in crate::rocketmq) fn key(text: &str) -> String {
     let mut key = String::with_capacity(text.len());
     for character in text.chars() {
         if character == '%' || character.is_whitespace() || character.is_control() {
             let mut bytes = [0; 4];
             for byte in character.encode_utf8(&mut bytes).bytes() {
-                write!(key, "%{byte:02X}").expect("a string takes everything");
+                write!(key, "%{byte:02X}").expect("writing to a string cannot fail");
             }
         } else {
             key.push(character);
@@ -267,7 +269,7 @@ pub(in crate::rocketmq) fn key(text: &str) -> String {
     key
 }
 
-/// The message group: the aggregate. An event without one has a group of its own.
+/// Returns the message group, which is the aggregate or, if there is none, the event id.
 fn group(event: &Event) -> String {
     let aggregate = &event.aggregate;
     let id = aggregate.id.as_deref().filter(|id| !id.is_empty());
@@ -282,7 +284,8 @@ fn group(event: &Event) -> String {
     if plain { group } else { digest(&group) }
 }
 
-/// A name for a group whose own the proxy refuses. Two groups of one name would only wait for each other.
+/// Hashes a group name that the proxy would reject. A collision would only make two groups wait for each
+/// other.
 fn digest(group: &str) -> String {
     let digest = Sha256::digest(group.as_bytes());
     let mut name = "sha256:".to_owned();
@@ -292,7 +295,7 @@ fn digest(group: &str) -> String {
     name
 }
 
-fn date(micros: i64) -> Option<SystemTime> {
+fn timestamp(micros: i64) -> Option<SystemTime> {
     SystemTime::UNIX_EPOCH.checked_add(Duration::from_micros(u64::try_from(micros).ok()?))
 }
 

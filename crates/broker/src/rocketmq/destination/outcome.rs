@@ -1,11 +1,10 @@
-//! What the answer to a send comes to. Pure.
+//! Converts the result of a send to an [`Outcome`].
 
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_rocketmq::{CallError, Code, Receipt};
 
 use super::accepted::StoredStatus;
 
-/// The outcome of one message's send.
 pub(super) fn outcome(result: Result<Receipt, CallError>, accepted: &[StoredStatus]) -> Outcome {
     match result {
         Ok(receipt) => Outcome::Confirmed(Proof::Stored {
@@ -28,9 +27,10 @@ fn answered(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
         };
     }
     match code {
-        // A topic of another type and a delay beyond the proxy's limit are the destination's fault, and every message's fate: they
-        // must not take the whole backlog to the dead letters. The type is also wrong while the proxy cannot read the topic's
-        // description (apache/rocketmq#9595), and a time of delivery comes nearer while its row waits.
+        // A wrong topic type or an excessive delay is a configuration error that affects every message, so it
+        // must not dead-letter the backlog. Both can also be temporary: the proxy reports a wrong type while
+        // it cannot read the topic's metadata (apache/rocketmq#9595), and a delivery time gets closer while
+        // the row waits.
         Code::TOPIC_NOT_FOUND
         | Code::ILLEGAL_TOPIC
         | Code::MESSAGE_PROPERTY_CONFLICT_WITH_TYPE
@@ -57,22 +57,22 @@ fn answered(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
         | Code::NOT_IMPLEMENTED
         | Code::UNSUPPORTED
         | Code::VERSION_UNSUPPORTED => refused(text),
-        Code::INTERNAL_SERVER_ERROR => in_words(code, message),
+        Code::INTERNAL_SERVER_ERROR => classify_by_text(code, message),
         _ => Outcome::Unknown(UnknownReason::Inconclusive(text)),
     }
 }
 
-/// The proxy has one code for nearly every refusal of the broker, whose words then say which it was: the remarks of
-/// `SendMessageProcessor` and the exceptions of the remoting client in apache/rocketmq. Other words, and an exception
-/// on the way back among them, leave open whether the message was stored.
-fn in_words(code: Code, message: &str) -> Outcome {
-    const THE_MESSAGE: [&str; 4] = [
+/// Classifies an internal server error by its text, because the proxy uses this code for nearly every broker
+/// error. The phrases come from `SendMessageProcessor` and the remoting client in apache/rocketmq. With any
+/// other text, the message may or may not have been stored.
+fn classify_by_text(code: Code, message: &str) -> Outcome {
+    const MESSAGE_ERRORS: [&str; 4] = [
         "message is illegal",
         "Required message key is missing",
         "message body size exceeded",
         "message size exceeded",
     ];
-    const THE_BROKER: [&str; 9] = [
+    const BROKER_ERRORS: [&str; 9] = [
         "service not available now",
         "flow control",
         "broker busy",
@@ -83,16 +83,16 @@ fn in_words(code: Code, message: &str) -> Outcome {
         "broker unable to service",
         "timer message is not enabled",
     ];
-    /// Exceptions of a call that did not reach the broker.
+    /// Exceptions which mean that the request never reached the broker.
     const NOT_REACHED: [&str; 2] = ["RemotingConnectException", "RemotingTooMuchRequestException"];
-    let says = |words: &[&str]| words.iter().any(|words| message.contains(words));
+    let mentions = |words: &[&str]| words.iter().any(|words| message.contains(words));
     let no_topic = message.contains("topic[") && message.contains("not exist");
-    // The broker's own limit of delays, see above.
+    // "timer message illegal" is the broker's own delay limit; see the comment in `answered`.
     if no_topic || message.contains("timer message illegal") {
         unroutable(code, message)
-    } else if says(&THE_MESSAGE) {
+    } else if mentions(&MESSAGE_ERRORS) {
         Outcome::Rejected { reason: format!("{code}: {message}") }
-    } else if says(&THE_BROKER) || says(&NOT_REACHED) {
+    } else if mentions(&BROKER_ERRORS) || mentions(&NOT_REACHED) {
         refused(format!("{code}: {message}"))
     } else {
         Outcome::Unknown(UnknownReason::Inconclusive(format!("{code}: {message}")))

@@ -1,14 +1,12 @@
-//! Follows the fixes that findings about a broker's settings name.
+//! A test helper that applies the fixes suggested by findings about broker settings.
 
 use consign_core::finding::{Finding, Severity};
 use consign_rocketmq::admin::BrokerSettings;
 
-/// Sets at a broker what the fixes say, until there is nothing left to say.
-///
-/// # Panics
-/// A fix names no setting, or its finding stays.
-pub(super) fn followed(lines: &str, judge: impl Fn(&BrokerSettings) -> Vec<Finding>) {
-    // One limit may hide behind another.
+/// Applies the settings named in the fixes until no finding remains. Panics if a fix names no setting or does
+/// not work.
+pub(super) fn apply_fixes(lines: &str, judge: impl Fn(&BrokerSettings) -> Vec<Finding>) {
+    // Fixing one limit can reveal another.
     const ROUNDS: usize = 5;
     let mut lines = format!("{lines}\n");
     for _ in 0..ROUNDS {
@@ -22,14 +20,14 @@ pub(super) fn followed(lines: &str, judge: impl Fn(&BrokerSettings) -> Vec<Findi
             let settings: Vec<&str> = words.filter(|word| word.contains('=')).collect();
             assert!(!settings.is_empty(), "{code} names no setting: {fix}");
             for setting in settings {
-                // The last line of a name counts.
+                // The last value of a setting wins.
                 lines += setting;
                 lines.push('\n');
             }
         }
     }
     panic!(
-        "findings stay although their fixes were followed: {:?}",
+        "findings remain after their fixes were applied: {:?}",
         judge(&BrokerSettings::from_lines(&lines))
     );
 }

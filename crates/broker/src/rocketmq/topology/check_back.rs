@@ -1,8 +1,8 @@
-//! Whether the broker asks long enough about half messages. Pure.
+//! Checks that the broker's transaction checks last longer than any local transaction.
 //!
-//! A half message is asked about for the first time at age `transactionTimeOut`, then every `transactionCheckInterval`,
-//! and given up after `transactionCheckMax` questions, whether anybody answered or not. Until then every local
-//! transaction must have ended, or the broker gives up a message whose transaction still commits.
+//! The broker first checks a half (uncommitted) message at age `transactionTimeOut`, then every
+//! `transactionCheckInterval`. After `transactionCheckMax` checks, answered or not, it discards the message,
+//! even if its local transaction commits later.
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use consign_core::finding::Finding;
 use consign_rocketmq::admin::BrokerSettings;
 
 use super::Transactions;
-use crate::rocketmq::message_index::reach;
+use crate::rocketmq::message_index::retention;
 
-/// The least that should be left for an outage of everything that can answer.
+/// The minimum margin for an outage of all processes that answer checks.
 const OUTAGE_MIN: Duration = Duration::from_mins(1);
 
-/// How many rounds the broker may count while a message is not asked about yet (apache/rocketmq#8311).
-const ROUNDS_KEPT_BACK: u64 = 3;
+/// The number of rounds that the broker may count before it first checks a message (apache/rocketmq#8311).
+const EARLY_ROUNDS: u64 = 3;
 
-/// When the broker asks, by its settings.
+/// The broker's schedule of transaction checks.
 struct Budget {
     first: Duration,
     interval: Duration,
@@ -26,7 +26,7 @@ struct Budget {
 }
 
 impl Budget {
-    /// The settings, with the defaults of RocketMQ 5 for those that are not told.
+    /// Reads the schedule, with the defaults of RocketMQ 5 for unreported settings.
     fn of(settings: &BrokerSettings) -> Self {
         Self {
             first: settings.milliseconds("transactionTimeOut").unwrap_or(Duration::from_secs(6)),
@@ -35,12 +35,12 @@ impl Budget {
         }
     }
 
-    /// The age at which the last question is asked, at the earliest.
-    fn last_question(&self) -> Duration {
+    /// Returns the earliest message age at which the last check can occur.
+    fn last_check(&self) -> Duration {
         self.first.saturating_add(times(self.interval, self.checks.saturating_sub(1)))
     }
 
-    /// How many questions it takes to ask at that age, too.
+    /// Returns the number of checks needed to cover `age`.
     fn checks_until(&self, age: Duration) -> u128 {
         rounds(age.saturating_sub(self.first), self.interval) + 1
     }
@@ -50,44 +50,44 @@ impl std::fmt::Display for Budget {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             formatter,
-            "transactionTimeOut={} ms, transactionCheckInterval={} ms, transactionCheckMax={}: the last question \
-             comes at age {} s",
+            "transactionTimeOut={} ms, transactionCheckInterval={} ms, transactionCheckMax={}: the last \
+             transaction check occurs at age {} s",
             self.first.as_millis(),
             self.interval.as_millis(),
             self.checks,
-            self.last_question().as_secs()
+            self.last_check().as_secs()
         )
     }
 }
 
-/// Everything that the settings say about half messages.
+/// Returns all findings about the settings that affect half messages.
 pub(super) fn judge(broker: &str, settings: &BrokerSettings, transactions: &Transactions) -> Vec<Finding> {
     let subject = format!("broker {broker:?}");
     let budget = Budget::of(settings);
-    let mut findings = vec![length(&subject, &budget, transactions.longest)];
+    let mut findings = vec![judge_duration(&subject, &budget, transactions.longest)];
     if let Some(after) = transactions.first_check_after {
-        findings.extend(first_question(&subject, &budget, after));
+        findings.extend(judge_first_check(&subject, &budget, after));
     }
-    findings.extend(kept(&subject, settings, transactions.longest));
-    findings.extend(found(&subject, settings, transactions.send_again));
-    findings.extend(refused(broker, settings));
+    findings.extend(judge_retention(&subject, settings, transactions.longest));
+    findings.extend(judge_index(&subject, settings, transactions.send_again));
+    findings.extend(rejection(broker, settings));
     findings
 }
 
-/// An error when the broker takes no half messages at all.
-pub(super) fn refused(broker: &str, settings: &BrokerSettings) -> Option<Finding> {
+/// Returns an error if the broker rejects all half messages.
+pub(super) fn rejection(broker: &str, settings: &BrokerSettings) -> Option<Finding> {
     (settings.flag("rejectTransactionMessage") == Some(true)).then(|| {
         Finding::error(
             "transactions-refused",
             format!("broker {broker:?}"),
-            "rejectTransactionMessage is on: the broker refuses every half message",
+            "rejectTransactionMessage is on: the broker rejects every transactional message",
             "set rejectTransactionMessage=false at the broker",
         )
     })
 }
 
-fn length(subject: &str, budget: &Budget, longest: Duration) -> Finding {
-    let last = budget.last_question();
+fn judge_duration(subject: &str, budget: &Budget, longest: Duration) -> Finding {
+    let last = budget.last_check();
     let seconds = longest.as_secs_f64();
     let fix = format!(
         "set transactionCheckMax={} at the broker, or lower longest_local_seconds",
@@ -98,8 +98,8 @@ fn length(subject: &str, budget: &Budget, longest: Duration) -> Finding {
             "check-back-too-short",
             subject,
             format!(
-                "{budget}, and a local transaction may take {seconds} s: the broker gives up half messages whose \
-                 transactions can still commit"
+                "{budget}, and a local transaction may take {seconds} s: the broker discards half messages \
+                 whose transactions can still commit"
             ),
             fix,
         ),
@@ -107,8 +107,9 @@ fn length(subject: &str, budget: &Budget, longest: Duration) -> Finding {
             "check-back-tight",
             subject,
             format!(
-                "{budget}, and a local transaction may take {seconds} s: {} s without an answer are enough to make \
-                 the broker give up committed messages, which are then sent again from their markers",
+                "{budget}, and a local transaction may take {seconds} s: if checks go unanswered for {} s, \
+                 the broker discards messages of committed transactions, and consign must send them again \
+                 from the database",
                 left.as_secs_f64()
             ),
             fix,
@@ -117,36 +118,37 @@ fn length(subject: &str, budget: &Budget, longest: Duration) -> Finding {
             "check-back-budget",
             subject,
             format!(
-                "{budget}; after the longest local transaction of {seconds} s, answers may be away for {} s",
+                "{budget}; after the longest local transaction of {seconds} s, checks may go unanswered for \
+                 {} s",
                 left.as_secs_f64()
             ),
         ),
     }
 }
 
-/// The broker counts rounds in which it may not ask yet (apache/rocketmq#8311).
-fn first_question(subject: &str, budget: &Budget, after: Duration) -> Option<Finding> {
-    let counted = times(budget.interval, budget.checks.saturating_sub(ROUNDS_KEPT_BACK));
+/// The broker counts rounds even before a message's first check is due (apache/rocketmq#8311).
+fn judge_first_check(subject: &str, budget: &Budget, after: Duration) -> Option<Finding> {
+    let counted = times(budget.interval, budget.checks.saturating_sub(EARLY_ROUNDS));
     (after >= counted).then(|| {
         Finding::error(
             "first-check-too-late",
             subject,
             format!(
-                "{budget}, and messages ask for their first check after {} s: the broker counts rounds before that \
-                 and may give a message up without one question (apache/rocketmq#8311)",
+                "{budget}, and messages request their first check after {} s: the broker counts earlier \
+                 rounds too, and may discard a message without ever checking it (apache/rocketmq#8311)",
                 after.as_secs_f64()
             ),
             format!(
                 "lower first_check_seconds below {}, or set transactionCheckMax={} at the broker",
                 counted.as_secs_f64(),
-                rounds(after, budget.interval) + 1 + u128::from(ROUNDS_KEPT_BACK)
+                rounds(after, budget.interval) + 1 + u128::from(EARLY_ROUNDS)
             ),
         )
     })
 }
 
-/// Half messages older than the log are given up whatever their count.
-fn kept(subject: &str, settings: &BrokerSettings, longest: Duration) -> Option<Finding> {
+/// The broker discards half messages older than its log retention, regardless of the number of checks.
+fn judge_retention(subject: &str, settings: &BrokerSettings, longest: Duration) -> Option<Finding> {
     let hours = settings.number("fileReservedTime")?;
     let reserved = times(Duration::from_hours(1), hours);
     (reserved <= longest).then(|| {
@@ -154,8 +156,8 @@ fn kept(subject: &str, settings: &BrokerSettings, longest: Duration) -> Option<F
             "half-messages-expire",
             subject,
             format!(
-                "fileReservedTime={hours} h, and a local transaction may take {} s: the broker gives up older half \
-                 messages without a question",
+                "fileReservedTime={hours} h, and a local transaction may take {} s: the broker discards \
+                 older half messages without checking them",
                 longest.as_secs_f64()
             ),
             format!(
@@ -166,42 +168,43 @@ fn kept(subject: &str, settings: &BrokerSettings, longest: Duration) -> Option<F
     })
 }
 
-/// A message that the broker does not find, or not any more, looks like one that never came.
-fn found(subject: &str, settings: &BrokerSettings, send_again: Duration) -> Option<Finding> {
-    let reach = match reach(settings) {
-        Ok(reach) => reach,
+/// A message that the broker cannot find by id is indistinguishable from one that never arrived.
+fn judge_index(subject: &str, settings: &BrokerSettings, send_again: Duration) -> Option<Finding> {
+    let retention = match retention(settings) {
+        Ok(retention) => retention,
         Err(wanted) => {
             return Some(Finding::error(
                 "messages-not-indexed",
                 subject,
-                "no message is found by its id, so that no transaction is ever confirmed and nothing that the broker gave up \
-                 on is sent again",
+                "the broker cannot find messages by id, so no transaction is ever confirmed and discarded \
+                 messages are never sent again",
                 format!("set {wanted} at the broker"),
             ));
         }
     };
-    (reach.span() <= send_again).then(|| {
-        let found = reach.span().as_secs() / 3600;
+    (retention.duration() <= send_again).then(|| {
+        let found = retention.duration().as_secs() / 3600;
         Finding::error(
             "messages-deleted-early",
             subject,
             format!(
-                "{reach}: messages are found for {found} h, and a missing one of a transaction is to be sent again for {} h. \
-                 After the first nobody can tell whether consumers got it, and it is not sent again",
+                "{retention}: the broker finds messages for only {found} h, but missing transactional messages \
+                 should be sent again for {} h; consign cannot know whether an older message was delivered, \
+                 and does not send it again",
                 send_again.as_secs() / 3600
             ),
-            format!("lower send_again_hours below {found}, or set {} at the broker", reach.beyond(send_again)),
+            format!("lower send_again_hours below {found}, or set {} at the broker", retention.covering(send_again)),
         )
     })
 }
 
-/// In how many rounds this span is over.
-fn rounds(span: Duration, interval: Duration) -> u128 {
-    span.as_millis().div_ceil(interval.as_millis().max(1))
+/// Returns the number of intervals needed to cover `duration`.
+fn rounds(duration: Duration, interval: Duration) -> u128 {
+    duration.as_millis().div_ceil(interval.as_millis().max(1))
 }
 
-fn times(span: Duration, count: u64) -> Duration {
-    span.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
+fn times(duration: Duration, count: u64) -> Duration {
+    duration.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX))
 }
 
 #[cfg(test)]
@@ -227,19 +230,23 @@ mod tests {
         findings.iter().filter_map(problem).collect()
     }
 
-    /// 6 s + 14 x 30 s: the settings as shipped.
-    const SHIPPED: &str = "transactionTimeOut=6000\ntransactionCheckInterval=30000\ntransactionCheckMax=15";
+    /// RocketMQ's defaults: the last check occurs at 6 s + 14 × 30 s.
+    const DEFAULTS: &str = "transactionTimeOut=6000\ntransactionCheckInterval=30000\ntransactionCheckMax=15";
 
     #[test]
-    fn local_transactions_must_end_before_the_last_question() {
-        assert_eq!(problems(SHIPPED, 30, None), []);
-        assert_eq!(problems(SHIPPED, 366, None), []);
-        assert_eq!(problems(SHIPPED, 367, None), [("check-back-tight", Severity::Warning)]);
-        assert_eq!(problems(SHIPPED, 425, None), [("check-back-tight", Severity::Warning)]);
-        assert_eq!(problems(SHIPPED, 426, None), [("check-back-too-short", Severity::Error)]);
+    fn local_transactions_must_end_before_the_last_check() {
+        assert_eq!(problems(DEFAULTS, 30, None), []);
+        assert_eq!(problems(DEFAULTS, 366, None), []);
+        assert_eq!(problems(DEFAULTS, 367, None), [("check-back-tight", Severity::Warning)]);
+        assert_eq!(problems(DEFAULTS, 425, None), [("check-back-tight", Severity::Warning)]);
+        assert_eq!(problems(DEFAULTS, 426, None), [("check-back-too-short", Severity::Error)]);
         assert_eq!(problems("", 426, None), [("check-back-too-short", Severity::Error)]);
-        let told = &findings(SHIPPED, 30, None)[0];
-        assert!(told.text.contains("age 426 s") && told.text.contains("away for 396 s"), "{}", told.text);
+        let finding = &findings(DEFAULTS, 30, None)[0];
+        assert!(
+            finding.text.contains("age 426 s") && finding.text.contains("unanswered for 396 s"),
+            "{}",
+            finding.text
+        );
     }
 
     #[test]
@@ -249,25 +256,25 @@ mod tests {
         assert_eq!(problems(none, 1, None), [("check-back-too-short", Severity::Error)]);
     }
 
-    /// apache/rocketmq#8311: 600 s of immunity with 15 rounds of 30 s lose the message without one question.
+    /// A first check at 600 s with 15 rounds of 30 s discards the message unchecked (apache/rocketmq#8311).
     #[test]
     fn a_first_check_later_than_the_rounds_last_is_an_error() {
-        assert_eq!(problems(SHIPPED, 30, Some(359)), []);
-        assert_eq!(problems(SHIPPED, 30, Some(360)), [("first-check-too-late", Severity::Error)]);
-        assert_eq!(problems(SHIPPED, 30, Some(600)), [("first-check-too-late", Severity::Error)]);
+        assert_eq!(problems(DEFAULTS, 30, Some(359)), []);
+        assert_eq!(problems(DEFAULTS, 30, Some(360)), [("first-check-too-late", Severity::Error)]);
+        assert_eq!(problems(DEFAULTS, 30, Some(600)), [("first-check-too-late", Severity::Error)]);
     }
 
     #[test]
     fn half_messages_that_expire_with_the_log_and_refused_ones_are_errors() {
         let long = "transactionCheckMax=1000000\nfileReservedTime=1";
-        let refusing = format!("{SHIPPED}\nrejectTransactionMessage=true\nfileReservedTime=48");
+        let refusing = format!("{DEFAULTS}\nrejectTransactionMessage=true\nfileReservedTime=48");
 
         assert_eq!(problems(long, 3599, None), []);
         assert_eq!(problems(long, 3600, None), [("half-messages-expire", Severity::Error)]);
         assert_eq!(problems(&refusing, 30, None), [("transactions-refused", Severity::Error)]);
     }
 
-    /// Both make delivered messages look lost.
+    /// A short retention and a missing index both make delivered messages appear lost.
     #[test]
     fn messages_that_cannot_be_found_while_they_would_be_sent_again_are_errors() {
         let keeping = |hours: u64, send_again: u64| {
@@ -285,21 +292,20 @@ mod tests {
         assert!(keeping(36, 36) && keeping(24, 36));
         assert!(!keeping(48, 36));
         for off in ["messageIndexEnable=false", "indexFileWriteEnable=false"] {
-            let unindexed = format!("{SHIPPED}\n{off}");
+            let unindexed = format!("{DEFAULTS}\n{off}");
             assert_eq!(problems(&unindexed, 30, None), [("messages-not-indexed", Severity::Error)], "{off}");
         }
     }
 
-    mod strangers {
+    mod fixes {
         use super::*;
-        use crate::rocketmq::topology::advice::followed;
+        use crate::rocketmq::topology::advice::apply_fixes;
 
-        /// Every number that a fix names is enough.
         #[test]
-        fn whoever_sets_what_the_findings_say_has_none_left() {
+        fn applying_the_suggested_settings_clears_all_findings() {
             for (lines, longest, first_check, send_again) in [
-                (SHIPPED, 426, None, 1),
-                (SHIPPED, 367, Some(600), 1),
+                (DEFAULTS, 426, None, 1),
+                (DEFAULTS, 367, Some(600), 1),
                 ("transactionCheckInterval=1000\ntransactionCheckMax=0\nfileReservedTime=1", 7200, None, 100),
                 (
                     "rejectTransactionMessage=true\nmessageIndexEnable=false\nindexFileWriteEnable=false",
@@ -319,7 +325,7 @@ mod tests {
                     first_check_after: first_check.map(Duration::from_secs),
                     send_again: Duration::from_hours(send_again),
                 };
-                followed(lines, |settings| judge("a", settings, &transactions));
+                apply_fixes(lines, |settings| judge("a", settings, &transactions));
             }
         }
     }

@@ -1,5 +1,5 @@
-//! Whether the clocks of producers are right: a broker counts the age of a half message from the one of its producer
-//! (`ProducerProcessor` and `EndTransactionProcessor` of apache/rocketmq).
+//! Detects producers with a slow clock. The broker measures a half message's age from the producer's
+//! timestamp (`ProducerProcessor` and `EndTransactionProcessor` in apache/rocketmq).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use consign_rocketmq::admin::{Admin, AdminError, Broker, StoredMessage};
 
 use super::{Topology, Transactions};
 
-/// Where half messages are kept, in one queue.
+/// The system topic that stores half messages. It has one queue.
 const HALF_TOPIC: &str = "RMQ_SYS_TRANS_HALF_TOPIC";
-/// A group that every broker has, for administration.
+/// An administrative consumer group that every broker has.
 const READER: &str = "TOOLS_CONSUMER";
-/// How many of the newest half messages are looked at.
-const NEWEST: u32 = 32;
-/// What a message may take from its producer to the disk.
-const WAY: Duration = Duration::from_secs(1);
+/// The number of recent half messages to sample.
+const SAMPLE_SIZE: u32 = 32;
+/// The normal maximum time from producer to the broker's disk.
+const TRANSIT_MAX: Duration = Duration::from_secs(1);
 
-/// Looks at the newest half messages, and reports producers whose commits come too late by their own clocks. Only a first check
-/// that messages ask for themselves makes a broker refuse such a commit.
+/// Samples recent half messages and reports producers whose clock makes their commits appear late. The broker
+/// rejects a late commit only if the message specifies its own first-check time.
 pub(super) async fn check(
     topology: &Topology,
     admin: &Admin,
@@ -31,8 +31,8 @@ pub(super) async fn check(
         return Ok(Vec::new());
     };
     let end = admin.end_offset(&broker.address, HALF_TOPIC, 0).await?;
-    let from = end.saturating_sub(NEWEST.into());
-    let pulled = admin.pull(&broker.address, READER, HALF_TOPIC, 0, from, NEWEST).await?;
+    let from = end.saturating_sub(SAMPLE_SIZE.into());
+    let pulled = admin.pull(&broker.address, READER, HALF_TOPIC, 0, from, SAMPLE_SIZE).await?;
     let ours = |message: &&StoredMessage| {
         let topics = topology.topics.iter().filter(|topic| topic.kind == TopicKind::Transaction);
         topics.into_iter().any(|topic| message.real_topic() == Some(&topic.name))
@@ -41,14 +41,15 @@ pub(super) async fn check(
     for message in pulled.messages.iter().filter(ours).filter(|message| is_first_copy(message)) {
         let from = message.property("__BORNHOST").unwrap_or("unknown");
         let producer = from.rsplit_once(':').map_or(from, |(host, _port)| host);
-        // A clock that is ahead makes the broker ask later, and refuse nothing.
+        // A fast clock only delays the first check and causes no rejections.
         behind.insert(producer, message.stored_at.duration_since(message.born_at).unwrap_or_default());
     }
-    let late = behind.into_iter().filter(|(_, behind)| *behind > WAY && *behind + longest > first_check);
+    let late =
+        behind.into_iter().filter(|(_, behind)| *behind > TRANSIT_MAX && *behind + longest > first_check);
     Ok(late.map(|(producer, behind)| finding(&broker.name, producer, behind, first_check)).collect())
 }
 
-/// A broker appends a half message anew whenever it puts off or asks a question.
+/// The broker appends a half message again each time it performs or postpones a check.
 fn is_first_copy(message: &StoredMessage) -> bool {
     message.checks() == 0 && message.property("TRAN_PREPARED_QUEUE_OFFSET").is_none()
 }
@@ -58,11 +59,13 @@ fn finding(broker: &str, producer: &str, behind: Duration, first_check: Duration
         "producer-clock",
         format!("producer {producer} at broker {broker:?}"),
         format!(
-            "its half messages were {} s old when they came, and ask for their first check after {} s: the broker refuses \
-             commits that seem later than that, and such a message waits for a question",
+            "its half messages were already {} s old on arrival, and request their first check after {} s: \
+             the broker rejects commits that appear later than that, which delays the message until a \
+             transaction check",
             behind.as_secs(),
             first_check.as_secs()
         ),
-        "set that machine's clock right (NTP), or raise first_check_seconds and the check_after of its producers",
+        "correct that machine's clock (NTP), or raise first_check_seconds and the check_after of its \
+         producers",
     )
 }

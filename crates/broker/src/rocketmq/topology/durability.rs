@@ -1,31 +1,31 @@
-//! What a positive answer of this broker is worth, and what else its settings do to messages. Pure.
+//! Checks a broker's version, disk usage and settings for risks of message loss.
 
 use consign_core::finding::Finding;
 use consign_rocketmq::admin::{BrokerRuntime, BrokerSettings, ServerVersion};
 
-/// The first release in which consumers neither read what is not flushed nor lose what they did not acknowledge.
+/// The first release in which consumers cannot read unflushed messages or lose unacknowledged ones.
 const RELEASE_MIN: ServerVersion = ServerVersion { major: 5, minor: 3, patch: 0 };
 
-/// Above this part of its disk a broker refuses every message. It can be told a lower one, never a higher one
-/// (`getDiskSpaceWarningLevelRatio` of `DefaultMessageStore`).
+/// The disk usage above which a broker rejects all messages. It can be configured lower, but not higher
+/// (`getDiskSpaceWarningLevelRatio` in `DefaultMessageStore`).
 const DISK_FULL: f64 = 0.90;
-/// Above this one it deletes its oldest messages, whether they were consumed or not, unless it is told not to
+/// The disk usage above which a broker by default deletes its oldest messages, even unconsumed ones
 /// (`getDiskSpaceCleanForciblyRatio` and `cleanFileForciblyEnable`).
 const DISK_CLEANED: f64 = 0.85;
 
-/// Everything that the settings, the release and the disk say about messages.
 pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRuntime) -> Vec<Finding> {
     let subject = format!("broker {broker:?}");
     let mut findings = vec![release(&subject, runtime.version), durability(&subject, settings)];
     findings.extend(runtime.disk_used.and_then(|used| disk(&subject, settings, used)));
     let is_on = |name| settings.flag(name) == Some(true);
-    // A broker that keeps what it handed out in RocksDB has no such records (`PopConsumerService` of apache/rocketmq).
+    // Brokers that track deliveries in RocksDB are not affected (`PopConsumerService` in apache/rocketmq).
     if !is_on("enablePopBufferMerge") && !is_on("popConsumerKVServiceEnable") {
         findings.push(Finding::warning(
             "pop-redelivery",
             subject.as_str(),
-            "enablePopBufferMerge is off: when a consumer dies or its connection breaks, the proxy gives back what its \
-             polls bring in the millisecond it was taken, and the broker loses such a message",
+            "enablePopBufferMerge is off: when a consumer crashes or disconnects, the proxy returns the \
+             messages of its pending polls in the same millisecond that they were received, and the broker \
+             loses them",
             "set enablePopBufferMerge=true at the broker",
         ));
     }
@@ -34,49 +34,49 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, runtime: BrokerRunt
         findings.push(Finding::warning(
             "group-auto-create",
             subject,
-            "autoCreateSubscriptionGroup is on: a mistyped group is created instead of reported, without order and with \
-             16 retries",
-            "run consign topology apply, which makes the groups of the config and the one that proxies need, then set \
-             autoCreateSubscriptionGroup=false",
+            "autoCreateSubscriptionGroup is on: a mistyped group name is not reported, but created as an \
+             unordered group with 16 retries",
+            "run consign topology apply, which creates the configured groups and the group that proxies \
+             need, then set autoCreateSubscriptionGroup=false",
         ));
     }
     findings
 }
 
-/// A recovery checks the body of a record and not its properties, which are written last and hold the message id. Told to check
-/// all of it, it cuts the log at the first record without that checksum (`checkMessageAndReturnSize` of `CommitLog`): hence two
-/// steps.
+/// Crash recovery verifies a record's body but not its properties, which are written last and contain the
+/// message id. The fix needs two steps, because a broker that verifies properties truncates its log at the
+/// first record without their checksum (`checkMessageAndReturnSize` in `CommitLog`).
 fn torn_record(subject: &str, settings: &BrokerSettings) -> Option<Finding> {
     let is_on = |name| settings.flag(name) == Some(true);
     let fix = match (is_on("enabledAppendPropCRC"), is_on("forceVerifyPropCRC")) {
         (true, true) => return None,
         (false, _) => {
-            "set enabledAppendPropCRC=true and for now forceVerifyPropCRC=false at the broker, then restart it; doctor then names \
-             the second step"
+            "set enabledAppendPropCRC=true and, for now, forceVerifyPropCRC=false at the broker, then \
+             restart it; consign doctor will then show the second step"
         }
         (true, false) => {
-            "wait until the broker has deleted all that it stored without enabledAppendPropCRC (fileReservedTime), or its \
-             next start cuts the log there; then set forceVerifyPropCRC=true"
+            "wait until the broker has deleted all messages stored without enabledAppendPropCRC \
+             (fileReservedTime), or its next start truncates the log at those messages; then set \
+             forceVerifyPropCRC=true"
         }
     };
     Some(Finding::warning(
         "torn-record",
         subject,
-        "a broker that dies while it writes a message may keep it without its id and headers; the relay sends it again, and a \
-         consumer whose business key is the message id applies both",
+        "a broker that crashes while writing a message may keep it without its id and headers; the relay \
+         sends the event again, and a consumer that deduplicates by message id processes both",
         fix,
     ))
 }
 
-/// What a disk that fills up does to messages.
 fn disk(subject: &str, settings: &BrokerSettings, used: f64) -> Option<Finding> {
-    let percent = format!("{:.0} % of the disk of the commit log is used", used * 100.0);
+    let percent = format!("the commit log's disk is {:.0} % full", used * 100.0);
     if used > DISK_FULL {
         Some(Finding::error(
             "broker-disk-full",
             subject,
-            format!("{percent}: the broker refuses every message, and events wait in their table"),
-            "make room on the broker's disk, or lower fileReservedTime",
+            format!("{percent}: the broker rejects every message, and events wait in the outbox"),
+            "free space on the broker's disk, or lower fileReservedTime",
         ))
     } else if used > DISK_CLEANED {
         let deletes = match settings.flag("cleanFileForciblyEnable") {
@@ -86,8 +86,8 @@ fn disk(subject: &str, settings: &BrokerSettings, used: f64) -> Option<Finding> 
         Some(Finding::warning(
             "broker-disk",
             subject,
-            format!("{percent}: {deletes}above {:.0} % the broker refuses every message", DISK_FULL * 100.0),
-            "make room on the broker's disk, or lower fileReservedTime",
+            format!("{percent}: {deletes}above {:.0} % the broker rejects every message", DISK_FULL * 100.0),
+            "free space on the broker's disk, or lower fileReservedTime",
         ))
     } else {
         None
@@ -112,13 +112,13 @@ fn release(subject: &str, version: Option<ServerVersion>) -> Finding {
         None => Finding::warning(
             "broker-version-unknown",
             subject,
-            "the broker does not tell its release",
-            format!("use a release that tells it, {RELEASE_MIN} or later"),
+            "the broker does not report its version",
+            format!("use {RELEASE_MIN} or later, which reports its version"),
         ),
     }
 }
 
-/// On how many disks, or in how many memories, a message is when the broker answers SEND_OK.
+/// Reports whether a message is flushed and replicated when the broker answers SEND_OK.
 fn durability(subject: &str, settings: &BrokerSettings) -> Finding {
     if settings.flag("enableDLegerCommitLog") == Some(true) {
         return replicated_log(subject);
@@ -132,7 +132,7 @@ fn durability(subject: &str, settings: &BrokerSettings) -> Finding {
         settings.text("inSyncReplicas").unwrap_or("1")
     );
     let role_note = if role == "SYNC_MASTER" && !replicas {
-        " (SYNC_MASTER waits for nobody while inSyncReplicas is 1)"
+        " (SYNC_MASTER does not wait for a replica while inSyncReplicas is 1)"
     } else {
         ""
     };
@@ -140,13 +140,14 @@ fn durability(subject: &str, settings: &BrokerSettings) -> Finding {
         (true, true) => Finding::fine(
             "broker-durable",
             subject,
-            format!("{found}: SEND_OK is the disk of this broker and a replica"),
+            format!("{found}: SEND_OK means that the message is on this broker's disk and on a replica"),
         ),
         (true, false) => Finding::warning(
             "broker-not-replicated",
             subject,
             format!(
-                "{found}: SEND_OK is the disk of one node, and a lost disk loses confirmed messages{role_note}"
+                "{found}: SEND_OK means that the message is on one node's disk, so a disk failure loses \
+                 confirmed messages{role_note}"
             ),
             "set brokerRole=SYNC_MASTER and inSyncReplicas=2 with a replica",
         ),
@@ -154,8 +155,8 @@ fn durability(subject: &str, settings: &BrokerSettings) -> Finding {
             "broker-not-flushed",
             subject,
             format!(
-                "{found}: SEND_OK is the memory of this broker and a replica, and losing power on both loses \
-                 confirmed messages"
+                "{found}: SEND_OK means that the message is in the memory of this broker and a replica, so \
+                 a power failure on both loses confirmed messages"
             ),
             "set flushDiskType=SYNC_FLUSH",
         ),
@@ -163,8 +164,8 @@ fn durability(subject: &str, settings: &BrokerSettings) -> Finding {
             "broker-not-durable",
             subject,
             format!(
-                "{found}: SEND_OK is the page cache of one node, and losing power loses confirmed \
-                 messages{role_note}"
+                "{found}: SEND_OK means that the message is in one node's page cache, so a power failure \
+                 loses confirmed messages{role_note}"
             ),
             "set flushDiskType=SYNC_FLUSH, or brokerRole=SYNC_MASTER and inSyncReplicas=2 with a replica; or keep \
              SENT events long enough for consign replay",
@@ -172,19 +173,19 @@ fn durability(subject: &str, settings: &BrokerSettings) -> Finding {
     }
 }
 
-/// `DLedgerCommitLog` of apache/rocketmq never reads `flushDiskType`: its files reach the disk in the background.
+/// `DLedgerCommitLog` in apache/rocketmq ignores `flushDiskType` and always flushes in the background.
 fn replicated_log(subject: &str) -> Finding {
     Finding::warning(
         "broker-not-flushed",
         subject,
-        "enableDLegerCommitLog=true: SEND_OK is the memory of most replicas, whatever flushDiskType says, and losing power on \
-         all of them loses confirmed messages",
+        "enableDLegerCommitLog=true: regardless of flushDiskType, SEND_OK means that the message is in the \
+         memory of most replicas, so a power failure on all of them loses confirmed messages",
         "keep the replicas on separate power and SENT events long enough for consign replay; or set \
          enableDLegerCommitLog=false, flushDiskType=SYNC_FLUSH, brokerRole=SYNC_MASTER and inSyncReplicas=2",
     )
 }
 
-/// Whether an answer waits for a replica: the role alone does not say so.
+/// Returns whether the broker waits for a replica before it answers. The role alone does not determine that.
 fn replicas_waited_for(role: &str, settings: &BrokerSettings) -> bool {
     let all_in_sync = settings.flag("enableControllerMode") == Some(true)
         && settings.flag("allAckInSyncStateSet") == Some(true);
@@ -223,7 +224,7 @@ mod tests {
         format!("{CLOSED}flushDiskType={flush}\n{rest}")
     }
 
-    /// apache/rocketmq#2066 and `rocketmq.md` 1.1: SEND_OK of the default settings is no durability.
+    /// With the default settings, SEND_OK does not guarantee durability (apache/rocketmq#2066).
     #[test]
     fn the_default_settings_are_reported_as_not_durable() {
         let defaults = durable("ASYNC_FLUSH", "brokerRole=ASYNC_MASTER\ninSyncReplicas=1");
@@ -250,7 +251,7 @@ mod tests {
         assert_eq!(problems(&controlled, CURRENT), []);
     }
 
-    /// apache/rocketmq#8239, apache/rocketmq#7914.
+    /// See apache/rocketmq#8239 and apache/rocketmq#7914.
     #[test]
     fn releases_before_five_three_are_errors_and_an_unknown_one_is_a_warning() {
         let settings = durable("SYNC_FLUSH", "brokerRole=SYNC_MASTER\ninSyncReplicas=2");
@@ -261,7 +262,8 @@ mod tests {
         assert_eq!(problems(&settings, Some(RELEASE_MIN)), []);
     }
 
-    /// What the broker hands out is kept under its millisecond (`PopReviveService` of apache/rocketmq 5.5.0).
+    /// The broker identifies deliveries by their millisecond, so two can collide (`PopReviveService` in
+    /// RocketMQ 5.5.0).
     #[test]
     fn deliveries_that_are_not_merged_in_memory_are_a_warning() {
         let durable = durable("SYNC_FLUSH", "brokerRole=SYNC_MASTER\ninSyncReplicas=2");
@@ -273,9 +275,9 @@ mod tests {
         }
     }
 
-    /// Whoever has the checksum verified before it is written loses the log at the next start.
+    /// Enabling verification before the checksums are written would truncate the log at the next start.
     #[test]
-    fn records_that_may_be_torn_are_a_warning_whose_fix_has_them_summed_before_they_are_checked() {
+    fn the_torn_record_fix_writes_checksums_before_verifying_them() {
         let fixes = |lines: &str| {
             let settings = BrokerSettings::from_lines(lines);
             torn_record("a", &settings).map(|finding| finding.fix).unwrap_or_default()
@@ -293,7 +295,6 @@ mod tests {
         assert_eq!(fixes(CLOSED), "");
     }
 
-    /// Tests of ours failed on a disk that was 94 % full, each in its own words.
     #[test]
     fn a_disk_that_fills_up_is_a_warning_before_it_is_an_error() {
         let lines = format!("{SAFE}{CLOSED}");
@@ -305,11 +306,11 @@ mod tests {
         assert_eq!(disk(0.94), [("broker-disk-full", Severity::Error)]);
     }
 
-    mod strangers {
+    mod other_configurations {
         use super::*;
-        use crate::rocketmq::topology::advice::followed;
+        use crate::rocketmq::topology::advice::apply_fixes;
 
-        /// R9 (`DLedgerCommitLog`): "SEND_OK is the disk of this broker and a replica" was said of a log that is flushed later.
+        /// `DLedgerCommitLog` flushes in the background even with SYNC_FLUSH.
         #[test]
         fn a_replicated_log_is_never_called_safe_on_disk() {
             let dledger = format!("{CLOSED}{SAFE}enableDLegerCommitLog=true");
@@ -317,7 +318,7 @@ mod tests {
             assert_eq!(problems(&dledger, CURRENT), [("broker-not-flushed", Severity::Warning)]);
         }
 
-        /// `PopConsumerService` keeps records under a key that has no millisecond to share.
+        /// `PopConsumerService` uses keys that cannot collide within a millisecond.
         #[test]
         fn deliveries_kept_in_rocksdb_are_not_lost_with_a_consumer() {
             let rocksdb =
@@ -326,8 +327,8 @@ mod tests {
             assert_eq!(problems(&rocksdb, CURRENT), []);
         }
 
-        /// R12: topics are never created through a proxy, whatever the broker would do (`TopicRouteService`,
-        /// apache/rocketmq#6540). A group that its first consumer creates is not ordered (apache/rocketmq#8154).
+        /// Topics are never auto-created through a proxy (`TopicRouteService`, apache/rocketmq#6540). An
+        /// auto-created group is not ordered (apache/rocketmq#8154).
         #[test]
         fn groups_created_by_accident_are_a_warning_and_topics_are_none() {
             let settings = format!("{SAFE}{}", CLOSED.replace("autoCreateSubscriptionGroup=false", ""));
@@ -343,7 +344,7 @@ mod tests {
         }
 
         #[test]
-        fn whoever_sets_what_the_findings_say_has_none_left() {
+        fn applying_the_suggested_settings_clears_all_findings() {
             let judge = |settings: &BrokerSettings| {
                 judge("a", settings, BrokerRuntime { version: CURRENT, disk_used: None })
             };
@@ -354,7 +355,7 @@ mod tests {
                 "brokerRole=SYNC_MASTER\ninSyncReplicas=2",
                 "enableDLegerCommitLog=true\nflushDiskType=SYNC_FLUSH",
             ] {
-                followed(lines, judge);
+                apply_fixes(lines, judge);
             }
         }
     }

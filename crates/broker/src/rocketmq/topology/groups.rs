@@ -1,4 +1,4 @@
-//! Consumer groups, compared, and where they start.
+//! Checks consumer groups: their settings, members, dead letters and start offsets.
 
 use std::collections::BTreeSet;
 
@@ -8,14 +8,14 @@ use consign_rocketmq::{Filter, Subscription};
 
 use super::Group;
 
-/// What a broker has under a group's name, against what the topology says.
+/// Compares a group on a broker with the topology.
 pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig>) -> Vec<Finding> {
     let subject = format!("group {:?} on broker {:?}", group.name, broker.name);
     let Some(found) = found else {
         let text = if group.ordered {
-            "the broker does not have it; made by its first consumer, it would not be ordered"
+            "does not exist on the broker; if a consumer created it automatically, it would not be ordered"
         } else {
-            "the broker does not have it"
+            "does not exist on the broker"
         };
         return vec![Finding::error("group-missing", subject, text, "run consign topology apply")];
     };
@@ -25,7 +25,7 @@ pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig
         findings.push(Finding::error(
             "group-disabled",
             subject.as_str(),
-            "consumeEnable is false: its consumers get nothing",
+            "consumeEnable is false: its consumers receive no messages",
             format!("run {update}"),
         ));
     }
@@ -42,8 +42,8 @@ pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig
         findings.push(Finding::warning(
             "group-ordered",
             subject.as_str(),
-            "consumeMessageOrderly is true and the topology does not ask for order: a message in work holds back its \
-             whole queue",
+            "consumeMessageOrderly is true, but the topology does not require order: a message that is \
+             being processed blocks its whole queue",
             format!("run {update}"),
         ));
     }
@@ -52,8 +52,8 @@ pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig
             "group-retries-differ",
             subject.as_str(),
             format!(
-                "retryMaxTimes is {} on the broker and {} in the topology: after that the proxy moves a message to \
-                 the group's dead-letter topic",
+                "retryMaxTimes is {} on the broker and {} in the topology: after that many retries the \
+                 proxy moves a message to the group's dead-letter topic",
                 found.retries, group.retries
             ),
             format!("write retries = {} in the topology, or run {update}", found.retries),
@@ -65,46 +65,48 @@ pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig
     findings
 }
 
-/// Makes a group what the topology says. The command gives a group the default of everything that it is not told
-/// (`UpdateSubGroupSubCommand` of apache/rocketmq).
+/// Returns the command that makes a group match the topology. It lists every option, because omitted options
+/// are reset to their defaults (`UpdateSubGroupSubCommand` in apache/rocketmq).
 fn update(group: &Group, broker: &Broker) -> String {
     let Group { name, ordered, retries, .. } = group;
     format!("mqadmin updateSubGroup -b {} -g {name} -s true -o {ordered} -r {retries}", broker.address)
 }
 
-/// What was given up for the group and lies in its dead-letter topic, which no consumer of consign reads; `None` when there
-/// is nothing.
+/// Warns about messages in the group's dead-letter topic, which consign does not consume.
 pub(super) async fn check_dead_letters(
     group: &Group,
     admin: &Admin,
     broker: &Broker,
 ) -> Result<Option<Finding>, AdminError> {
     let topic = format!("%DLQ%{}", group.name);
-    // Made with the first message that is given up.
+    // The broker creates the topic with the first dead letter.
     let Some(found) = admin.topic(&broker.address, &topic).await? else { return Ok(None) };
     let mut messages = 0;
     for queue in 0..found.read_queues {
         let end = admin.end_offset(&broker.address, &topic, queue).await?;
         messages += end.saturating_sub(admin.first_offset(&broker.address, &topic, queue).await?);
     }
+    let letters_are = if messages == 1 { "letter is" } else { "letters are" };
     Ok((messages > 0).then(|| {
         Finding::warning(
             "group-dead-letters",
             format!("group {:?} on broker {:?}", group.name, broker.name),
-            format!("{messages} messages were given up and lie in topic {topic:?}, until the broker deletes them"),
+            format!("{messages} dead {letters_are} in topic {topic:?}, which consign does not consume"),
             format!(
-                "read them with a consumer of your own, remove the cause and publish their events again; when nobody needs them \
-                 any more, run mqadmin deleteTopic -c {} -t {topic}",
+                "before the broker deletes them, read them with your own consumer, fix the cause and \
+                 publish their events again; when they \
+                 are no longer needed, run mqadmin deleteTopic -c {} -t {topic}",
                 broker.cluster
             ),
         )
     }))
 }
 
-/// What the group's connected members are subscribed to, against what the topology says. Brokers and proxies keep one
-/// subscription per topic for the whole group, the newest one: which member has which cannot be seen.
+/// Compares the subscriptions of connected members with the topology. Brokers and proxies keep only the
+/// group's newest subscription per topic, so the finding cannot name the member that differs.
 ///
-/// Nobody is known to be there only by the word of the proxies: in cluster mode brokers hear nothing of their clients.
+/// Only the proxies can confirm that a group has no members: in cluster mode, brokers do not see their
+/// clients.
 pub(super) async fn check_members(
     group: &Group,
     admin: &Admin,
@@ -114,39 +116,44 @@ pub(super) async fn check_members(
     for broker in masters {
         if let Some(members) = admin.consumers(&broker.address, &group.name).await? {
             seen = true;
-            findings.extend(foreign(group, &format!("on broker {:?}", broker.name), &members));
+            findings.extend(subscription_mismatch(group, &format!("on broker {:?}", broker.name), &members));
         }
     }
     let proxies = &admin.options().proxies;
     for proxy in proxies {
         match admin.consumers(proxy, &group.name).await {
             Ok(members) => {
-                let foreign = |members| foreign(group, &format!("at proxy {proxy:?}"), &members);
-                findings.extend(members.and_then(foreign));
+                let subscription_mismatch =
+                    |members| subscription_mismatch(group, &format!("at proxy {proxy:?}"), &members);
+                findings.extend(members.and_then(subscription_mismatch));
             }
-            Err(error) => findings.push(hidden(group, &error.to_string())),
+            Err(error) => findings.push(members_unknown(group, &error.to_string())),
         }
     }
     if !seen && proxies.is_empty() {
-        findings.push(hidden(group, "no broker knows one, and proxies in cluster mode tell brokers nothing"));
+        findings.push(members_unknown(
+            group,
+            "no broker reports any members, and proxies in cluster mode do not report theirs to brokers",
+        ));
     }
     Ok(findings)
 }
 
-/// Members may be there that nobody could be asked about.
-fn hidden(group: &Group, reason: &str) -> Finding {
+/// Warns that the group's members cannot be listed.
+fn members_unknown(group: &Group, reason: &str) -> Finding {
     Finding::warning(
         "group-members-hidden",
         format!("group {:?}", group.name),
         format!(
-            "whether it has members with another subscription is not known ({reason}): such members lose each other's messages"
+            "cannot check for members with a different subscription ({reason}): such members cause each \
+             other to miss messages"
         ),
-        "set remoting_endpoints to the remoting port of every proxy, host:8080 as shipped",
+        "set remoting_endpoints to the remoting port of every proxy (host:8080 by default)",
     )
 }
 
-fn foreign(group: &Group, place: &str, members: &Consumers) -> Option<Finding> {
-    // Clients of the older protocol subscribe to the group's own retry topic, too.
+fn subscription_mismatch(group: &Group, place: &str, members: &Consumers) -> Option<Finding> {
+    // Clients of the older protocol also subscribe to the group's retry topic.
     let retry = format!("%RETRY%{}", group.name);
     let other =
         |found: &&Subscribed| found.topic != retry && !group.subscriptions.iter().any(|own| same(own, found));
@@ -163,8 +170,8 @@ fn foreign(group: &Group, place: &str, members: &Consumers) -> Option<Finding> {
         "group-subscription-differs",
         format!("group {:?} {place}", group.name),
         format!(
-            "its members ({}) are subscribed to {}, which the config does not say: members with different subscriptions lose \
-             each other's messages",
+            "its members ({}) are subscribed to {}, which differs from the config: members with different \
+             subscriptions cause each other to miss messages",
             members.clients.join(", "),
             others.join(" and ")
         ),
@@ -172,7 +179,7 @@ fn foreign(group: &Group, place: &str, members: &Consumers) -> Option<Finding> {
     ))
 }
 
-/// Whether a broker's subscription is the own one. Tags are a set.
+/// Returns whether a subscription on the broker equals the configured one, ignoring the order of tags.
 fn same(own: &Subscription, found: &Subscribed) -> bool {
     let tags =
         |text: &str| -> BTreeSet<String> { text.split("||").map(|tag| tag.trim().to_owned()).collect() };
@@ -185,16 +192,16 @@ fn same(own: &Subscription, found: &Subscribed) -> bool {
         }
 }
 
-/// A queue that a group consumes and has no start in.
+/// A queue in which a group has no offset.
 struct Unstarted<'a> {
     topic: &'a str,
     queue: u32,
-    /// How many messages were ever stored in it.
+    /// The queue's end offset, which is the number of messages ever stored.
     end: u64,
 }
 
-/// Where a group would start behind messages. The broker decides at the group's first receive: it begins with the
-/// last stored message, or with the first one while that is still in memory.
+/// Warns about queues in which the group has no offset and could skip messages. At the group's first receive,
+/// the broker starts at the last stored message, or at the first if that is still in memory.
 pub(super) async fn check_starts(
     group: &Group,
     admin: &Admin,
@@ -211,17 +218,17 @@ pub(super) async fn check_starts(
             "group-start-unset",
             format!("group {:?} in topic {topic:?} on broker {:?}", group.name, broker.name),
             format!(
-                "it has no start in {} queues, which {messages} messages were sent to: what is sent before its first \
-                 receive may never be delivered to it",
+                "it has no start offset in {} of the topic's queues (messages sent to them: {messages}): \
+                 messages sent before its first receive may never be delivered to it",
                 unstarted.len()
             ),
-            "run consign topology apply before anything is sent: it records the present end as the start",
+            "run consign topology apply before sending messages: it sets the start offset to the current end",
         ));
     }
     Ok(findings)
 }
 
-/// Records the present end of every queue without a start as the start; tells how many there were.
+/// Sets each missing offset to the queue's current end, and returns the number of offsets set.
 pub(super) async fn record_starts(
     group: &Group,
     admin: &Admin,
@@ -264,7 +271,7 @@ mod tests {
         Group { name: "points".to_owned(), ordered, retries: 3, subscriptions: Vec::new() }
     }
 
-    /// apache/rocketmq: a proxy acknowledges, for the whole group, what a member's own filter does not match.
+    /// The proxy acknowledges messages that one member's filter excludes for the whole group.
     #[test]
     fn members_with_another_subscription_are_an_error_and_the_order_of_tags_is_none() {
         let own = Subscription { topic: "paid".to_owned(), filter: Filter::Tag("a || b".to_owned()) };
@@ -274,7 +281,7 @@ mod tests {
             let subscribed =
                 Subscribed { topic: topic.to_owned(), language, expression: expression.to_owned() };
             let members = Consumers { clients: vec!["c-1".to_owned()], subscriptions: vec![subscribed] };
-            foreign(&group, "a", &members).map(|finding| (finding.code, finding.severity))
+            subscription_mismatch(&group, "a", &members).map(|finding| (finding.code, finding.severity))
         };
 
         assert_eq!(found("paid", Some("TAG"), "b||a"), None);
@@ -295,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn what_apply_makes_is_as_configured() {
+    fn a_group_created_by_apply_passes_the_check() {
         for ordered in [false, true] {
             let group = group(ordered);
             assert_eq!(codes(&group, Some(&group.config())), [("group-as-configured", Severity::Fine)]);
@@ -303,7 +310,7 @@ mod tests {
         }
     }
 
-    /// apache/rocketmq#8154, #7999: a FIFO topic consumed by a group that was made without the order flag.
+    /// An unordered group consumes a FIFO topic out of order (apache/rocketmq#8154, #7999).
     #[test]
     fn a_group_without_order_is_an_error_where_order_is_asked_for() {
         assert_eq!(

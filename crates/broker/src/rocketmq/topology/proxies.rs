@@ -1,22 +1,22 @@
-//! The group by which proxies in cluster mode hear of each other's clients.
+//! The consumer group through which proxies in cluster mode share their client lists.
 //!
-//! They tell it through a topic that they make, and read that in a group which nobody makes: a broker that creates no groups by
-//! itself cuts them off from each other (`AbstractSystemMessageSyncer` of apache/rocketmq, apache/rocketmq#7306). Members of
-//! a group behind different proxies then do not see each other.
+//! The proxies create the topic for this, but not the group. If the broker does not auto-create groups,
+//! members of a consumer group on different proxies cannot see each other (`AbstractSystemMessageSyncer`,
+//! apache/rocketmq#7306).
 
 use std::collections::BTreeMap;
 
 use consign_core::finding::Finding;
 use consign_rocketmq::admin::{Admin, AdminError, Broker, BrokerSettings, GroupConfig};
 
-/// The topic, unless the proxies are told another one (`heartbeatSyncerTopicName`).
+/// The default of the proxies' `heartbeatSyncerTopicName`.
 const TOPIC: &str = "DefaultHeartBeatSyncerTopic";
 const GROUP: &str = "CID_DefaultHeartBeatSyncerTopic";
-/// As many as a group has that a broker makes by itself.
+/// The broker's default for auto-created groups.
 const RETRIES: u32 = 16;
 
-/// Makes the group where there are such proxies and it is missing.
-pub(super) async fn introduce(admin: &Admin, broker: &Broker) -> Result<(), AdminError> {
+/// Creates the group if it is missing and the proxies' topic exists.
+pub(super) async fn create_sync_group(admin: &Admin, broker: &Broker) -> Result<(), AdminError> {
     let missing = admin.topic(&broker.address, TOPIC).await?.is_some()
         && admin.group(&broker.address, GROUP).await?.is_none();
     if missing {
@@ -25,18 +25,19 @@ pub(super) async fn introduce(admin: &Admin, broker: &Broker) -> Result<(), Admi
     Ok(())
 }
 
-/// An error where there are such proxies, the group is missing, and the broker will not make it.
+/// Returns an error if the proxies' topic exists, the group is missing, and the broker does not auto-create
+/// groups.
 pub(super) async fn check(
     admin: &Admin,
     broker: &Broker,
     settings: &BrokerSettings,
     groups: &BTreeMap<String, GroupConfig>,
 ) -> Result<Option<Finding>, AdminError> {
-    let apart = judge(&broker.name, settings, groups);
-    Ok(if apart.is_some() && admin.topic(&broker.address, TOPIC).await?.is_some() { apart } else { None })
+    let finding = judge(&broker.name, settings, groups);
+    Ok(if finding.is_some() && admin.topic(&broker.address, TOPIC).await?.is_some() { finding } else { None })
 }
 
-/// What is wrong if there are such proxies.
+/// Returns the finding that applies if the cluster has proxies in cluster mode.
 fn judge(broker: &str, settings: &BrokerSettings, groups: &BTreeMap<String, GroupConfig>) -> Option<Finding> {
     let missing = settings.flag("autoCreateSubscriptionGroup") == Some(false) && !groups.contains_key(GROUP);
     missing.then(|| {
@@ -44,8 +45,9 @@ fn judge(broker: &str, settings: &BrokerSettings, groups: &BTreeMap<String, Grou
             "proxies-apart",
             format!("broker {broker:?}"),
             format!(
-                "group {GROUP:?} is missing, by which proxies in cluster mode hear of each other's clients, and the broker makes \
-                 no groups by itself: members of a group behind different proxies do not see each other"
+                "group {GROUP:?} is missing and the broker does not auto-create groups: proxies in cluster \
+                 mode need it to share their client lists, so consumers on different proxies cannot see \
+                 each other"
             ),
             "run consign topology apply, then restart the proxies",
         )
@@ -57,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn proxies_are_apart_until_there_is_the_group_that_apply_makes() {
+    fn a_missing_sync_group_is_an_error_unless_the_broker_creates_it() {
         let judge = |lines: &str, groups: &[GroupConfig]| {
             let groups = groups.iter().map(|group| (group.name.clone(), group.clone())).collect();
             judge("a", &BrokerSettings::from_lines(lines), &groups).map(|finding| finding.code)
@@ -66,6 +68,6 @@ mod tests {
 
         assert_eq!(judge(closed, &[]), Some("proxies-apart"));
         assert_eq!(judge(closed, &[GroupConfig::new(GROUP, false, RETRIES)]), None);
-        assert_eq!(judge("", &[]), None, "the broker makes it");
+        assert_eq!(judge("", &[]), None, "the broker auto-creates the group");
     }
 }

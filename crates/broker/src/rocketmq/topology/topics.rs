@@ -1,4 +1,4 @@
-//! Topics, compared.
+//! Checks topics.
 
 use consign_core::finding::Finding;
 use consign_rocketmq::TopicKind;
@@ -6,14 +6,14 @@ use consign_rocketmq::admin::{Admin, AdminError, Broker, BrokerSettings, TopicCo
 
 use super::{Topic, Topology};
 
-/// What a broker has under a topic's name, against what the topology says.
+/// Compares a topic on a broker with the topology.
 pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig>) -> Vec<Finding> {
     let subject = format!("topic {:?} on broker {:?}", topic.name, broker.name);
     let Some(found) = found else {
         return vec![Finding::error(
             "topic-missing",
             subject,
-            "the broker does not have it",
+            "does not exist on the broker",
             "run consign topology apply",
         )];
     };
@@ -22,7 +22,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
         findings.push(Finding::error(
             "topic-mixed",
             subject.as_str(),
-            "message.type is MIXED: over the proxy, nobody is asked about half messages of such a topic",
+            "message.type is MIXED: the proxy does not forward transaction checks for such a topic",
             "send transaction messages to another topic, of type transaction",
         ));
     }
@@ -47,7 +47,7 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
             format!(
                 "perm is {}: {}",
                 found.permission,
-                if found.readable() { "producers are refused" } else { "consumers get nothing" }
+                if found.readable() { "producers are rejected" } else { "consumers receive no messages" }
             ),
             format!("run {}", update(topic, broker)),
         ));
@@ -58,8 +58,9 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
     findings
 }
 
-/// Makes a topic what the topology says, open to producers and consumers. The command gives a topic the default number of
-/// queues unless it is told one (`UpdateTopicSubCommand` of apache/rocketmq).
+/// Returns the command that makes a topic match the topology and opens it for reading and writing. It
+/// includes the number of queues, which would otherwise be reset (`UpdateTopicSubCommand` in
+/// apache/rocketmq).
 fn update(topic: &Topic, broker: &Broker) -> String {
     let Topic { name, kind, queues } = topic;
     format!(
@@ -68,20 +69,22 @@ fn update(topic: &Topic, broker: &Broker) -> String {
     )
 }
 
-/// A broker without its timer refuses every message that has a time of delivery.
+/// Returns an error if there is a delay topic and the broker's timer wheel is disabled.
 pub(super) fn delays(topics: &[Topic], broker: &str, settings: &BrokerSettings) -> Option<Finding> {
     let delayed = topics.iter().find(|topic| topic.kind == TopicKind::Delay)?;
     (settings.flag("timerWheelEnable") == Some(false)).then(|| {
         Finding::error(
             "delays-refused",
             format!("topic {:?} on broker {broker:?}", delayed.name),
-            "timerWheelEnable is off: the broker refuses every delayed message, and events wait in their table",
-            "set timerWheelEnable=true at the broker, or let rows wait by available_at and send to a topic of type normal",
+            "timerWheelEnable is off: the broker rejects every delayed message, and events wait in the \
+             outbox",
+            "set timerWheelEnable=true at the broker, or delay events with available_at and send them to a \
+             topic of type normal",
         )
     })
 }
 
-/// Whether clients find the topics of the topology, and the ones that groups consume.
+/// Reports declared or consumed topics for which the name server has no route.
 pub(super) async fn check_routes(
     topology: &Topology,
     admin: &Admin,
@@ -97,8 +100,8 @@ pub(super) async fn check_routes(
             findings.push(Finding::error(
                 "topic-not-routed",
                 format!("topic {name:?}"),
-                "the name server does not know it, so clients are told that it does not exist",
-                "run consign topology apply; a topic that is new on a broker takes a moment to be known",
+                "the name server has no route for it, so clients cannot find it",
+                "run consign topology apply; a new topic takes a moment to appear on the name server",
             ));
         }
     }
@@ -125,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_apply_makes_is_as_configured() {
+    fn a_topic_created_by_apply_passes_the_check() {
         for kind in [TopicKind::Normal, TopicKind::Fifo, TopicKind::Delay, TopicKind::Transaction] {
             let topic = topic(kind);
             assert_eq!(codes(&topic, Some(&topic.config())), [("topic-as-configured", Severity::Fine)]);
@@ -147,7 +150,7 @@ mod tests {
         );
     }
 
-    /// `rocketmq.md` 1.4: in cluster mode the proxy does not register producers for checks of a MIXED topic.
+    /// In cluster mode, the proxy does not register producers for transaction checks on a MIXED topic.
     #[test]
     fn a_mixed_topic_is_refused_for_transactions() {
         let mixed = topic(TopicKind::Mixed).config();
@@ -168,14 +171,14 @@ mod tests {
         assert_eq!(codes(&fifo, Some(&closed)), [("topic-closed", Severity::Error)]);
     }
 
-    mod strangers {
+    mod broker_flags {
         use super::*;
-        use crate::rocketmq::topology::advice::followed;
+        use crate::rocketmq::topology::advice::apply_fixes;
 
-        /// R7 (`AbstractSendMessageProcessor`, `MessageQueueSelector`): whoever set `order=true`, as a finding asked for, kept no
-        /// message group in its queue by that.
+        /// The `order` flag does not keep a message group in one queue, so the check must not demand it
+        /// (`AbstractSendMessageProcessor` and `MessageQueueSelector` in apache/rocketmq).
         #[test]
-        fn the_order_flag_of_a_topic_is_worth_no_finding() {
+        fn the_order_flag_of_a_topic_is_ignored() {
             let fifo = topic(TopicKind::Fifo);
             let unordered = TopicConfig { order: false, ..fifo.config() };
 
@@ -189,7 +192,7 @@ mod tests {
             let refused = judge(TopicKind::Delay, "timerWheelEnable=false").map(|finding| finding.code);
             assert_eq!(refused, Some("delays-refused"));
             assert_eq!(judge(TopicKind::Normal, "timerWheelEnable=false"), None);
-            followed("timerWheelEnable=false", |settings| {
+            apply_fixes("timerWheelEnable=false", |settings| {
                 delays(&[topic(TopicKind::Delay)], "a", settings).into_iter().collect()
             });
         }

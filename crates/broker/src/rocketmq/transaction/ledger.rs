@@ -1,4 +1,4 @@
-//! What the brokers hold of a transaction.
+//! Queries the brokers for the messages of transactions.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,15 +10,14 @@ use consign_core::transaction::repair::{Ledger, LedgerError};
 use consign_rocketmq::admin::{Admin, AdminError, Broker, BrokerSettings, DISCARDED_TOPIC};
 
 use super::mapping;
-use crate::rocketmq::message_index::{Reach, reach};
+use crate::rocketmq::message_index::{IndexRetention, retention};
 
-/// Looks on every master of the cluster, by the message id, which the brokers index. The index is written shortly after
-/// a message, so that one which was just committed may not be found yet.
+/// Searches every master of the cluster by message id. Indexing lags slightly, so a message that was just
+/// committed may not be found yet.
 ///
-/// The name server forgets a broker that is away, and what only that one holds would look lost. So a broker that was
-/// seen once must have a master at every later look, or nothing is said. One that was taken out of service for good
-/// is forgotten with the process. The same for a broker that has no index to look in, and for a message that is older than
-/// what it still finds: they would look lost.
+/// To avoid reporting a stored message as lost, the search fails if a broker has no index, if the message is
+/// older than the index covers, or if a previously seen broker has no master (the name server omits
+/// unavailable brokers). Restart the process after permanently removing a broker.
 #[derive(Clone, Debug)]
 pub struct RocketMqLedger {
     admin: Admin,
@@ -26,42 +25,45 @@ pub struct RocketMqLedger {
 }
 
 impl RocketMqLedger {
-    /// A ledger of the cluster that `admin` administrates.
+    /// Creates a ledger for the cluster that `admin` connects to.
     pub fn new(admin: Admin) -> Self {
         Self { admin, seen: Arc::default() }
     }
 
-    /// Everybody who may hold a message, and would find it, with how old ones.
-    async fn masters(&self) -> Result<Vec<(Broker, Reach)>, LedgerError> {
-        let masters = self.admin.masters().await.map_err(|error| silent(&error))?;
-        complete(&self.seen, masters.iter().map(|broker| broker.name.as_str()))?;
+    /// Returns all masters, each with the maximum age of messages that it can find.
+    async fn masters(&self) -> Result<Vec<(Broker, IndexRetention)>, LedgerError> {
+        let masters = self.admin.masters().await.map_err(|error| ledger_error(&error))?;
+        require_known_brokers(&self.seen, masters.iter().map(|broker| broker.name.as_str()))?;
         let mut searched = Vec::with_capacity(masters.len());
         for broker in masters {
-            let settings = self.admin.settings(&broker.address).await.map_err(|error| silent(&error))?;
-            let reach = indexed(&broker.name, &settings)?;
-            searched.push((broker, reach));
+            let settings =
+                self.admin.settings(&broker.address).await.map_err(|error| ledger_error(&error))?;
+            let retention = indexed(&broker.name, &settings)?;
+            searched.push((broker, retention));
         }
         Ok(searched)
     }
 }
 
-/// Fails for a broker that finds no message by its id.
-fn indexed(broker: &str, settings: &BrokerSettings) -> Result<Reach, LedgerError> {
-    reach(settings)
-        .map_err(|wanted| LedgerError(format!("broker {broker} finds no message by its id: set {wanted}")))
+fn indexed(broker: &str, settings: &BrokerSettings) -> Result<IndexRetention, LedgerError> {
+    retention(settings)
+        .map_err(|wanted| LedgerError(format!("broker {broker} cannot find messages by id: set {wanted}")))
 }
 
-/// What a broker's answer about a message of this age is worth: "not found" says nothing of one that it may not find any more.
-fn proven(held: bool, age: Duration, broker: &str, reach: &Reach) -> Result<bool, LedgerError> {
-    if held || age < reach.span() {
+/// Validates a broker's answer. "Not found" is an error if the message is too old for the broker's index.
+fn proven(held: bool, age: Duration, broker: &str, retention: &IndexRetention) -> Result<bool, LedgerError> {
+    if held || age < retention.duration() {
         return Ok(held);
     }
-    let text = format!("broker {broker} may have had the message and not find it any more ({reach})");
+    let text = format!(
+        "broker {broker} may have stored the message, but cannot find messages of this age ({retention})"
+    );
     Err(LedgerError(text))
 }
 
-/// What all brokers together say of one message: found when one has it, missing when none has.
-fn together(others: &Result<bool, LedgerError>, one: Result<bool, LedgerError>) -> Result<bool, LedgerError> {
+/// Combines the brokers' answers: a message is found if any broker has it, and missing only if all report
+/// that.
+fn combine(others: &Result<bool, LedgerError>, one: Result<bool, LedgerError>) -> Result<bool, LedgerError> {
     match (others, one) {
         (Ok(true), _) | (_, Ok(true)) => Ok(true),
         (Err(error), _) => Err(error.clone()),
@@ -69,22 +71,24 @@ fn together(others: &Result<bool, LedgerError>, one: Result<bool, LedgerError>) 
     }
 }
 
-/// Remembers brokers, and fails when one of those seen before is not among them.
-fn complete<'a>(
+/// Records the current brokers, and fails if a previously seen broker is missing.
+fn require_known_brokers<'a>(
     seen: &Mutex<BTreeSet<String>>,
     masters: impl Iterator<Item = &'a str> + Clone,
 ) -> Result<(), LedgerError> {
     let mut seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(away) = seen.iter().find(|name| masters.clone().all(|master| master != name.as_str())) {
+    if let Some(unavailable) = seen.iter().find(|name| masters.clone().all(|master| master != name.as_str()))
+    {
         return Err(LedgerError(format!(
-            "broker {away} has no master now and may hold the message; start consign again if it is gone for good"
+            "broker {unavailable} has no master at the moment and may hold the message; restart consign if \
+             the broker was removed permanently"
         )));
     }
     seen.extend(masters.map(ToOwned::to_owned));
     Ok(())
 }
 
-fn silent(error: &AdminError) -> LedgerError {
+fn ledger_error(error: &AdminError) -> LedgerError {
     LedgerError(error.to_string())
 }
 
@@ -95,16 +99,16 @@ impl Ledger for RocketMqLedger {
             Err(error) => return vec![Err(error); sought.len()],
         };
         let mut answers = vec![Ok(false); sought.len()];
-        for (broker, reach) in masters {
-            // One copy is enough, so that the next broker is asked for the rest alone.
+        for (broker, retention) in masters {
+            // Ask each broker only for the messages that have not been found yet.
             let open: Vec<usize> = (0..sought.len()).filter(|&at| answers[at] != Ok(true)).collect();
             let messages: Vec<(&str, &str)> =
                 open.iter().map(|&at| (sought[at].topic.as_str(), sought[at].key.as_str())).collect();
             let held = self.admin.holds(&broker.address, &messages).await;
             for (at, held) in open.into_iter().zip(held) {
-                let held = held.map_err(|error| silent(&error));
-                let held = held.and_then(|held| proven(held, sought[at].age, &broker.name, &reach));
-                answers[at] = together(&answers[at], held);
+                let held = held.map_err(|error| ledger_error(&error));
+                let held = held.and_then(|held| proven(held, sought[at].age, &broker.name, &retention));
+                answers[at] = combine(&answers[at], held);
             }
         }
         answers
@@ -113,7 +117,7 @@ impl Ledger for RocketMqLedger {
     async fn given_up(&self, key: &TransactionKey) -> Result<Option<TransactionMessage>, LedgerError> {
         for (broker, _) in self.masters().await? {
             let copies = self.admin.copies(&broker.address, DISCARDED_TOPIC, key.as_str()).await;
-            let copies = copies.map_err(|error| silent(&error))?;
+            let copies = copies.map_err(|error| ledger_error(&error))?;
             if let Some(message) = copies.iter().find_map(mapping::stored) {
                 return Ok(Some(message));
             }
@@ -127,18 +131,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_broker_that_is_away_makes_the_ledger_say_nothing() {
+    fn the_search_fails_while_a_known_broker_is_unavailable() {
         let seen = Mutex::default();
 
-        assert_eq!(complete(&seen, ["a", "b"].into_iter()), Ok(()));
-        assert!(complete(&seen, ["a"].into_iter()).unwrap_err().0.contains("broker b has no master"));
-        assert_eq!(complete(&seen, ["a", "b", "c"].into_iter()), Ok(()), "it came back, and another with it");
-        assert!(complete(&seen, ["a", "b"].into_iter()).is_err());
+        assert_eq!(require_known_brokers(&seen, ["a", "b"].into_iter()), Ok(()));
+        assert!(
+            require_known_brokers(&seen, ["a"].into_iter()).unwrap_err().0.contains("broker b has no master")
+        );
+        assert_eq!(
+            require_known_brokers(&seen, ["a", "b", "c"].into_iter()),
+            Ok(()),
+            "b is back, and c is new"
+        );
+        assert!(require_known_brokers(&seen, ["a", "b"].into_iter()).is_err());
     }
 
-    /// Otherwise every message would look lost, and be sent again at every look.
+    /// Otherwise every message would appear lost and be sent again on every poll.
     #[test]
-    fn a_broker_without_an_index_makes_the_ledger_say_nothing() {
+    fn the_search_fails_on_a_broker_without_an_index() {
         let judge = |lines: &str| indexed("a", &BrokerSettings::from_lines(lines));
 
         assert!(judge("messageIndexEnable=false").unwrap_err().0.contains("messageIndexEnable=true"));
@@ -146,24 +156,25 @@ mod tests {
         assert!(judge("").is_ok(), "it is on by default");
     }
 
-    /// It may have been delivered and deleted, or be older than what the index is searched for.
+    /// The message may have been delivered and deleted, or be older than the index covers.
     #[test]
     fn a_message_that_the_broker_may_not_find_any_more_is_not_missing() {
-        let reach = Reach { setting: "maxRocksDBIndexQueryDays", value: 1, unit: Duration::from_hours(24) };
-        let proven = |held, hours| proven(held, Duration::from_hours(hours), "a", &reach);
+        let retention =
+            IndexRetention { setting: "maxRocksDBIndexQueryDays", value: 1, unit: Duration::from_hours(24) };
+        let proven = |held, hours| proven(held, Duration::from_hours(hours), "a", &retention);
 
         assert_eq!((proven(false, 23), proven(true, 25)), (Ok(false), Ok(true)));
         assert!(proven(false, 24).unwrap_err().0.contains("maxRocksDBIndexQueryDays=1"));
     }
 
     #[test]
-    fn a_message_is_missing_only_by_the_word_of_every_broker() {
-        let silent = || Err(silent(&AdminError::NoBroker { cluster: None }));
+    fn a_message_is_missing_only_if_every_broker_reports_it_missing() {
+        let ledger_error = || Err(ledger_error(&AdminError::NoBroker { cluster: None }));
 
-        assert_eq!(together(&Ok(false), Ok(false)), Ok(false));
-        assert_eq!(together(&Ok(false), silent()), silent());
-        assert_eq!(together(&silent(), Ok(false)), silent());
-        assert_eq!(together(&silent(), Ok(true)), Ok(true), "one copy is enough");
-        assert_eq!(together(&Ok(true), silent()), Ok(true));
+        assert_eq!(combine(&Ok(false), Ok(false)), Ok(false));
+        assert_eq!(combine(&Ok(false), ledger_error()), ledger_error());
+        assert_eq!(combine(&ledger_error(), Ok(false)), ledger_error());
+        assert_eq!(combine(&ledger_error(), Ok(true)), Ok(true), "one broker is enough");
+        assert_eq!(combine(&Ok(true), ledger_error()), Ok(true));
     }
 }

@@ -1,4 +1,4 @@
-//! A transaction's message on its way to RocketMQ and back. Pure.
+//! Converts transactional messages to RocketMQ messages and back.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,10 +16,8 @@ use crate::rocketmq::destination::mapping::{
 };
 use crate::rocketmq::property::{EMPTY, EVENT_ID, EVENT_TYPE};
 
-/// The half message. A payload that is empty travels as a placeholder: its marker may be committed by then.
-///
-/// # Errors
-/// RocketMQ does not take it: names the field and the fix.
+/// Builds the half message, or fails with a reason that names the invalid field and the fix. An empty payload
+/// always becomes a placeholder, because the transaction's marker may already be committed.
 pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Result<Message, String> {
     let TransactionMessage { topic, event_id, event_type, business_key, headers, payload } = &half.message;
     half.message.check().map_err(|invalid| invalid.to_string())?;
@@ -30,9 +28,9 @@ pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Resu
         properties.insert(name.clone(), value.clone());
     }
     let mut keys = vec![key(half.key.as_str())];
-    let (tag, spelled_out) = tag(event_type);
+    let (tag, type_in_property) = tag(event_type);
     let mut put = |name: &str, value: String| properties.insert(name.to_owned(), value);
-    if spelled_out {
+    if type_in_property {
         put(EVENT_TYPE, event_type.clone());
     }
     if let Some(id) = event_id {
@@ -68,7 +66,8 @@ pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Resu
     })
 }
 
-/// The message of a half message that a broker put aside; `None` when it does not say for which topic it was.
+/// Recovers the original message from a half message that the broker discarded. Returns `None` if its topic
+/// is unknown.
 pub(super) fn stored(stored: &StoredMessage) -> Option<TransactionMessage> {
     const OWN: [&str; 6] = [STORE_HEADER, BEGUN_HEADER, EVENT_ID, EVENT_TYPE, EMPTY, BUSINESS_KEY];
     let topic = stored.real_topic()?.to_owned();
@@ -102,8 +101,9 @@ mod tests {
         }
     }
 
-    /// As a broker puts it aside: in a system topic, with what it must know in properties.
-    fn put_aside(message: Message) -> StoredMessage {
+    /// Simulates the broker discarding a message: it moves to a system topic, with its metadata in
+    /// properties.
+    fn discarded(message: Message) -> StoredMessage {
         let mut properties = message.properties;
         properties.insert("REAL_TOPIC".into(), message.topic);
         properties.insert("UNIQ_KEY".into(), message.message_id);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_comes_back_from_what_the_broker_gave_up_on_as_it_was() {
+    fn a_discarded_message_is_recovered_unchanged() {
         let whole = TransactionMessage::new("orders", "OrderPaid", r#"{"orderId":1}"#)
             .with_event_id(EventId::new("e-1").unwrap())
             .with_business_key("order:1 paid")
@@ -135,22 +135,22 @@ mod tests {
         ] {
             let sent = super::message(&half(message.clone()), None).unwrap();
 
-            assert!(!sent.body.is_empty(), "a proxy takes no empty body");
+            assert!(!sent.body.is_empty(), "the proxy rejects an empty body");
             assert_eq!(sent.message_id, "01AB");
             assert_eq!(sent.properties[STORE_HEADER], "orders");
             assert_eq!(sent.properties[BEGUN_HEADER], "17");
-            assert_eq!(stored(&put_aside(sent)), Some(message));
+            assert_eq!(stored(&discarded(sent)), Some(message));
         }
     }
 
     #[test]
-    fn what_rocketmq_would_refuse_or_take_for_something_else_is_not_sent() {
+    fn invalid_and_reserved_fields_are_rejected_before_sending() {
         let plain = || TransactionMessage::new("orders", "OrderPaid", "{}");
         for (message, problem) in [
-            (plain().with_header("__SHARDINGKEY", "7"), "has a meaning of its own in RocketMQ"),
+            (plain().with_header("__SHARDINGKEY", "7"), "is reserved by RocketMQ"),
             (plain().with_header("a", "b\u{1}"), "control character"),
             (TransactionMessage::new("orders", "Order\u{2}Paid", "{}"), "event_type has a control character"),
-            (plain().with_header("a", "x".repeat(17_000)), "RocketMQ takes at most 16384"),
+            (plain().with_header("a", "x".repeat(17_000)), "RocketMQ accepts at most 16384"),
             (plain().with_header(STORE_HEADER, "other"), "is taken"),
         ] {
             let refused = super::message(&half(message), None).unwrap_err();

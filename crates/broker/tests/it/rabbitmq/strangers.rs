@@ -120,7 +120,7 @@ async fn a_queue_and_an_exchange_of_others_must_be_there_and_are_neither_made_no
         side.queue_delete(&queue, false, false).await.unwrap();
         side.exchange_delete(&exchange, false).await.unwrap();
         assert!(matches!(&absent, TopologyError::Refused { code: 404, .. }), "{absent}");
-        assert!(absent.to_string().contains("which others create"), "{absent}");
+        assert!(absent.to_string().contains("external exchange"), "{absent}");
         assert_eq!(troubles(&missing), ["exchange-missing", "queue-missing"], "{missing:#?}");
         assert_eq!((applied, troubles(&there)), (Ok(()), vec![]), "{server:?}");
     }

@@ -295,7 +295,7 @@ async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
         findings.into_iter().find(|finding| finding.code == "group-dead-letters").map(|finding| finding.text)
     };
     let found = told().await;
-    assert!(found.as_ref().is_some_and(|text| text.starts_with("1 messages were given up")), "{found:?}");
+    assert!(found.as_ref().is_some_and(|text| text.starts_with("1 dead letter is in")), "{found:?}");
     // What the finding says to do at the end.
     admin.delete_topic(&topic).await.unwrap();
     assert_eq!(told().await, None);

@@ -145,7 +145,7 @@ async fn what_differs_is_written_down_as_the_fix_says() {
             "delivery-limit-by-default",
             FROM_4,
             r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#,
-            "write external = true",
+            "set external = true",
             r#"queue = [{ name = "NAME-tasks", delivery_limit = -1, external = true }]"#,
         )
         .beside(r#"queue = [{ name = "NAME-tasks" }]"#),
@@ -161,7 +161,7 @@ async fn what_loses_messages_is_declared_anew_as_the_fix_says() {
             "exchange-not-durable",
             ALL,
             r#"exchange = { name = "NAME-orders", durable = false }"#,
-            "set durable = true; delete one that exists",
+            "set durable = true; if the exchange exists, delete it",
             r#"exchange = { name = "NAME-orders", durable = true }"#,
         )
         .existing(&["NAME-orders"]),
@@ -191,7 +191,7 @@ async fn what_loses_messages_is_declared_anew_as_the_fix_says() {
             "queue-not-replicated",
             ALL,
             r#"queue = [{ name = "NAME-tasks", type = "classic" }]"#,
-            "use another queue, a quorum one, where a lost message matters",
+            "use a quorum queue if messages must not be lost",
             r#"queue = [{ name = "NAME-other", type = "quorum", delivery_limit = -1 }]"#,
         )
         .existing(&[]),
@@ -207,7 +207,7 @@ async fn what_loses_messages_is_declared_anew_as_the_fix_says() {
             "delivery-limit-loses",
             FROM_4,
             r#"queue = [{ name = "NAME-tasks" }]"#,
-            "or let a policy say it and write external = true",
+            "or configure that in a policy and set external = true",
             r#"queue = [{ name = "NAME-tasks", external = true }]"#,
         )
         .existing(&[]),

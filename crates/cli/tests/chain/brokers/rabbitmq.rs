@@ -27,7 +27,7 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
         (closed, "start the broker, or correct its address"),
         (stranger, "correct the user or the password"),
         (nowhere, "create the virtual host or correct its name"),
-        (site.url.replace("amqp://", "amqps://"), "or name the port for TLS"),
+        (site.url.replace("amqp://", "amqps://"), "or use the broker's TLS port"),
     ];
     for (url, says) in cases {
         let wrong = format!("url = \"{url}\"\n{PLAIN}");
@@ -70,7 +70,7 @@ async fn a_timeout_in_milliseconds_is_one_in_seconds_after_the_fix() {
 /// A queue of a living connection, one that the server named, and one that goes with its consumers.
 #[tokio::test(flavor = "multi_thread")]
 async fn queues_of_other_programs_can_be_used_after_the_fix() {
-    const FIX: &str = "let its owner declare it without exclusive";
+    const FIX: &str = "ask its owner to declare it without exclusive";
     for server in ALL {
         let site = Site::on(server);
         let owner = Connection::open(&site.url.parse().unwrap()).await.unwrap();
@@ -95,14 +95,14 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
         assert!(exclusive.fixes("queue-exclusive")[0].contains(FIX), "{server}: {:#?}", exclusive.troubles);
         assert!(refused.stderr.contains(FIX), "{server}: {}", refused.stderr);
         assert_eq!(shared.codes(), Vec::<&str>::new(), "{server}");
-        assert!(fleeting.fixes("queue-differs")[0].starts_with("write external = true"), "{server}");
+        assert!(fleeting.fixes("queue-differs")[0].starts_with("set external = true"), "{server}");
 
         let named = channel.queue_declare("", &theirs(false)).await.unwrap().name;
         let reserved = site.check(&format!("queue = [{{ name = \"{named}\", type = \"classic\" }}]"));
         let theirs = site.check(&format!("queue = [{{ name = \"{named}\", external = true }}]"));
 
         let fixes = reserved.fixes("not-comparable");
-        assert!(fixes[0].contains("write external = true"), "{server}: {:#?}", reserved.troubles);
+        assert!(fixes[0].contains("set external = true"), "{server}: {:#?}", reserved.troubles);
         assert_eq!(theirs.codes(), Vec::<&str>::new(), "{server}");
         site.delete("NAME-tasks").await;
         channel.queue_delete(&named, false, false).await.unwrap();
@@ -175,7 +175,7 @@ async fn an_exchange_that_consign_cannot_make_is_left_to_its_owner_as_the_fix_sa
         let before = site.check(r#"exchange = { name = "NAME-orders" }"#);
         let after = site.check(r#"exchange = { name = "NAME-orders", external = true }"#);
 
-        assert!(before.fixes("exchange-differs")[0].starts_with("write external = true"), "{server}");
+        assert!(before.fixes("exchange-differs")[0].starts_with("set external = true"), "{server}");
         assert_eq!(after.codes(), Vec::<&str>::new(), "{server}");
         site.delete("NAME-orders").await;
     }

@@ -44,7 +44,7 @@ async fn dead_letters_arrive_after_the_fix() {
             dead_letter_strategy = "at-least-once"
             overflow = "reject-publish"
             "#,
-            "write external = true for the exchange if others do that",
+            "set external = true for the exchange if another application does that",
             r#"
             other_exchange = [{ name = "NAME-dead", external = true }]
             [[destination.main.queue]]
@@ -130,7 +130,7 @@ async fn dead_letters_are_moved_with_confirms_after_the_fix() {
             "dead-letter-at-most-once",
             ALL,
             r#"queue = [{ name = "NAME-tasks", type = "classic", dead_letter_exchange = "amq.fanout" }]"#,
-            "remove dead_letter_exchange and let consign publish dead letters itself, with dead_letter of the consumer",
+            "remove dead_letter_exchange and set the consumer's dead_letter, so that consign publishes dead letters itself",
             r#"
             queue = [{ name = "NAME-tasks", type = "classic" }]
             CONSUMER
@@ -166,7 +166,7 @@ async fn bindings_select_what_they_say_after_the_fix() {
             exchange = { name = "NAME-orders", type = "fanout" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["OrderPaid"] }]
             "#,
-            r##"write "#" if it should"##,
+            r##"use "#" if it should get every message"##,
             r##"
             exchange = { name = "NAME-orders", type = "fanout" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["#"] }]
@@ -180,7 +180,7 @@ async fn bindings_select_what_they_say_after_the_fix() {
             exchange = { name = "NAME-orders", type = "fanout" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["OrderPaid"] }]
             "#,
-            "use another exchange, a topic or direct one, if not",
+            "otherwise use a topic or direct exchange",
             r#"
             exchange = { name = "NAME-other", type = "topic" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["OrderPaid"] }]
@@ -194,7 +194,7 @@ async fn bindings_select_what_they_say_after_the_fix() {
             exchange = { name = "NAME-orders", type = "direct" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["order.*"] }]
             "#,
-            "write whole keys",
+            "use exact keys",
             r#"
             exchange = { name = "NAME-orders", type = "direct" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["order.paid"] }]
@@ -208,7 +208,7 @@ async fn bindings_select_what_they_say_after_the_fix() {
             exchange = { name = "NAME-orders", type = "direct" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["order.*"] }]
             "#,
-            "use another exchange, a topic one",
+            "or use a topic exchange",
             r#"
             exchange = { name = "NAME-other", type = "topic" }
             queue = [{ name = "NAME-tasks", delivery_limit = -1, bindings = ["order.*"] }]
@@ -238,7 +238,7 @@ async fn a_full_queue_is_alone_on_its_exchange_after_the_fix() {
             overflow = "reject-publish"
             bindings = ["#"]
             "##,
-        "bind the queue to an exchange of its own",
+        "bind the queue to its own exchange",
         r##"
             exchange = { name = "NAME-orders" }
             other_exchange = [{ name = "NAME-other" }]

@@ -34,7 +34,7 @@ async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
     let process = Child::start("run", &site.config, &[]);
     let told = async || {
         let log = process.log();
-        ["not receiving", "destination is unavailable"]
+        ["cannot receive messages", "destination is unavailable"]
             .iter()
             .all(|what| log.lines().any(|line| line.contains(what) && line.contains(FIX)))
     };

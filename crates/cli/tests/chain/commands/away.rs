@@ -57,7 +57,13 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
         }
         // The long-running commands say it in their logs, at the most talkative level too.
         let mut child = Child::start("run", &config, &[("CONSIGN_LOG", "debug")]);
-        let trouble = ["connecting failed", "refuses this user", "cannot connect", "problems", "error"];
+        let trouble = [
+            "cannot connect to the broker",
+            "denied access to this user",
+            "cannot connect",
+            "problems",
+            "error",
+        ];
         world
             .eventually(SOON, "the trouble is in the log", async || {
                 let log = child.log();
@@ -175,7 +181,7 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
     world
         .eventually(SOON, "the relay says what it waits for", async || {
             let log = relay.log();
-            log.contains("connecting failed")
+            log.contains("cannot connect to the broker")
                 && log.contains(&port.to_string())
                 && log.contains("claims pause")
         })
@@ -188,7 +194,7 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
         assert_eq!(world.number(touched).await, 0);
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    let first = relay.log().matches("connecting failed").count();
+    let first = relay.log().matches("cannot connect to the broker").count();
     assert_eq!(first, 1, "an outage is one line, not one a second: {}", relay.log());
     relay.terminate();
     assert!(relay.wait(SOON).await.success(), "{}", relay.log());

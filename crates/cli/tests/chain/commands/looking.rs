@@ -79,7 +79,7 @@ async fn check_finds_what_would_stop_a_consumer_and_says_how_to_mend_it() {
     assert_eq!(output.code, 3, "{}{}", output.stdout, output.stderr);
     let document = json(&output);
     for (code, text, fix) in [
-        ("queue-missing", "the broker does not have it", "consign topology apply"),
+        ("queue-missing", "does not exist on the broker", "consign topology apply"),
         ("comparison-column-missing", "lacks currency, which points-award compares", "consign migrate"),
         ("comparison-column-type", "rounds", "DECIMAL"),
         ("comparison-history", "version 1 would stop the consumer", "compare_history"),

@@ -66,7 +66,7 @@ async fn messages_of_a_topic_that_may_not_be_read_are_received_as_soon_as_it_may
     buy(&site, FIRST + 1..=ORDERS).await;
     let sent = async || site.world.is_sent(ORDERS).await;
     site.world.eventually(DEADLINE, "the relay goes on", sent).await;
-    let told = async || consumers.log().contains("not receiving");
+    let told = async || consumers.log().contains("cannot receive messages");
     site.world.eventually(DEADLINE, "the consumers say that they do not receive", told).await;
     assert!(!site.world.is_consumed(ORDERS).await, "nobody reads the topic");
     permit(&site, READ | WRITE).await;

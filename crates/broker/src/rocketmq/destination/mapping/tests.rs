@@ -80,7 +80,7 @@ fn an_event_becomes_a_message_with_its_id_tag_keys_time_and_properties() {
 }
 
 #[test]
-fn every_copy_of_an_event_is_the_same_message() {
+fn converting_an_event_twice_gives_the_same_message() {
     for message_type in [MessageType::Normal, MessageType::Fifo, MessageType::Delay(Duration::from_secs(5))] {
         let copy = || mapping(message_type).message(&event(), "orders".into()).unwrap();
 
@@ -88,7 +88,7 @@ fn every_copy_of_an_event_is_the_same_message() {
     }
 }
 
-/// The broker separates keys by spaces.
+/// The broker separates keys with spaces.
 #[test]
 fn keys_with_white_space_are_encoded_and_stay_whole_in_their_property() {
     let spaced =
@@ -110,7 +110,7 @@ fn keys_that_differ_stay_different_and_equal_ones_are_written_once() {
     assert_eq!(message(&none).keys, ["e-1"]);
 }
 
-/// A subscription is a list of tags separated by `||`, trimmed, and `*` is all of them.
+/// A subscription splits tags at `||`, trims them and treats `*` as a wildcard.
 #[test]
 fn a_type_that_cannot_be_a_tag_is_spelled_out_in_a_property() {
     for odd in ["Paid|Refunded", "*", " Paid", "Paid "] {
@@ -126,7 +126,7 @@ fn a_type_that_cannot_be_a_tag_is_spelled_out_in_a_property() {
     assert!(untyped.tag.is_none() && !untyped.properties.contains_key(property::EVENT_TYPE));
 }
 
-/// Control characters separate properties in the broker: one of them would change the message.
+/// The broker separates properties with control characters, so one inside a field would corrupt the message.
 #[test]
 fn control_characters_are_rejected_by_the_name_of_their_field() {
     let id = rejection(&Event { id: EventId::stored("e\u{1}1"), ..event() });
@@ -140,11 +140,11 @@ fn control_characters_are_rejected_by_the_name_of_their_field() {
     assert!(value.starts_with("header \"note\" has a control character"), "{value}");
     assert!(name.starts_with("header \"no\\u{2}te\" has a control character"), "{name}");
     assert!(key.starts_with("header \"consign-business-key\" has a control character"), "{key}");
-    assert!(!value.contains("lines"), "values stay out of messages");
+    assert!(!value.contains("lines"), "header values must not appear in errors");
 }
 
 #[test]
-fn reserved_names_are_rejected_and_consigns_own_do_not_travel() {
+fn reserved_names_are_rejected_and_consigns_own_cannot_be_forged() {
     for name in ["KEYS", "TAGS", "DELAY", "UNIQ_KEY", "__SHARDINGKEY", "INNER_MULTI_DISPATCH", "__LITE_TOPIC"]
     {
         let reason = rejection(&with_header(name, "1"));
@@ -158,9 +158,9 @@ fn reserved_names_are_rejected_and_consigns_own_do_not_travel() {
     assert_eq!(forged.properties["CE_id"], "e-1");
 }
 
-/// The broker's own reader of properties skips a name without a value, so that it would be lost there in silence.
+/// The broker silently drops a property that has no value.
 #[test]
-fn a_header_with_an_empty_value_does_not_travel() {
+fn a_header_with_an_empty_value_is_omitted() {
     let message = message(&with_header("tracestate", ""));
 
     assert!(!message.properties.contains_key("tracestate"));
@@ -176,19 +176,19 @@ fn properties_beyond_the_proxys_limits_are_rejected() {
 
     assert_eq!(message(&headers(PROPERTIES_MAX - computed, 1)).properties.len(), PROPERTIES_MAX);
     let many = rejection(&headers(PROPERTIES_MAX - computed + 1, 1));
-    assert!(many.starts_with("the event makes 129 user properties"), "{many}");
-    let used = PROPERTIES_BYTES_MAX - room(&headers(1, 1));
+    assert!(many.starts_with("the event needs 129 user properties"), "{many}");
+    let used = PROPERTIES_BYTES_MAX - bytes_left(&headers(1, 1));
     assert!(
         mapping(MessageType::Normal)
             .message(&headers(1, 1 + PROPERTIES_BYTES_MAX - used), "t".into())
             .is_ok()
     );
     let large = rejection(&headers(1, 2 + PROPERTIES_BYTES_MAX - used));
-    assert!(large.contains("have 16385 bytes together"), "{large}");
+    assert!(large.contains("have 16385 bytes in total"), "{large}");
 }
 
-/// How many bytes of properties, tag and keys the proxy would take beside those of this event.
-fn room(event: &Event) -> usize {
+/// Returns how many more bytes of properties, tag and keys the proxy would accept for this event.
+fn bytes_left(event: &Event) -> usize {
     let message = message(event);
     let named: usize = message.properties.iter().map(|(name, value)| name.len() + value.len()).sum();
     let keys: usize = message.keys.iter().map(String::len).sum();
@@ -201,10 +201,13 @@ fn a_body_over_the_limit_is_rejected_with_its_size() {
 
     assert_eq!(message(&body(1000)).body.len(), 1000);
     let reason = rejection(&body(1001));
-    assert!(reason.starts_with("the payload has 1001 bytes, the destination takes at most 1000"), "{reason}");
+    assert!(
+        reason.starts_with("the payload has 1001 bytes, but the destination accepts at most 1000"),
+        "{reason}"
+    );
 }
 
-/// DBZ-6760: NULL and empty stay apart, too, when a byte stands for both.
+/// NULL and empty must stay distinguishable with the placeholder (Debezium DBZ-6760).
 #[test]
 fn an_empty_payload_is_rejected_or_gets_a_placeholder_that_says_so() {
     let empty = Event { payload: Some(Bytes::new()), ..event() };
@@ -243,7 +246,7 @@ fn the_message_group_is_the_aggregate_or_else_the_event() {
     assert_eq!(group_of(&about(Some("order"), Some(""))), "e-1");
 }
 
-/// `maxMessageGroupSize` of the proxy: a group of 64 bytes is too long already.
+/// The proxy's `maxMessageGroupSize` of 64 is an exclusive bound.
 #[test]
 fn a_group_of_64_bytes_or_more_is_hashed() {
     let kept = group_of(&about(None, Some(&"x".repeat(63))));
@@ -253,7 +256,7 @@ fn a_group_of_64_bytes_or_more_is_hashed() {
     assert_eq!(kept, "x".repeat(63));
     assert_eq!(hashed, "sha256:7ce100971f64e7001e8fe5a51973ecdfe1ced42b");
     assert_ne!(hashed, other);
-    assert!(group_of(&about(None, Some("\u{3000}"))).starts_with("sha256:"), "a blank group is none");
+    assert!(group_of(&about(None, Some("\u{3000}"))).starts_with("sha256:"), "a blank group name is hashed");
 }
 
 #[test]
@@ -271,7 +274,7 @@ fn a_delay_counts_from_the_event_and_not_from_the_attempt() {
 }
 
 #[test]
-fn a_route_key_that_is_no_topic_leads_nowhere() {
+fn an_invalid_topic_name_is_unroutable() {
     for topic in [String::new(), "orders.paid".into(), "\u{8ba2}\u{5355}".into(), "t".repeat(128)] {
         let outcome = mapping(MessageType::Normal).message(&event(), topic.clone());
         assert!(matches!(outcome, Err(Outcome::Unroutable { code: 40002, .. })), "{topic:?}: {outcome:?}");
@@ -280,7 +283,7 @@ fn a_route_key_that_is_no_topic_leads_nowhere() {
 }
 
 #[test]
-fn ids_that_rocketmq_takes_for_none_are_rejected() {
+fn blank_and_overlong_ids_are_rejected() {
     let blank = rejection(&Event { id: EventId::stored(" \u{3000}"), ..event() });
     let long = rejection(&Event { id: EventId::stored("e".repeat(256)), ..event() });
 
@@ -288,12 +291,12 @@ fn ids_that_rocketmq_takes_for_none_are_rejected() {
     assert_eq!(long, "event_id has 256 bytes: shorten it to at most 255");
 }
 
-mod strangers {
+mod untrusted_headers {
     use std::time::{Duration, Instant};
 
     use super::*;
 
-    /// X5: one row with very many headers held up every destination of its outbox.
+    /// A slow conversion would delay every destination of the outbox.
     #[test]
     fn very_many_headers_are_rejected_without_building_them() {
         let headers = (0..100_000).map(|number| (format!("h{number}"), "x".to_owned())).collect();
@@ -302,11 +305,12 @@ mod strangers {
 
         let reason = rejection(&event);
 
-        assert!(reason.starts_with("the event makes 129 user properties"), "{reason}");
+        assert!(reason.starts_with("the event needs 129 user properties"), "{reason}");
         assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
     }
 
-    /// `MessageConst` of apache/rocketmq 5.5.0: proxies refuse them, and the words of that refusal name no header.
+    /// The names come from `MessageConst` in RocketMQ 5.5.0. The proxy rejects them without naming the
+    /// header.
     #[test]
     fn names_that_newer_releases_reserve_are_rejected_by_name() {
         for name in ["ORIGIN_GROUP", "TRANS_OFFSET", "TIMER_ROLL_LABEL", "_SYS_MSG_PRIORITY_"] {

@@ -2,7 +2,7 @@ use consign_rocketmq::Address;
 
 use super::*;
 
-/// What an outcome is, without its words.
+/// The variant of an outcome, without its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Class {
     Confirmed,
@@ -19,7 +19,9 @@ fn class(outcome: &Outcome) -> Class {
         Outcome::Rejected { .. } => Class::Rejected,
         Outcome::Refused { .. } => Class::Refused,
         Outcome::Unknown(_) => Class::Unknown,
-        Outcome::Declined { .. } | Outcome::Doubtful { .. } => unreachable!("only providers say that"),
+        Outcome::Declined { .. } | Outcome::Doubtful { .. } => {
+            unreachable!("only HTTP providers have these outcomes")
+        }
     }
 }
 
@@ -42,14 +44,14 @@ fn only_an_ok_is_a_proof_and_it_names_proxy_and_offset() {
     assert_eq!(outcome, Outcome::Confirmed(proof));
 }
 
-/// Every code of the protocol, so that a new one is judged on purpose. A topic of another type (40014) meets every message of a
-/// backlog alike; also when the proxy only cannot read its type (apache/rocketmq#9595).
+/// Lists every protocol code, so that a new code must be classified deliberately. A wrong topic type (40014)
+/// affects the whole backlog, and also occurs when the proxy cannot read the type (apache/rocketmq#9595).
 #[test]
 fn every_code_has_its_class() {
     use Class::{Refused, Rejected, Unknown, Unroutable};
     let table = [
         (0, Unknown),
-        // An error that says OK contradicts itself.
+        // An error with the OK code is contradictory.
         (20000, Unknown),
         (30000, Unknown),
         (40000, Unknown),
@@ -115,9 +117,10 @@ fn every_code_has_its_class() {
     assert!(missing.is_empty(), "codes without a class: {missing:?}");
 }
 
-/// apache/rocketmq `SendMessageProcessor.handlePutMessageResult` and the remoting client's exceptions.
+/// The texts come from `SendMessageProcessor.handlePutMessageResult` and the remoting client in
+/// apache/rocketmq.
 #[test]
-fn the_words_behind_an_internal_error_tell_whose_fault_it_was() {
+fn an_internal_error_is_classified_by_its_text() {
     use Class::{Refused, Rejected, Unknown, Unroutable};
     let table = [
         ("the message is illegal, maybe msg body or properties length not matched.", Rejected),
@@ -138,7 +141,7 @@ fn the_words_behind_an_internal_error_tell_whose_fault_it_was() {
         ("connect to 127.0.0.1:10911 failed. RemotingConnectException. org.apache", Refused),
         ("invokeAsync call timeout. RemotingTooMuchRequestException. org.apache", Refused),
         ("topic[orders] not exist, apply first please!", Unroutable),
-        // A request that was under way on a channel that closed ends with the same exception as one that was not sent.
+        // This exception occurs both for unsent requests and for requests in flight when the channel closed.
         ("send request to <10.0.0.1:10911> failed. RemotingSendRequestException. org.apache", Unknown),
         ("UNKNOWN_ERROR", Unknown),
         ("store putMessage return null", Unknown),
@@ -178,9 +181,9 @@ fn what_was_not_sent_is_refused_and_what_got_no_answer_is_unknown() {
     assert_eq!(strict(Err(unknown)), Outcome::Unknown(UnknownReason::ConnectionLost("reset".to_owned())));
 }
 
-/// The row's `last_error` is what an operator sees.
+/// Operators see this text in the row's `last_error`.
 #[test]
-fn an_outcome_keeps_the_code_and_the_words() {
+fn an_outcome_keeps_the_code_and_the_text() {
     let unroutable = answer(40402, "no route for topic orders");
     let rejected = answer(40004, "a|b");
 
