@@ -229,6 +229,10 @@ impl Topology {
         Ok(findings)
     }
 
+    fn queues_bound_to<'a>(&'a self, exchange: &'a str) -> impl Iterator<Item = &'a Queue> {
+        self.queues.iter().filter(move |queue| queue.bound_exchanges().any(|bound| bound == exchange))
+    }
+
     /// Returns the binding and dead-letter exchanges that queues refer to but the topology does not list.
     fn unlisted_exchanges(&self) -> Vec<&str> {
         let queues = self.queues.iter();

@@ -8,7 +8,7 @@
 use consign_amqp::FieldValue;
 use consign_core::declared::nearest_name;
 
-use super::{DeadLetterStrategy, Overflow, Queue, QueueKind, delivery_limit};
+use super::queue::{DELIVERY_LIMIT, DeadLetterStrategy, Overflow, Queue, QueueKind};
 use crate::rabbitmq::server::Server;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ const ARGUMENTS: [Argument; 28] = [
     argument("x-dead-letter-routing-key", Some("dead_letter_key"), ValueType::Text, &[CLASSIC, QUORUM]),
     argument("x-dead-letter-strategy", Some("dead_letter_strategy"), ValueType::Text, &[QUORUM]),
     argument("x-single-active-consumer", Some("single_active_consumer"), ValueType::Bool, &[CLASSIC, QUORUM]),
-    argument(delivery_limit::ARGUMENT, Some("delivery_limit"), ValueType::Number, &[QUORUM]),
+    argument(DELIVERY_LIMIT, Some("delivery_limit"), ValueType::Number, &[QUORUM]),
     argument("x-max-length", Some("max_length"), ValueType::Number, &[CLASSIC, QUORUM]),
     argument("x-max-length-bytes", None, ValueType::Number, &[CLASSIC, QUORUM, STREAM]),
     argument("x-overflow", Some("overflow"), ValueType::Text, &[CLASSIC, QUORUM]),
@@ -158,7 +158,7 @@ impl Queue {
                 self.overflow = Some(one_of(name, word, &known)?);
             }
             ("x-single-active-consumer", FieldValue::Bool(true)) => self.single_active_consumer = true,
-            (delivery_limit::ARGUMENT, FieldValue::Int(limit)) => self.delivery_limit = Some(*limit),
+            (DELIVERY_LIMIT, FieldValue::Int(limit)) => self.delivery_limit = Some(*limit),
             ("x-max-length", FieldValue::Int(length)) => self.max_length = Some(positive(name, *length)?),
             ("x-max-length-bytes", FieldValue::Int(bytes)) => {
                 self.max_length_bytes = Some(positive(name, *bytes)?);

@@ -2,7 +2,6 @@
 
 use consign_core::finding::Finding;
 
-use super::rules::subject;
 use super::{Binding, ExchangeKind, Queue, Topology};
 
 /// Reports keys that the exchange ignores, and patterns that it treats as literal text.
@@ -17,21 +16,21 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, findings: &mut Vec<Findi
         findings.extend(match declared.map(|exchange| &exchange.kind) {
             Some(ExchangeKind::Headers) if !is_catch_all(key) => Some(Finding::error(
                 "binding-key-ignored",
-                subject(queue),
+                queue.subject(),
                 every(),
                 "bind it with { arguments = { HEADER = \"VALUE\" } } and remove the old binding from the \
                  broker; or use \"#\" if it should get every message",
             )),
             Some(ExchangeKind::Fanout) if !is_catch_all(key) => Some(Finding::warning(
                 "binding-key-ignored",
-                subject(queue),
+                queue.subject(),
                 every(),
                 "use \"#\" if it should get every message; otherwise use a topic or direct exchange",
             )),
             Some(ExchangeKind::Direct) if key.split('.').any(|word| matches!(word, "*" | "#")) => {
                 Some(Finding::error(
                     "binding-pattern-literal",
-                    subject(queue),
+                    queue.subject(),
                     format!(
                         "exchange {exchange:?} is a direct exchange and does not support patterns: {key:?} \
                          matches only that exact key"

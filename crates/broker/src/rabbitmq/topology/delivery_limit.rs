@@ -2,22 +2,13 @@
 
 use consign_core::finding::Finding;
 
-use super::rules::{bound, subject, with_redeclare};
+use super::difference::with_redeclare;
+use super::queue::DELIVERY_LIMIT;
 use super::{Queue, QueueKind, Topology};
 use crate::rabbitmq::server::Server;
 
-pub(super) const ARGUMENT: &str = "x-delivery-limit";
-
 /// The default delivery limit since RabbitMQ 4.0. Earlier versions have no default limit.
 const DEFAULT_FROM_4: i64 = 20;
-
-/// Returns the delivery limit to declare on this server, or `None` to omit the argument.
-///
-/// "No limit" is a negative number since RabbitMQ 4.0, and an absent argument before. Older versions
-/// would treat -1 as exceeded on the first requeue (`return_one` in `rabbit_fifo.erl`).
-pub(super) fn declared(queue: &Queue, server: &Server) -> Option<i64> {
-    queue.delivery_limit.filter(|limit| *limit >= 0 || server.is_at_least(4, 0))
-}
 
 /// Reports an existing queue that expresses "no limit" in the form of another RabbitMQ version. A queue keeps
 /// its arguments across broker upgrades, until it is deleted and declared again.
@@ -27,15 +18,15 @@ pub(super) fn version_mismatch(
     argument: &str,
     found: &str,
 ) -> Option<Finding> {
-    if argument != ARGUMENT {
+    if argument != DELIVERY_LIMIT {
         return None;
     }
     if found.starts_with('-') && !server.is_at_least(4, 0) {
         return Some(Finding::error(
             "delivery-limit-drops",
-            subject(queue),
+            queue.subject(),
             format!(
-                "it was declared with {ARGUMENT} = {found}, which means no limit only since RabbitMQ 4.0: \
+                "it was declared with {DELIVERY_LIMIT} = {found}, which means no limit only since RabbitMQ 4.0: \
                  this broker removes a message the first time it is requeued, as happens when a consumer \
                  stops, and drops it unless there is a dead-letter exchange"
             ),
@@ -46,9 +37,9 @@ pub(super) fn version_mismatch(
     if found == "none" && queue.delivery_limit.is_some_and(|limit| limit < 0) {
         return Some(Finding::error(
             "delivery-limit-by-default",
-            subject(queue),
+            queue.subject(),
             format!(
-                "it was declared without {ARGUMENT}, which meant no limit only before RabbitMQ 4.0: this \
+                "it was declared without {DELIVERY_LIMIT}, which meant no limit only before RabbitMQ 4.0: this \
                  broker removes a message after {DEFAULT_FROM_4} requeues, unless a policy says otherwise"
             ),
             "set delivery-limit = -1 in a policy and set external = true in the config, or delete it when it is \
@@ -77,7 +68,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
     let Some(limit) = effective(queue, server) else {
         findings.push(Finding::fine(
             "delivery-limit",
-            subject(queue),
+            queue.subject(),
             "the topology sets no delivery limit, so only consign decides how often a message is attempted; \
              a limit set by a policy is not visible over AMQP",
         ));
@@ -88,11 +79,11 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
     let counted = counted(server);
     findings.push(match &over_limit {
         OverLimit::Routed(place) => {
-            Finding::fine("delivery-limit", subject(queue), format!("{returned} goes to {place}; {counted}"))
+            Finding::fine("delivery-limit", queue.subject(), format!("{returned} goes to {place}; {counted}"))
         }
         OverLimit::Unknown(place) => Finding::fine(
             "delivery-limit",
-            subject(queue),
+            queue.subject(),
             format!(
                 "{returned} goes to {place}, and whether a queue receives it there is not visible over \
                  AMQP; {counted}"
@@ -100,7 +91,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
         ),
         OverLimit::Dropped { because, fix } => Finding::warning(
             "delivery-limit-loses",
-            subject(queue),
+            queue.subject(),
             format!("{returned} is dropped, unless a policy says otherwise: {because}; {counted}"),
             fix.as_str(),
         ),
@@ -118,14 +109,14 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server)
     if server.nack_leaves_no_trace() {
         let text = "consign decides when to dead-letter a message: it requeues with basic.nack, which does not \
              count toward the limit since 4.3";
-        return Finding::fine(FINE, subject(queue), text);
+        return Finding::fine(FINE, queue.subject(), text);
     }
     if i64::from(attempts_max) < limit {
         let text = format!(
             "consign decides when to dead-letter a message: attempts_max = {attempts_max} is below the \
              broker's limit of {limit}"
         );
-        return Finding::fine(FINE, subject(queue), text);
+        return Finding::fine(FINE, queue.subject(), text);
     }
     let fix = if limit > 1 {
         format!("set attempts_max below {limit}")
@@ -134,7 +125,7 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server)
     };
     Finding::warning(
         "attempts-reach-delivery-limit",
-        subject(queue),
+        queue.subject(),
         format!(
             "the broker may remove a message before consign dead-letters it: attempts_max = {attempts_max} \
              is not below the broker's limit of {limit}"
@@ -146,7 +137,7 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server)
 /// Returns the limit that applies unless a policy sets a lower one, or `None` if there is no limit.
 fn effective(queue: &Queue, server: &Server) -> Option<i64> {
     let by_default = server.is_at_least(4, 0).then_some(DEFAULT_FROM_4);
-    declared(queue, server).or(by_default).filter(|limit| *limit >= 0)
+    queue.declared_delivery_limit(server).or(by_default).filter(|limit| *limit >= 0)
 }
 
 fn origin(queue: &Queue) -> &'static str {
@@ -185,8 +176,8 @@ fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit 
     }
     let listed = topology.exchanges.iter().any(|known| known.name == *exchange && !known.external);
     // The broker drops a message that is dead-lettered back to its own queue, to break the cycle.
-    let others = bound(topology, exchange).filter(|other| other.name != queue.name);
-    let receivers: Vec<String> = others.map(subject).collect();
+    let others = topology.queues_bound_to(exchange).filter(|other| other.name != queue.name);
+    let receivers: Vec<String> = others.map(Queue::subject).collect();
     match (receivers.is_empty(), listed) {
         (false, _) => OverLimit::Routed(format!(
             "{} through dead-letter exchange {exchange:?}",

@@ -63,6 +63,11 @@ pub(super) fn fix(argument: &str, found: &str) -> String {
     }
 }
 
+/// Completes a fix that changes a queue's declaration, which is immutable while the queue exists.
+pub(super) fn with_redeclare(change: &str) -> String {
+    format!("{change}; if the queue exists, delete it when it is empty and run consign topology apply")
+}
+
 /// Formats the broker's value as a line of config.
 fn config_line(argument: &str, found: &str) -> String {
     // The broker distinguishes `false` from an absent argument, and only `arguments` can express `false`.

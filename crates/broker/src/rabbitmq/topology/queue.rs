@@ -2,8 +2,9 @@
 
 use consign_amqp::{FieldTable, FieldValue, QueueDeclaration};
 
-use super::delivery_limit;
 use crate::rabbitmq::server::Server;
+
+pub(super) const DELIVERY_LIMIT: &str = "x-delivery-limit";
 
 /// The type of a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,13 +175,26 @@ impl Queue {
         self.max_length.is_some() || self.max_length_bytes.is_some()
     }
 
+    /// Returns the queue's description in findings.
+    pub(super) fn subject(&self) -> String {
+        format!("queue {:?}", self.name)
+    }
+
+    /// Returns the delivery limit to declare on this server, or `None` to omit the argument.
+    ///
+    /// "No limit" is a negative number since RabbitMQ 4.0, and an absent argument before. Older versions
+    /// would treat -1 as exceeded on the first requeue (`return_one` in `rabbit_fifo.erl`).
+    pub(super) fn declared_delivery_limit(&self, server: &Server) -> Option<i64> {
+        self.delivery_limit.filter(|limit| *limit >= 0 || server.is_at_least(4, 0))
+    }
+
     /// Returns the declaration for this server's version.
     pub(super) fn declaration(&self, server: &Server) -> QueueDeclaration {
         QueueDeclaration {
             durable: self.durable,
             exclusive: false,
             auto_delete: self.auto_delete,
-            arguments: self.declared_arguments(delivery_limit::declared(self, server)),
+            arguments: self.declared_arguments(self.declared_delivery_limit(server)),
         }
     }
 
@@ -193,7 +207,7 @@ impl Queue {
             ("x-dead-letter-strategy", self.dead_letter_strategy.map(|strategy| strategy.as_str().into())),
             // The broker distinguishes an absent argument from `false`.
             ("x-single-active-consumer", self.single_active_consumer.then_some(true.into())),
-            (delivery_limit::ARGUMENT, delivery_limit.map(FieldValue::Int)),
+            (DELIVERY_LIMIT, delivery_limit.map(FieldValue::Int)),
             ("x-max-length", self.max_length.map(number)),
             ("x-max-length-bytes", self.max_length_bytes.map(number)),
             ("x-overflow", self.overflow.map(|overflow| overflow.as_str().into())),

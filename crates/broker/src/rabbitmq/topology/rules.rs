@@ -2,6 +2,7 @@
 
 use consign_core::finding::Finding;
 
+use super::difference::with_redeclare;
 use super::validation::Mistake;
 use super::{
     DeadLetterStrategy, Exchange, ExchangeKind, Overflow, Queue, QueueKind, Topology, argument, bindings,
@@ -17,7 +18,7 @@ pub(super) fn judge(topology: &Topology, server: &Server) -> Vec<Finding> {
     }
     for queue in topology.queues.iter().filter(|queue| !queue.external) {
         findings.extend(queue.mistakes().into_iter().map(|Mistake { code, key, text, fix }| {
-            Finding::error(code, subject(queue), format!("{key}: {text}"), fix)
+            Finding::error(code, queue.subject(), format!("{key}: {text}"), fix)
         }));
         judge_durability(queue, server, &mut findings);
         judge_replication(queue, server, &mut findings);
@@ -74,18 +75,6 @@ pub(super) fn judge_size(message_bytes: usize, server: &Server) -> Option<Findin
     })
 }
 
-pub(super) fn subject(queue: &Queue) -> String {
-    format!("queue {:?}", queue.name)
-}
-
-pub(super) fn with_redeclare(change: &str) -> String {
-    format!("{change}; if the queue exists, delete it when it is empty and run consign topology apply")
-}
-
-pub(super) fn bound<'a>(topology: &'a Topology, exchange: &'a str) -> impl Iterator<Item = &'a Queue> {
-    topology.queues.iter().filter(move |queue| queue.bound_exchanges().any(|bound| bound == exchange))
-}
-
 fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<Finding>) {
     let subject = format!("exchange {:?}", exchange.name);
     if exchange.name.is_empty() {
@@ -107,7 +96,7 @@ fn judge_exchange(exchange: &Exchange, topology: &Topology, findings: &mut Vec<F
         ));
     }
     // An exchange without queues is valid: the service publishes to queues that other services declare.
-    let mut bound = bound(topology, &exchange.name).peekable();
+    let mut bound = topology.queues_bound_to(&exchange.name).peekable();
     if bound.peek().is_some() && !bound.any(|queue| queue.durable) {
         findings.push(Finding::error(
             "exchange-without-durable-queue",
@@ -128,7 +117,7 @@ fn judge_durability(queue: &Queue, server: &Server, findings: &mut Vec<Finding>)
         };
         findings.push(Finding::error(
             "queue-not-durable",
-            subject(queue),
+            queue.subject(),
             format!("it is lost when the broker restarts, including its persistent messages{refused}"),
             with_redeclare("set durable = true"),
         ));
@@ -136,7 +125,7 @@ fn judge_durability(queue: &Queue, server: &Server, findings: &mut Vec<Finding>)
     if queue.auto_delete {
         findings.push(Finding::error(
             "queue-auto-delete",
-            subject(queue),
+            queue.subject(),
             "it is deleted when its last consumer disconnects, together with all confirmed but unconsumed \
              messages",
             with_redeclare("set auto_delete = false"),
@@ -148,18 +137,18 @@ fn judge_replication(queue: &Queue, server: &Server, findings: &mut Vec<Finding>
     findings.push(match queue.kind {
         QueueKind::Quorum => Finding::fine(
             "queue-replicated",
-            subject(queue),
+            queue.subject(),
             "a confirm means that a majority of its members wrote the message to disk",
         ),
         QueueKind::Stream => Finding::fine(
             "queue-replicated",
-            subject(queue),
+            queue.subject(),
             "a confirm means that a majority of its members have the message; an operating system crash on all of \
              them can still lose it, since streams do not flush each message",
         ),
         QueueKind::Classic => Finding::warning(
             "queue-not-replicated",
-            subject(queue),
+            queue.subject(),
             if server.is_at_least(4, 0) {
                 "it is stored on one node, so it is unavailable when that node is down and lost if its disk \
                  fails; mirroring no longer exists"
@@ -174,10 +163,10 @@ fn judge_replication(queue: &Queue, server: &Server, findings: &mut Vec<Finding>
 fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding>) {
     let Some(exchange) = &queue.dead_letter_exchange else { return };
     let owned = topology.exchanges.iter().any(|known| known.name == *exchange && !known.external);
-    if owned && bound(topology, exchange).next().is_none() {
+    if owned && topology.queues_bound_to(exchange).next().is_none() {
         findings.push(Finding::error(
             "dead-letter-unrouted",
-            subject(queue),
+            queue.subject(),
             format!("no queue of the topology is bound to its dead-letter exchange {exchange:?}: dead letters are dropped"),
             "bind a durable queue to it, or set external = true for the exchange if another application \
              does that",
@@ -189,7 +178,7 @@ fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Fin
     {
         findings.push(Finding::error(
             "dead-letter-strategy-ignored",
-            subject(queue),
+            queue.subject(),
             "at-least-once dead-lettering needs overflow reject-publish: without it, the broker moves dead \
              letters without confirms and can lose them",
             with_redeclare("write overflow = \"reject-publish\""),
@@ -208,7 +197,7 @@ fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Fin
              letters itself",
         ),
     };
-    findings.push(Finding::warning("dead-letter-at-most-once", subject(queue), text, with_redeclare(fix)));
+    findings.push(Finding::warning("dead-letter-at-most-once", queue.subject(), text, with_redeclare(fix)));
 }
 
 /// Warns about duplicates in other queues when this queue is full and rejects a publish.
@@ -216,7 +205,7 @@ fn judge_overflow(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding
     if !queue.is_limited() || matches!(queue.overflow, None | Some(Overflow::DropHead)) {
         return;
     }
-    let shared = queue.bound_exchanges().find(|exchange| bound(topology, exchange).count() > 1);
+    let shared = queue.bound_exchanges().find(|exchange| topology.queues_bound_to(exchange).count() > 1);
     if let Some(exchange) = shared {
         let kind = topology.exchanges.iter().find(|known| known.name == exchange);
         let routes = match kind.map(|exchange| &exchange.kind) {
@@ -225,7 +214,7 @@ fn judge_overflow(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding
         };
         findings.push(Finding::warning(
             "overflow-mixed",
-            subject(queue),
+            queue.subject(),
             format!(
                 "other queues are also bound to exchange {exchange:?}: when this queue is full, {routes} is \
                  nacked although the other queues accepted it, so they receive duplicates"
@@ -243,7 +232,7 @@ fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) 
         if let Some((major, minor)) = since {
             findings.push(Finding::error(
                 "queue-argument-unsupported",
-                subject(queue),
+                queue.subject(),
                 format!(
                     "{name} on {} queues requires RabbitMQ {major}.{minor} or later",
                     queue.kind.as_str()
@@ -255,7 +244,7 @@ fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) 
     if queue.arguments.get("x-queue-master-locator").is_some() && server.is_at_least(4, 3) {
         findings.push(Finding::error(
             "queue-argument-unsupported",
-            subject(queue),
+            queue.subject(),
             "RabbitMQ 4.3 rejects x-queue-master-locator",
             with_redeclare("write \"x-queue-leader-locator\" = \"balanced\" or \"client-local\""),
         ));
@@ -264,7 +253,7 @@ fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) 
         Some(1) if queue.kind == QueueKind::Classic && server.is_at_least(4, 3) => {
             findings.push(Finding::error(
                 "queue-argument-unsupported",
-                subject(queue),
+                queue.subject(),
                 "RabbitMQ 4.3 rejects storage version 1",
                 with_redeclare("remove x-queue-version"),
             ));
@@ -272,7 +261,7 @@ fn judge_arguments(queue: &Queue, server: &Server, findings: &mut Vec<Finding>) 
         Some(1) if queue.kind == QueueKind::Classic && server.is_at_least(4, 0) => {
             findings.push(Finding::warning(
                 "classic-version-ignored",
-                subject(queue),
+                queue.subject(),
                 "storage version 1 was removed in RabbitMQ 4.0: version 2 is used",
                 with_redeclare("remove x-queue-version"),
             ));
