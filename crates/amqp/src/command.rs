@@ -63,7 +63,6 @@ pub(crate) struct Reply {
 
 pub(crate) type ReplySender = oneshot::Sender<Result<Reply, ChannelError>>;
 
-/// A method that expects a reply.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) key: ChannelKey,
@@ -129,7 +128,6 @@ impl ChannelLease {
         })
     }
 
-    /// Sends a method and waits for its reply.
     pub(crate) async fn call(
         &self,
         frame: Bytes,

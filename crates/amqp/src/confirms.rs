@@ -8,8 +8,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
-/// Maximum number of timed-out publishes to track. Beyond it, the broker is considered stuck and the channel
-/// is closed.
+/// The channel is closed as stuck if more publishes than this have timed out without a confirm.
 pub(crate) const MAX_TOMBSTONES: usize = 8192;
 
 /// Broker behaviour that makes the channel's confirms unreliable.
@@ -23,7 +22,6 @@ pub(crate) enum Violation {
     TooManyTombstones,
 }
 
-/// The result of a confirmed publish.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Settled {
     Acked { tag: NonZeroU64 },
@@ -40,7 +38,6 @@ struct Outstanding<W> {
     returned: Option<(u16, String)>,
 }
 
-/// The unconfirmed publishes of one channel.
 #[derive(Debug)]
 pub(crate) struct Confirms<W> {
     last_tag: u64,
@@ -67,8 +64,7 @@ impl<W> Confirms<W> {
         tag
     }
 
-    /// Records a returned message. Must be called once its content is complete, before the channel's next
-    /// frame.
+    /// Records a return. Must be called once its content is complete, before the channel's next frame.
     pub(crate) fn on_return(&mut self, message_id: &str, code: u16, text: &str) -> Result<(), Violation> {
         let mut matched = false;
         // Returns are rare, so a scan is cheaper than updating an index on every publish.
@@ -153,7 +149,6 @@ impl<W> Confirms<W> {
         Some(waiter)
     }
 
-    /// Fails if there are more than `MAX_TOMBSTONES` timed-out publishes.
     pub(crate) fn check_tombstones(&self) -> Result<(), Violation> {
         if self.tombstones > MAX_TOMBSTONES { Err(Violation::TooManyTombstones) } else { Ok(()) }
     }

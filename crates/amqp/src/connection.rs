@@ -41,8 +41,7 @@ pub struct ServerInfo {
     pub capabilities: BTreeSet<String>,
 }
 
-/// An AMQP connection. Clones share it. It closes when the last clone, channel and delivery handle is
-/// dropped.
+/// An AMQP connection, shared by its clones. It closes when the last clone and channel are dropped.
 #[derive(Clone, Debug)]
 pub struct Connection {
     commands: mpsc::UnboundedSender<Command>,
@@ -129,10 +128,8 @@ impl Connection {
         reason.unwrap_or_else(task_gone)
     }
 
-    /// Closes the connection and waits at most `within` for it to end.
-    ///
-    /// Unwritten publishes end as [`NotSent`](crate::NotSent). Confirms that arrive before the server's reply
-    /// still count.
+    /// Closes the connection and waits at most `within` for it to end. Unwritten publishes end as
+    /// [`NotSent`](crate::NotSent). Confirms that arrive before the server's reply still count.
     pub async fn close(&self, within: Duration) -> CloseReason {
         // If the task has already stopped, `closed` returns its reason.
         drop(self.commands.send(Command::Close { deadline: Instant::now() + within }));
@@ -187,7 +184,6 @@ async fn with_deadline<T>(
     timeout_at(deadline, work).await.unwrap_or(Err(ConnectError::Timeout { after, stage }))
 }
 
-/// Returns the close reason for a task that the runtime dropped.
 fn task_gone() -> CloseReason {
     CloseReason { code: 0, text: "the connection's task has stopped".to_owned(), by: ClosedBy::Network }
 }

@@ -99,10 +99,8 @@ impl Consumer {
         self.lease.id
     }
 
-    /// Waits for the next delivery. Returns `None` when the consumer has [`ended`](Self::ended). Cancel safe.
-    ///
-    /// Buffered deliveries are discarded when the channel closes, because they can no longer be acknowledged
-    /// and the broker redelivers them.
+    /// Waits for the next delivery, or returns `None` once the consumer has [`ended`](Self::ended). Cancel
+    /// safe. Buffered deliveries are discarded when the channel closes, because the broker redelivers them.
     pub async fn next(&mut self) -> Option<Delivery> {
         let (origin, content) = self.deliveries.recv().await?;
         if !self.lease.is_open() {
@@ -223,8 +221,7 @@ pub struct HandleLost {
 /// A handle that settles (acknowledges or rejects) one delivery on the channel that received it.
 ///
 /// Settling only queues a frame, because AMQP sends no reply. A channel's frames reach the broker in call
-/// order. If the handle is dropped, the message stays unacknowledged until the channel closes and is then
-/// requeued.
+/// order. If the handle is dropped, the message is requeued when the channel closes.
 #[derive(Debug)]
 #[must_use]
 pub struct DeliveryHandle {

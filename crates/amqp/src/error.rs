@@ -158,8 +158,7 @@ pub enum ConsumerEnd {
     /// [`Consumer::cancel`](crate::Consumer::cancel) was called. Outstanding handles stay valid.
     #[error("consumer was cancelled by the client")]
     CancelledByClient,
-    /// The broker cancelled the consumer because the queue was deleted or moved. Outstanding handles stay
-    /// valid.
+    /// The broker cancelled the consumer because its queue was deleted or moved. Handles stay valid.
     #[error("consumer was cancelled by the server")]
     CancelledByServer,
     /// The channel or connection ended. Outstanding handles are invalid.

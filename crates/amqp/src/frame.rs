@@ -13,17 +13,14 @@ pub(crate) struct Fatal {
 }
 
 impl Fatal {
-    /// 501: a malformed frame.
     pub(crate) fn frame(text: impl Into<String>) -> Self {
         Self { code: 501, text: text.into() }
     }
 
-    /// 502: a method whose arguments cannot be decoded.
     pub(crate) fn syntax(text: impl Into<String>) -> Self {
         Self { code: 502, text: text.into() }
     }
 
-    /// 505: a frame that is not allowed in the current state.
     pub(crate) fn unexpected(text: impl Into<String>) -> Self {
         Self { code: 505, text: text.into() }
     }
@@ -44,8 +41,7 @@ pub(crate) struct Frame {
     pub(crate) payload: Bytes,
 }
 
-/// Removes the first frame from `buffer` if it is complete. `frame_max` includes the frame's header and end
-/// byte.
+/// Removes the first frame from `buffer` if it is complete. `frame_max` includes the frame overhead.
 pub(crate) fn decode(buffer: &mut BytesMut, frame_max: usize) -> Result<Option<Frame>, Fatal> {
     let Some((header, _)) = buffer.split_first_chunk::<7>() else {
         return Ok(None);

@@ -15,7 +15,6 @@ use crate::wire::{Reader, put_table};
 
 const FRAME_MAX: usize = 4096;
 
-/// Generates a few frames, most of them valid.
 fn wire(source: &mut Source) -> Vec<u8> {
     let mut wire = Vec::new();
     for _ in 0..=source.below(4) {
@@ -33,8 +32,7 @@ fn wire(source: &mut Source) -> Vec<u8> {
     source.mutated(&wire)
 }
 
-/// Decodes input that arrives in pieces. Returns the frames before the first error, and whether there was no
-/// error.
+/// Decodes input that arrives in pieces. Returns the frames, and false if an error stopped decoding.
 fn frames(pieces: &[&[u8]]) -> (Vec<Frame>, bool) {
     let (mut buffer, mut frames) = (BytesMut::new(), Vec::new());
     for piece in pieces {
@@ -46,8 +44,7 @@ fn frames(pieces: &[&[u8]]) -> (Vec<Frame>, bool) {
                 Err(_) => return (frames, false),
             }
         }
-        // The decoder reserves at most the negotiated frame size, and the buffer at most doubles when it
-        // grows.
+        // The decoder reserves at most one frame, and the buffer at most doubles when it grows.
         assert!(buffer.capacity() <= 4 * FRAME_MAX, "{} bytes are reserved", buffer.capacity());
     }
     (frames, true)
@@ -64,7 +61,6 @@ fn frame_decoding() {
     });
 }
 
-/// Decoding a method never panics.
 #[test]
 fn method_decoding() {
     const METHODS: [(u16, u16); 16] = [
@@ -126,7 +122,6 @@ fn value(source: &mut Source, depth: usize) -> FieldValue {
     }
 }
 
-/// Header tables survive a round trip.
 #[test]
 fn header_tables() {
     run("header_tables", |source| {

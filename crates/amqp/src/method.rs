@@ -80,7 +80,6 @@ method_ids! {
     CONFIRM_SELECT_OK = 85, 11;
 }
 
-/// The routing details of a delivered or fetched message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
     pub(crate) consumer_tag: String,
@@ -90,7 +89,6 @@ pub(crate) struct Origin {
     pub(crate) routing_key: String,
 }
 
-/// A method sent by the server.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Incoming {
     Start {
@@ -155,7 +153,6 @@ pub(crate) enum Incoming {
 }
 
 impl Incoming {
-    /// Decodes the payload of a method frame.
     pub(crate) fn decode(payload: &[u8]) -> Result<Self, WireError> {
         let mut reader = Reader::new(payload);
         let id = MethodId { class: reader.u16()?, method: reader.u16()? };

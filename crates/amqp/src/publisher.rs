@@ -25,8 +25,7 @@ pub struct Publication {
     pub body: Bytes,
 }
 
-/// A channel in confirm mode. Clones share the channel; it is closed when the last clone and the last
-/// unresolved publish are dropped.
+/// A channel in confirm mode, shared by its clones. It closes when no clone or pending publish is left.
 #[derive(Clone, Debug)]
 pub struct Publisher {
     lease: Arc<ChannelLease>,
@@ -76,8 +75,7 @@ impl Publisher {
             match queued {
                 Err(reason) => Verdict::NotSent { reason },
                 Ok(verdict) => verdict.await.unwrap_or_else(|_| Verdict::ConnectionLost {
-                    // The runtime dropped the connection's task, so the number of in-flight publishes is
-                    // unknown.
+                    // The runtime dropped the connection's task, so the in-flight count is unknown.
                     reason: lease.lost().to_string(),
                     in_flight: usize::MAX,
                 }),

@@ -36,12 +36,10 @@ pub(crate) fn method_frame(
     Ok(buffer.freeze())
 }
 
-/// Encodes a method that has no arguments.
 pub(crate) fn bare_method(channel: u16, id: MethodId) -> Bytes {
     fixed_method(channel, id, &[])
 }
 
-/// Encodes a method from pre-encoded arguments that always fit in a frame.
 pub(crate) fn fixed_method(channel: u16, id: MethodId, arguments: &[u8]) -> Bytes {
     method_frame(channel, id, |buffer| {
         buffer.put_slice(arguments);
@@ -111,7 +109,6 @@ pub(crate) fn put_ack(buffer: &mut BytesMut, channel: u16, tag: u64, multiple: b
     .expect("no argument of this method has a length limit");
 }
 
-/// Encodes a `basic.nack` or `basic.reject` for one delivery.
 pub(crate) fn give_back(channel: u16, id: MethodId, tag: u64, requeue: bool) -> Bytes {
     let mut arguments = BytesMut::with_capacity(9);
     arguments.put_u64(tag);
@@ -120,7 +117,6 @@ pub(crate) fn give_back(channel: u16, id: MethodId, tag: u64, requeue: bool) -> 
     fixed_method(channel, id, &arguments)
 }
 
-/// Encodes a `basic.nack` that requeues all deliveries up to `tag`.
 pub(crate) fn requeue_up_to(channel: u16, tag: u64) -> Bytes {
     const MULTIPLE: u8 = 1;
     const REQUEUE: u8 = 1 << 1;
@@ -176,7 +172,6 @@ pub(crate) struct Frames {
     pub(crate) rest: Vec<Bytes>,
 }
 
-/// The reason why a message cannot be encoded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unframeable {
     #[error(transparent)]

@@ -29,7 +29,6 @@ use output::{Output, Queued};
 /// Timeout for writing the last frames of a connection that has ended.
 const FINAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The parameters negotiated in the handshake.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Settings {
     pub(crate) incarnation: u64,
@@ -159,7 +158,6 @@ impl Session {
         }
     }
 
-    /// Fails the publishes whose deadline has passed.
     fn expire(&mut self, now: Instant) {
         let mut unwritten = HashSet::new();
         let blocked = self.blocked.borrow().is_some();
@@ -188,7 +186,6 @@ impl Session {
         }
     }
 
-    /// Records that the socket accepted `written` bytes.
     pub(crate) fn on_written(&mut self, written: usize, now: Instant) {
         self.last_write = now;
         let mut started = std::mem::take(&mut self.started);
@@ -208,7 +205,6 @@ impl Session {
         self.last_read = now;
     }
 
-    /// Records that the socket failed or was closed.
     pub(crate) fn on_lost(&mut self, text: String, now: Instant) {
         match self.phase {
             Phase::Open => self.finish(CloseReason { code: 0, text, by: ClosedBy::Network }, now),
@@ -294,8 +290,7 @@ impl Session {
         }
     }
 
-    /// Moves pending acks to the output. Call it only when the socket is writable, so that more acks can be
-    /// combined.
+    /// Moves pending acks to the output. Call it only when the socket is writable, to combine more acks.
     pub(crate) fn flush_acks(&mut self) {
         while let Some(number) = self.acking.pop_first() {
             self.flush_acks_of(number);
@@ -397,7 +392,6 @@ impl Session {
         self.close_channel(number, 505, &format!("the client aborted the channel: {text}"));
     }
 
-    /// Fails all pending operations of a channel.
     fn end_channel(&mut self, number: u16, reason: &ChannelError) {
         self.refuse_queued(&reason.to_string(), |queued| queued.key.number == number);
         if let Some(channel) = self.channels.get_mut(&number) {
@@ -414,7 +408,6 @@ impl Session {
         self.output.push(close);
     }
 
-    /// Ends the connection and fails the pending operations of all channels.
     fn finish(&mut self, reason: CloseReason, now: Instant) {
         if matches!(self.phase, Phase::Ended(_)) {
             return;

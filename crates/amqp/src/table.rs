@@ -132,10 +132,8 @@ impl From<Vec<FieldValue>> for FieldValue {
     }
 }
 
-/// An ordered map from keys (at most 255 bytes each) to [`FieldValue`]s.
-///
-/// [`insert`](Self::insert) keeps keys unique. A table from a broker may repeat a key; the first entry then
-/// wins.
+/// An ordered map from keys (at most 255 bytes each) to [`FieldValue`]s. [`insert`](Self::insert) keeps keys
+/// unique. If a table from a broker repeats a key, the first entry wins.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FieldTable {
     entries: Vec<(String, FieldValue)>,

@@ -37,8 +37,7 @@ pub enum Verdict {
     },
     /// The deadline passed after at least one byte was written. The broker may have the message.
     TimedOut {
-        /// Whether the broker was blocking publishes (`connection.blocked` or `channel.flow`) at the
-        /// deadline.
+        /// Whether `connection.blocked` or `channel.flow` was blocking publishes at the deadline.
         blocked: bool,
     },
     /// The channel closed before the confirm arrived. The broker may have the message.

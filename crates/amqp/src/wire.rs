@@ -7,7 +7,6 @@ use crate::table::{FieldTable, FieldValue};
 /// Maximum nesting depth of a received table, which bounds recursion.
 const MAX_DEPTH: usize = 32;
 
-/// A decoding error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WireError {
     #[error("{0} ends too early")]
@@ -22,7 +21,6 @@ pub(crate) enum WireError {
     Other(&'static str),
 }
 
-/// A value that exceeds AMQP's length limit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} is {length} bytes long, the limit is {limit}")]
 pub(crate) struct TooLong {
@@ -31,7 +29,6 @@ pub(crate) struct TooLong {
     pub(crate) limit: usize,
 }
 
-/// Reads AMQP primitives from a byte slice.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
@@ -81,14 +78,12 @@ impl<'a> Reader<'a> {
         self.take(length, "a short string")
     }
 
-    /// Reads a short string that must be valid UTF-8.
     pub(crate) fn short(&mut self) -> Result<String, WireError> {
         let bytes = self.short_bytes()?;
         str::from_utf8(bytes).map(str::to_owned).map_err(|_| WireError::NotUtf8)
     }
 
-    /// Reads a short string, replacing invalid UTF-8. Brokers do not validate names, so that must not be
-    /// fatal.
+    /// Reads a short string and replaces invalid UTF-8, because brokers do not validate names.
     pub(crate) fn short_lossy(&mut self) -> Result<String, WireError> {
         Ok(String::from_utf8_lossy(self.short_bytes()?).into_owned())
     }
@@ -160,7 +155,6 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends a string of at most 255 bytes.
 pub(crate) fn put_short(buffer: &mut BytesMut, field: &'static str, text: &str) -> Result<(), TooLong> {
     let length = u8::try_from(text.len()).map_err(|_| TooLong { field, length: text.len(), limit: 255 })?;
     buffer.put_u8(length);
@@ -168,7 +162,6 @@ pub(crate) fn put_short(buffer: &mut BytesMut, field: &'static str, text: &str) 
     Ok(())
 }
 
-/// Appends a byte string with a 32-bit length.
 pub(crate) fn put_long(buffer: &mut BytesMut, field: &'static str, bytes: &[u8]) -> Result<(), TooLong> {
     let limit = u32::MAX as usize;
     let length = u32::try_from(bytes.len()).map_err(|_| TooLong { field, length: bytes.len(), limit })?;

@@ -17,8 +17,7 @@ pub use tokio_rustls::client::TlsStream;
 /// Delay before the next address is tried in parallel (Happy Eyeballs, RFC 8305, section 5).
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
-/// Connects to whichever address responds first. Attempts are staggered, so an unresponsive address does not
-/// block the others.
+/// Connects to the first address that responds. Attempts overlap, so a silent address blocks no others.
 pub async fn connect(mut candidates: impl Iterator<Item = SocketAddr>) -> io::Result<TcpStream> {
     let mut last = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
     let mut attempts = JoinSet::new();

@@ -59,8 +59,8 @@ impl Tls {
     }
 
     /// Returns whether a read failed because the server rejected the client certificate. In TLS 1.3 the
-    /// client learns this only after it starts writing, but the server has read none of that data (RFC 8446,
-    /// section 4.4.2.4).
+    /// client learns this after it starts writing, but the server has read no data (RFC 8446, section
+    /// 4.4.2.4).
     pub fn turned_away(error: &std::io::Error) -> bool {
         use AlertDescription as Alert;
         // Only a handshake sends these (RFC 8446, section 6.2). `handshake_failure` is missing on purpose: a TLS 1.2 server

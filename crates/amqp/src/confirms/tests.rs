@@ -127,8 +127,7 @@ fn step() -> impl Strategy<Value = Step> {
 struct Oracle {
     /// For each tag: its fate, and whether its return was sent.
     unconfirmed: BTreeMap<u64, (Fate, bool)>,
-    /// Tags that were returned. `tainted` has the tags whose message id was returned while they were
-    /// outstanding.
+    /// Returned tags. `tainted` has the tags whose message id was returned while they were outstanding.
     returned: BTreeSet<u64>,
     tainted: BTreeSet<u64>,
     timed_out: BTreeSet<u64>,

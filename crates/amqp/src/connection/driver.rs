@@ -99,9 +99,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
         }
     }
 
-    /// Polls commands, writes and reads once each, and returns ready if any made progress. Commands come
-    /// first so that they share a write. Cancel safe: each completed step is reported to the session
-    /// immediately.
+    /// Polls commands, writes and reads once each, and is ready if any made progress. Commands come first so
+    /// that they share a write. Cancel safe: each step is reported to the session immediately.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
         let commands = self.poll_commands(context);
         let write = self.poll_write(context);

@@ -31,7 +31,6 @@ const CAPABILITIES: [&str; 6] = [
     "exchange_exchange_bindings",
 ];
 
-/// The result of the handshake.
 #[derive(Debug)]
 pub(super) struct Agreed {
     pub(super) server: ServerInfo,
@@ -208,8 +207,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         let channel_max = if channel_max == 0 { own_channel_max } else { channel_max.min(own_channel_max) };
         let own_heartbeat = u16::try_from(self.options.heartbeat.as_secs()).unwrap_or(u16::MAX);
         let heartbeat = match (own_heartbeat, heartbeat) {
-            // The user disabled heartbeats. A broken connection is then noticed only when a publish times
-            // out.
+            // With heartbeats disabled, only a publish timeout reveals a broken connection.
             (0, _) => 0,
             (own, 0) => own,
             (own, theirs) => own.min(theirs),

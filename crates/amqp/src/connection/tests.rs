@@ -13,7 +13,6 @@ use crate::verdict::Verdict;
 
 const CHANNEL_OPEN_OK: &[u8] = b"\x01\0\x01\0\0\0\x08\0\x14\0\x0b\0\0\0\0\xCE";
 
-/// Performs the server's side of the handshake.
 async fn greet(server: &mut DuplexStream) {
     introduce(server, "PLAIN").await;
     let tune = b"\x01\0\0\0\0\0\x0c\0\x0a\0\x1e\0\0\0\0\0\0\0\0\xCE";
@@ -37,7 +36,6 @@ async fn introduce(server: &mut DuplexStream, mechanisms: &str) -> Vec<u8> {
 /// Shorter than the heartbeat interval, so that a heartbeat cannot hide a missing flush.
 const SOONER_THAN_A_HEARTBEAT: Duration = Duration::from_secs(5);
 
-/// Reads the payload of the next frame.
 async fn frame(server: &mut DuplexStream) -> Vec<u8> {
     let read = async {
         let mut header = [0; 7];
@@ -61,8 +59,7 @@ async fn a_buffering_stream_is_flushed() {
     let deadline = Instant::now() + options.connection_timeout;
     let answers = tokio::spawn(async move {
         greet(&mut server).await;
-        // The paused clock jumps to the next timer when all tasks wait, so without a flush the connection
-        // would time out here.
+        // Without a flush, the paused clock would jump to the next timer and time out here.
         let mut open = [0; 13];
         server.read_exact(&mut open).await.unwrap();
         assert_eq!(&open, b"\x01\0\x01\0\0\0\x05\0\x14\0\x0a\0\xCE");
@@ -75,15 +72,13 @@ async fn a_buffering_stream_is_flushed() {
     answers.await.unwrap();
 }
 
-/// Encodes a small delivery on channel 1.
 fn delivery(tag: u8) -> Vec<u8> {
     let method = [b"\0\x3c\0\x3c\x01c\0\0\0\0\0\0\0", &[tag][..], b"\0\0\0"].concat();
     let header = b"\x02\0\x01\0\0\0\x0e\0\x3c\0\0\0\0\0\0\0\0\0\0\0\0\xCE";
     [&b"\x01\0\x01\0\0\0\x11"[..], &method, &[0xCE], header].concat()
 }
 
-/// Sets up a consumer with `count` deliveries on channel 1 and a publisher on channel 2, over a stream that
-/// buffers `capacity` bytes.
+/// Opens a consumer with `count` deliveries and a publisher, over a stream that buffers `capacity` bytes.
 async fn holding(capacity: usize, count: u8) -> (Consumer, Vec<DeliveryHandle>, Publisher, DuplexStream) {
     let (client, mut server) = duplex(capacity);
     let options = ConnectOptions::default();
@@ -234,7 +229,6 @@ mod mechanisms {
         }
     }
 
-    /// Models a listener that authenticates clients only by certificate.
     #[tokio::test]
     async fn external_is_used_when_plain_is_not_offered() {
         let certified = || {

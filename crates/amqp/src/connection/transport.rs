@@ -8,7 +8,6 @@ use tokio::net::{TcpStream, lookup_host};
 use crate::error::ConnectError;
 use crate::options::{ConnectOptions, TlsOptions};
 
-/// Resolves the host and connects to the first address that answers.
 pub(super) async fn connect(options: &ConnectOptions) -> Result<TcpStream, ConnectError> {
     let host = options.host.clone();
     let address = format!("{host}:{}", options.port);

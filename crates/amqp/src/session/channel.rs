@@ -19,7 +19,6 @@ use crate::properties::Properties;
 use crate::request::{put_ack, requeue_up_to};
 use crate::verdict::Verdict;
 
-/// The caller that waits for a publish's verdict.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     pub(crate) reply: oneshot::Sender<Verdict>,
@@ -50,7 +49,6 @@ pub(crate) enum Delivered {
     OutOfOrder,
 }
 
-/// The state of a channel, from `channel.open` until `channel.close-ok`.
 #[derive(Debug)]
 pub(crate) struct ChannelState {
     pub(crate) key: ChannelKey,
@@ -93,7 +91,6 @@ impl ChannelState {
         call.frame
     }
 
-    /// Passes a reply to the oldest pending call.
     pub(crate) fn answer(&mut self, method: Incoming, content: Option<Content>) -> Result<(), Fatal> {
         let id = method.id();
         match self.calls.pop_front() {
@@ -109,7 +106,6 @@ impl ChannelState {
         }
     }
 
-    /// Resolves the publishes that an ack or nack covers.
     pub(crate) fn confirm(
         &mut self,
         tag: u64,
@@ -136,7 +132,6 @@ impl ChannelState {
         }
     }
 
-    /// Records a returned message whose content is complete.
     pub(crate) fn returned(&mut self, code: u16, text: &str, content: &Content) -> Result<(), Violation> {
         let message_id = Properties::message_id_of(&content.properties).ok().flatten();
         match (&mut self.confirms, message_id) {
@@ -189,14 +184,12 @@ impl ChannelState {
         self.give_back(0..=last, &requeue_up_to(self.key.number, last))
     }
 
-    /// Returns the frames of the pending acks.
     pub(crate) fn take_acks(&mut self) -> Bytes {
         let mut frames = BytesMut::new();
         self.unsettled.take_acks(|tag, multiple| put_ack(&mut frames, self.key.number, tag, multiple));
         frames.freeze()
     }
 
-    /// Records that the broker cancelled the consumer.
     pub(crate) fn cancelled(&mut self) {
         if let Some(sink) = self.consuming.as_mut().and_then(|consuming| consuming.sink.take()) {
             // If both sides cancel at once, keep the first reason.

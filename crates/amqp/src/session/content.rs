@@ -14,7 +14,6 @@ const COPY_LIMIT: usize = 16 * 1024;
 /// Maximum memory reserved up front for a body, regardless of the size in its header.
 const RESERVE_MAX: u64 = 1024 * 1024;
 
-/// A partially received message.
 #[derive(Debug)]
 pub(crate) struct Assembly {
     method: Incoming,

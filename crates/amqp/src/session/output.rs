@@ -94,7 +94,6 @@ impl Output {
         }
     }
 
-    /// Removes and returns the unwritten publishes that match `unwanted`.
     pub(crate) fn cancel_unwritten(&mut self, unwanted: impl Fn(&Queued) -> bool) -> Vec<Queued> {
         let mut taken = Vec::new();
         let wanted = |entry: &Entry| !entry.publish.as_ref().is_some_and(&unwanted);

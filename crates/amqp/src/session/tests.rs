@@ -175,7 +175,6 @@ impl World {
         }
     }
 
-    /// Collects the verdicts that have arrived.
     fn take_verdicts(&mut self) {
         for (number, waiting) in self.waiting.iter_mut().enumerate() {
             if let Ok(verdict) = waiting.try_recv() {

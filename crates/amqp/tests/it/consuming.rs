@@ -13,7 +13,6 @@ fn prefetch(count: u16) -> NonZeroU16 {
     NonZeroU16::new(count).unwrap()
 }
 
-/// Opens a consumer on channel 1 with a prefetch of `count`.
 pub async fn consuming(count: u16) -> (consign_amqp::Connection, Consumer, Peer) {
     let (connection, mut peer) = connected(Tune::default()).await;
     let consumer = consumer_of(&connection, &mut peer, 1, count).await;
@@ -184,7 +183,6 @@ async fn handle_of_a_lost_connection_cannot_be_used_anywhere() {
     assert!(matches!(consumer.ended(), Some(ConsumerEnd::Channel(ChannelError::ConnectionLost(_)))));
 }
 
-/// Only the channel closes; the connection stays open.
 #[tokio::test]
 async fn handle_of_a_closed_channel_does_not_reach_its_successor() {
     let (connection, mut consumer, mut peer) = consuming(10).await;

@@ -170,7 +170,6 @@ mod rejections {
         assert!(matches!(&error, ConnectError::Tls(text) if text.contains("expired")), "{error:?}");
     }
 
-    /// The server responds with TLS 1.1.
     #[tokio::test]
     async fn an_old_version_of_tls_is_refused() {
         // A handshake record with a ServerHello: version, random bytes, no session, RSA with AES, no compression.
@@ -188,10 +187,9 @@ mod rejections {
         assert!(matches!(&error, ConnectError::Tls(text) if text.contains("Tls12")), "{error:?}");
     }
 
-    /// RabbitMQ uses code 530 both for denied access and for temporary conditions. The texts come from
-    /// `rabbit_reader.erl`.
+    /// RabbitMQ uses 530 both for denied access and for temporary limits (texts from `rabbit_reader.erl`).
     #[tokio::test]
-    async fn a_limit_or_a_virtual_host_that_is_starting_is_no_refused_virtual_host() {
+    async fn limits_and_a_starting_virtual_host_are_not_reported_as_denied_access() {
         let other_causes = [
             "NOT_ALLOWED - access to vhost 'orders' refused for user 'app': connection limit (1) is reached",
             "NOT_ALLOWED - connection refused for user 'app': user connection limit (1) is reached",

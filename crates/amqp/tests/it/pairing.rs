@@ -7,7 +7,6 @@ use crate::peer::{
     Peer, Tune, ack, connected, far, message, method, nack, publishing, returned, short_text, soon,
 };
 
-/// Publishes ids `m1` to `m<count>`.
 fn publish(publisher: &Publisher, count: usize) -> Vec<JoinHandle<Verdict>> {
     (1..=count).map(|number| tokio::spawn(publisher.publish(message(&format!("m{number}")), far()))).collect()
 }
@@ -38,15 +37,13 @@ async fn three(answers: &[Vec<u8>], sliced: bool) -> Vec<Verdict> {
     verdicts(waiting).await
 }
 
-/// The broker returns only m2, then acks all three in one frame. Other clients attach the return to any of
-/// them.
+/// The broker returns only m2, then acks all three at once. Other clients get this case wrong.
 #[tokio::test]
 async fn return_before_a_multiple_ack_belongs_to_its_message() {
     let verdicts = three(&[returned(1, "m2"), ack(1, 3, true)], false).await;
     assert_eq!(verdicts, [acked(1), unroutable(), acked(3)]);
 }
 
-/// The first ack after the return belongs to a different message.
 #[tokio::test]
 async fn return_before_single_acks_belongs_to_its_message() {
     let answers = [returned(1, "m2"), ack(1, 1, false), ack(1, 2, false), ack(1, 3, false)];
@@ -259,7 +256,6 @@ async fn messages_amqp_cannot_express_are_refused_before_sending() {
     assert_eq!(soon("a verdict", good).await, acked(1));
 }
 
-/// Reads one publish and checks that no frame is larger than agreed.
 async fn frames_within(peer: &mut Peer, frame_max: usize) -> Vec<u8> {
     let mut body = Vec::new();
     assert_eq!(peer.frame().await.kind, 1);

@@ -9,17 +9,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 
-/// Timeout for expected events. It is under half a heartbeat interval, so a heartbeat cannot hide a missed
-/// wakeup.
+/// Timeout for expected events. It is under half a heartbeat, so a heartbeat cannot hide a missed wakeup.
 pub const TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Awaits `future`, and panics after `TIMEOUT`.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     let outcome = timeout(TIMEOUT, future).await;
     outcome.unwrap_or_else(|_| panic!("timed out after {TIMEOUT:?} waiting for {what}"))
 }
 
-/// Returns a deadline that no test reaches.
 pub fn far() -> Instant {
     Instant::now() + Duration::from_mins(2)
 }
@@ -53,7 +50,6 @@ pub fn message(id: &str) -> Publication {
     }
 }
 
-/// The values that the peer proposes in `connection.tune`.
 #[derive(Clone, Copy)]
 pub struct Tune {
     pub channel_max: u16,
@@ -79,14 +75,12 @@ impl Listener {
         format!("amqp://app:s3cr3t@{address}/orders?heartbeat=60").parse().unwrap()
     }
 
-    /// Accepts a connection without starting the handshake.
     pub async fn accept(&self) -> Peer {
         let (stream, _) = soon("a connection", self.0.accept()).await.unwrap();
         stream.set_nodelay(true).unwrap();
         Peer { stream, sliced: false }
     }
 
-    /// Accepts a connection and completes the handshake.
     pub async fn serve(&self, tune: Tune) -> Peer {
         let mut peer = self.accept().await;
         peer.greet().await;
@@ -112,7 +106,6 @@ pub async fn connected(tune: Tune) -> (Connection, Peer) {
     (connection.unwrap(), peer)
 }
 
-/// Opens a connection and a channel in confirm mode.
 pub async fn publishing() -> (Connection, Publisher, Peer) {
     let (connection, mut peer) = connected(Tune::default()).await;
     let publisher = peer.publisher(&connection).await;
@@ -135,7 +128,6 @@ pub struct Published {
     pub body: Vec<u8>,
 }
 
-/// The server's end of one connection.
 pub struct Peer {
     pub stream: TcpStream,
     /// Whether to send one byte at a time.
@@ -169,7 +161,6 @@ impl Peer {
         }
     }
 
-    /// Reads the next frame. Returns `None` if the client disconnected.
     pub async fn frame_or_end(&mut self) -> Option<Frame> {
         let mut header = [0; 7];
         soon("a frame from the client", self.stream.read_exact(&mut header)).await.ok()?;
@@ -180,7 +171,6 @@ impl Peer {
         Some(Frame { kind: header[0], channel: u16::from_be_bytes([header[1], header[2]]), payload })
     }
 
-    /// Reads the next frame, skipping heartbeats.
     pub async fn frame(&mut self) -> Frame {
         loop {
             let frame = self.frame_or_end().await.expect("the client closed the connection");
@@ -190,7 +180,6 @@ impl Peer {
         }
     }
 
-    /// Reads one method and returns its arguments.
     pub async fn expect(&mut self, channel: u16, class: u16, number: u16) -> Vec<u8> {
         let frame = self.frame().await;
         let id = [class.to_be_bytes(), number.to_be_bytes()].concat();
@@ -198,7 +187,6 @@ impl Peer {
         frame.payload[4..].to_vec()
     }
 
-    /// Confirms a `channel.open` and returns the channel number.
     pub async fn channel_opened(&mut self) -> u16 {
         let frame = self.frame().await;
         assert_eq!((frame.kind, &frame.payload[..]), (1, &b"\0\x14\0\x0a\0"[..]));
@@ -206,7 +194,6 @@ impl Peer {
         frame.channel
     }
 
-    /// Opens a publisher on `connection` and plays the server's part.
     pub async fn publisher(&mut self, connection: &Connection) -> Publisher {
         let (publisher, ()) = tokio::join!(connection.open_publisher(), async {
             let channel = self.channel_opened().await;
@@ -216,7 +203,6 @@ impl Peer {
         publisher.unwrap()
     }
 
-    /// Reads one published message and asserts that it has the mandatory flag.
     pub async fn published(&mut self) -> Published {
         let frame = self.frame().await;
         assert_eq!((frame.kind, &frame.payload[..4]), (1, &b"\0\x3c\0\x28"[..]), "{frame:?}");
@@ -247,7 +233,6 @@ impl Peer {
         ids
     }
 
-    /// Closes the socket with a TCP reset.
     pub fn reset(self) {
         self.stream.set_zero_linger().unwrap();
     }
@@ -259,7 +244,6 @@ fn take_short(bytes: &mut &[u8]) -> String {
     String::from_utf8(text.to_vec()).unwrap()
 }
 
-/// Extracts the message id from a property list.
 fn message_id(list: &[u8]) -> String {
     let flags = u16::from_be_bytes([list[0], list[1]]);
     let mut rest = &list[2..];
@@ -294,7 +278,6 @@ pub fn short_text(text: &str) -> Vec<u8> {
     [&[u8::try_from(text.len()).unwrap()], text.as_bytes()].concat()
 }
 
-/// Encodes a long-string field value.
 pub fn long_text(text: &str) -> Vec<u8> {
     let length = u32::try_from(text.len()).unwrap();
     [b"S", &length.to_be_bytes()[..], text.as_bytes()].concat()
@@ -320,7 +303,6 @@ pub fn content(channel: u16, properties: &[u8], body: &[u8], part: usize) -> Vec
     bytes
 }
 
-/// Encodes a property list that contains only a message id.
 pub fn id_property(message_id: &str) -> Vec<u8> {
     [&0x0080_u16.to_be_bytes()[..], &short_text(message_id)].concat()
 }
@@ -333,7 +315,6 @@ pub fn nack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
     method(channel, 60, 120, &[&tag.to_be_bytes(), &[u8::from(multiple)]])
 }
 
-/// Encodes a `basic.return` with its header and body.
 pub fn returned(channel: u16, message_id: &str) -> Vec<u8> {
     let arguments: [&[u8]; 4] =
         [&312_u16.to_be_bytes(), &short_text("NO_ROUTE"), &short_text("events"), &short_text("order.paid")];

@@ -1,5 +1,4 @@
-//! Tests against the real brokers named in the environment. They fail, rather than skip, if a broker is
-//! missing.
+//! Tests against the real brokers named in the environment. They fail if a broker is missing.
 
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -29,7 +28,6 @@ async fn connect(variable: &str) -> Connection {
     Connection::open(&options(variable)).await.unwrap_or_else(|error| panic!("{variable}: {error}"))
 }
 
-/// Declares a quorum queue with a name that is unique to this test run.
 async fn quorum_queue(channel: &Channel, purpose: &str) -> String {
     queue_of_type(channel, "quorum", purpose).await
 }
@@ -320,8 +318,7 @@ async fn queue_holds_exactly_what_was_not_acked_after_mixed_settlements() {
             }
         }
 
-        // The reply to the cancel proves that the broker accepted all settlements: an unknown tag would close
-        // the channel.
+        // An unknown tag would close the channel, so this reply proves that all settlements were valid.
         consumer.cancel().await.unwrap();
         assert!(
             held.len() == 20 && held.iter().all(consign_amqp::DeliveryHandle::is_valid),

@@ -150,7 +150,6 @@ async fn held_and_dropped_deliveries_are_never_acked() {
     assert_eq!(acked(&mut peer).await, tag_and(6, 0));
 }
 
-/// A delivery that is still in the consumer's buffer is unsettled too.
 #[tokio::test]
 async fn buffered_deliveries_are_never_acked() {
     let (_connection, mut consumer, mut peer) = consuming(100).await;

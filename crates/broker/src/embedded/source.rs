@@ -23,9 +23,8 @@ pub struct SourceOptions {
     pub queue: String,
     /// Maximum number of unacknowledged deliveries; at least 1.
     pub prefetch: u16,
-    /// How long a delivery is reserved for this source. Set it longer than the slowest handler, because a
-    /// message is redelivered when its lease expires. A delivery is returned with at least half of its lease
-    /// left.
+    /// How long a delivery is reserved. Set it longer than the slowest handler, because a message is
+    /// redelivered when its lease expires. A delivery is returned with at least half of its lease left.
     pub lease: Duration,
 }
 
@@ -61,8 +60,7 @@ struct PendingClaim {
     answer: oneshot::Receiver<Result<Vec<Leased>, QueueError>>,
 }
 
-/// The receipt of a leased message. If the receipt is dropped, the message is redelivered when its lease
-/// expires.
+/// The receipt of a leased message. If it is dropped, the message is redelivered when the lease expires.
 #[derive(Debug)]
 pub struct EmbeddedReceipt {
     shared: Arc<Shared>,
@@ -184,8 +182,7 @@ impl EmbeddedSource {
     async fn wait(&mut self) {
         let idle = self.idle;
         self.idle = (idle * 2).min(IDLE_MAX);
-        // The sender lives as long as `shared`, so the only results are a publish and a timeout. Both lead to
-        // a poll.
+        // A publish and a timeout both lead to a poll, so the result does not matter.
         let _ = timeout(idle, self.arrivals.changed()).await;
     }
 }
@@ -277,7 +274,6 @@ fn message(leased: Leased, queue: &str) -> Message {
     }
 }
 
-/// Returns a lease token: 128 random bits in hexadecimal.
 fn fresh_token() -> String {
     let mut bits = [0; 16];
     getrandom::fill(&mut bits).expect("the system's random number generator failed");

@@ -54,7 +54,6 @@ pub(super) struct ClaimCommand {
     pub answer: oneshot::Sender<Result<Vec<Leased>, QueueError>>,
 }
 
-/// A message's row id and lease token.
 #[derive(Clone, Debug)]
 pub(super) struct LeasedId {
     pub id: i64,
@@ -174,7 +173,6 @@ impl Writer {
         sqlx::query_scalar(statement::CLAIMABLE).bind(queue).fetch_one(connection).await
     }
 
-    /// Runs the commands in one transaction and replies to each.
     async fn serve(&mut self, batch: Vec<Command>) {
         let mut rest = batch.into_iter();
         let mut answers = Vec::with_capacity(rest.len());
@@ -219,8 +217,7 @@ impl Writer {
                 Err(error) => {
                     let reason = error.to_string();
                     if let Err(rollback) = execute(&mut *connection, "ROLLBACK").await {
-                        // SQLite rolls back by itself after some errors. The connection is discarded either
-                        // way.
+                        // SQLite may have rolled back already. The connection is discarded either way.
                         tracing::debug!(%rollback, "rollback after a failed statement also failed");
                     }
                     return Err(BatchError::RolledBack(reason));

@@ -1,5 +1,4 @@
-//! HTTP/1.1 connections that track whether any byte of a request was written, and block writes after its
-//! deadline.
+//! HTTP/1.1 connections that track whether a request was written, and block writes after its deadline.
 
 use std::io;
 use std::pin::Pin;
@@ -32,7 +31,6 @@ const HEADERS_MAX: usize = 1000;
 /// How long to wait for a pooled connection to finish its previous request.
 const READY_WITHIN: Duration = Duration::from_millis(100);
 
-/// The reason why a request has no response.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
     /// The address guard forbids the connection.
@@ -157,8 +155,7 @@ impl Connection {
         matches!(timeout(READY_WITHIN, self.sender.ready()).await, Ok(Ok(())))
     }
 
-    /// Sends the request and reads the response. Writing stops at `deadline`, and reading continues for
-    /// `grace` after it.
+    /// Sends the request by `deadline`, and waits for the response until `deadline + grace`.
     pub async fn exchange(
         &mut self,
         request: Request,
@@ -196,8 +193,7 @@ impl Connection {
         Ok(response)
     }
 
-    /// Blocks further writes and checks for earlier ones under one lock, so that "nothing was sent" stays
-    /// true.
+    /// Blocks writes and checks for earlier ones under one lock, so that "nothing was sent" stays true.
     fn close_gate(&self, failure: Failure) -> Failure {
         let Gate { wrote, turned_away, .. } = std::mem::take(&mut *lock(&self.gate));
         match (turned_away, wrote) {

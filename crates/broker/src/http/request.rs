@@ -1,5 +1,4 @@
-//! Builds the HTTP request for an event. The body comes from the outbox row, so every retry sends the same
-//! bytes.
+//! Builds the HTTP request for an event. The body comes from the outbox row, so retries are identical.
 
 use std::collections::HashMap;
 use std::time::UNIX_EPOCH;
@@ -141,8 +140,7 @@ fn form(payload: &[u8]) -> Result<Bytes, String> {
         Ok(other) => return Err(format!("the payload is {}: {FIX}", other.kind())),
         Err(invalid) => return Err(format!("the payload is {invalid}: {FIX}")),
     };
-    // Copy numbers from the raw text: `Json` normalizes them, but a provider may sign or compare `10.50` as
-    // text.
+    // Copy numbers verbatim: `Json` normalizes them, but a provider may sign or compare `10.50` as text.
     let written: HashMap<String, &RawValue> = serde_json::from_slice(unmarked(payload))
         .map_err(|_| format!("the payload is not valid JSON: {FIX}"))?;
     let mut form = form_urlencoded::Serializer::new(String::new());

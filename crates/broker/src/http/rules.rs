@@ -58,14 +58,12 @@ pub enum Meaning {
 pub struct Lookup {
     pub url: Url,
     pub found: Condition,
-    /// A JSON pointer to the provider's id for the operation. If set, the call counts as found only if the id
-    /// is present.
+    /// A JSON pointer to the provider's id for the operation. If set, `found` also requires that id.
     pub reference: Option<String>,
     /// The type of the follow-up event.
     pub event: Option<String>,
     pub absent: Condition,
-    /// The provider's maximum processing time for a request, plus the time until its result is visible to
-    /// lookups.
+    /// The provider's maximum time to process a request and make the result visible to lookups.
     pub settled: Duration,
 }
 
@@ -104,8 +102,7 @@ impl Response {
         self.complete.then(|| Json::Text(String::from_utf8_lossy(unmarked(&self.body)).trim().into()))
     }
 
-    /// Returns the part of the body that a reason may quote, which is empty if it contains a configured
-    /// credential.
+    /// Returns the part of the body that a reason may quote: none if it contains a configured credential.
     fn shown_body(&self, options: &Options) -> &[u8] {
         let body = &self.body[..options.answer_bytes.min(self.body.len())];
         let values = options.credentials.headers.values();
@@ -201,8 +198,7 @@ pub(super) fn reply_to_retry(options: &Options, response: &Response) -> Reply {
 fn read(options: &Options, response: &Response, is_retry: bool) -> Reply {
     let (status, body, retry_after) = (response.status, response.json(), response.retry_after());
     let answer = |verdict| {
-        // The reason of a declined event quotes the recorded body, so that body must not contain a
-        // credential.
+        // A declined event's reason quotes the recorded body, which must not contain a credential.
         let bytes_max = match verdict {
             Verdict::Confirmed => options.answer_bytes,
             Verdict::Rejected => response.shown_body(options).len(),
@@ -224,8 +220,7 @@ fn read(options: &Options, response: &Response, is_retry: bool) -> Reply {
                 again: retry_after.or(Some(IN_PROGRESS_RETRY_DELAY)),
             });
         }
-        // Idempotent APIs, including consign's own, answer 410 to a duplicate whose result they no longer
-        // store.
+        // Idempotent APIs, including consign's, answer 410 to a duplicate whose result has expired.
         (None, 410) if is_retry => {
             let remark = " to a retry, so an earlier attempt may have succeeded; ask the provider, then run `consign \
                  dead resolve` or `consign dead requeue --new-effect`";

@@ -38,8 +38,7 @@ impl FromStr for SigningKey {
     }
 }
 
-/// Returns the `webhook-signature` header, with one signature per key so that receivers can rotate keys at
-/// any time.
+/// Returns the `webhook-signature` header. It has one signature per key, so receivers can rotate keys.
 pub(super) fn sign(keys: &[SigningKey], id: &str, seconds: u64, body: &[u8]) -> String {
     let content = [format!("{id}.{seconds}.").as_bytes(), body].concat();
     let signatures = keys.iter().map(|key| match &*key.0 {

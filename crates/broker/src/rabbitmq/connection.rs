@@ -46,7 +46,6 @@ impl Backoff {
     }
 }
 
-/// Returns a uniformly distributed random number in `0.0..1.0`.
 fn fraction() -> f64 {
     let mut bits = [0; 4];
     getrandom::fill(&mut bits).expect("the system's random number generator failed");
@@ -86,7 +85,6 @@ impl Supervisor {
         self.readiness.clone()
     }
 
-    /// Returns the broker's product and version, or `None` while disconnected.
     pub fn server(&self) -> Option<Server> {
         self.connection.borrow().as_ref().map(|connection| Server::new(connection.server()))
     }
@@ -108,7 +106,6 @@ impl Drop for Supervisor {
     }
 }
 
-/// A handle for waiting until a supervisor has an open connection.
 #[derive(Clone, Debug)]
 pub(super) struct ConnectionWatch(watch::Receiver<Option<Connection>>);
 
@@ -207,7 +204,6 @@ impl Reconnector {
     }
 }
 
-/// Formats an error and its causes as one line.
 pub(super) fn with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -219,7 +215,6 @@ pub(super) fn with_causes(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// Returns advice on how to fix a connection error.
 pub(super) fn connect_advice(error: &ConnectError) -> &'static str {
     match error {
         ConnectError::AuthenticationRefused { .. } => "correct the user or the password",

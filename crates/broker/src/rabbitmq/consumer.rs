@@ -19,8 +19,7 @@ use super::mapping::message;
 pub struct SourceOptions {
     /// The broker's address and credentials.
     pub connect: ConnectOptions,
-    /// The name of a classic or quorum queue. Streams are rejected, because they store no offset for AMQP
-    /// 0-9-1 consumers.
+    /// A classic or quorum queue. Streams are rejected: they store no offset for AMQP 0-9-1 consumers.
     pub queue: String,
     /// Maximum number of unacknowledged deliveries, including those that wait for a retry.
     pub prefetch: NonZeroU16,
@@ -39,8 +38,7 @@ pub struct RabbitMqSource {
     last_logged: String,
     /// Whether the broker has confirmed that the queue is not a stream.
     no_stream: bool,
-    /// Set by [`Source::stop`]. From then on, retried deliveries return to the queue only when the source
-    /// closes.
+    /// Set by [`Source::stop`]. Retried deliveries are then requeued only when the source closes.
     stopped: Arc<AtomicBool>,
     /// Reading pauses while this many body bytes are unacknowledged.
     bytes_max: usize,
@@ -280,10 +278,9 @@ impl Source for RabbitMqSource {
         }
     }
 
-    /// AMQP does not confirm acknowledgements, but the broker processes them all before it confirms the close
-    /// of the connection. Closing requeues the remaining deliveries in order. On brokers where it is
-    /// harmless, deliveries that no handler saw are nacked first, so that their delivery count does not
-    /// increase.
+    /// AMQP does not confirm acks, but the broker processes them all before it confirms the close. Closing
+    /// requeues the remaining deliveries in order. Where it is harmless, deliveries that no handler saw are
+    /// nacked first, so that their delivery count does not increase.
     async fn close(mut self) {
         self.stop().await;
         let server = self.supervisor.server();

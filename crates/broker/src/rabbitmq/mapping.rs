@@ -8,7 +8,6 @@ use consign_core::event::{Event, Headers, NAME_BYTES_MAX};
 
 use crate::envelope;
 
-/// The settings that apply to every message of a destination.
 #[derive(Clone, Debug)]
 pub(super) struct Mapping {
     pub exchange: String,
@@ -262,8 +261,7 @@ mod tests {
             Event { headers, ..event() }
         }
 
-        /// The conversion runs in the relay's task, so a slow conversion would delay every destination of the
-        /// outbox.
+        /// A slow conversion would block the relay's task, and with it every destination of the outbox.
         #[test]
         fn too_many_headers_are_rejected_quickly() {
             let (many, too_many) = (with_headers(18_000), with_headers(100_000));

@@ -3,8 +3,7 @@
 use consign_amqp::{ChannelError, ChannelId, CloseReason, ClosedBy, NotSent, Verdict};
 use consign_core::outcome::{ChannelId as CoreChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 
-/// Whether a message was the only one in flight, so that a channel or connection error can be attributed to
-/// it.
+/// Whether a message was the only one in flight, in which case an error can be attributed to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum InFlight {
     Alone,
@@ -44,9 +43,8 @@ pub(super) fn outcome(
     }
 }
 
-/// Returns whether the broker closed the connection because of a frame that the client sent. Code 541
-/// (internal error) occurs with header types that the broker cannot read. Code 320 (forced by an operator or
-/// a shutdown) does not count.
+/// Returns whether a frame from the client made the broker close the connection. 541 (internal error) occurs
+/// with header types that the broker cannot read. 320 (closed by an operator or a shutdown) does not count.
 pub(super) fn caused_by_request(end: &CloseReason) -> bool {
     end.by == ClosedBy::Server && matches!(end.code, 501 | 502 | 503 | 505 | 540 | 541)
 }
@@ -54,8 +52,7 @@ pub(super) fn caused_by_request(end: &CloseReason) -> bool {
 fn closed(code: u16, text: String, sharing: InFlight) -> Outcome {
     let reason = format!("{code} {text}");
     match (sharing, code) {
-        // Either the message or the broker may cause an internal error, so count the attempt but do not mark
-        // the event DEAD.
+        // The message may not be the cause of an internal error, so count the attempt but allow a retry.
         (InFlight::WithOthers, _) | (InFlight::Alone, 541) => {
             Outcome::Unknown(UnknownReason::ChannelClosed(reason))
         }

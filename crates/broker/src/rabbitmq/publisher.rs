@@ -29,8 +29,7 @@ pub struct DestinationOptions {
     pub connect: ConnectOptions,
     /// The exchange; empty for the default exchange, whose routing keys are queue names.
     pub exchange: String,
-    /// The number of publisher channels, 1 to [`CHANNELS_MAX`]. One is enough unless that channel limits
-    /// throughput.
+    /// The number of publisher channels, 1 to [`CHANNELS_MAX`]. Raise it only if one limits throughput.
     pub channels: u8,
     /// The default `content_type` of the messages; see [`crate::envelope::content_type`].
     pub content_type: String,
@@ -128,8 +127,7 @@ impl RabbitMqDestination {
         outcome(verdict, publisher.id(), publisher.ended(), other_channels)
     }
 
-    /// Returns the next publisher channel in rotation. Waits if that channel is being reopened on a ready
-    /// connection.
+    /// Returns the next channel in rotation. Waits if it is being reopened on a ready connection.
     async fn window_channel(&self) -> Result<Publisher, String> {
         let turn = self.next.fetch_add(1, Ordering::Relaxed) % self.window.len();
         let slot = &self.window[turn];
@@ -160,8 +158,7 @@ fn open(publisher: Option<&Publisher>) -> Option<Publisher> {
 impl Destination for RabbitMqDestination {
     async fn publish(&self, lane: Lane, mut publish: Publish) -> Outcome {
         if lane == Lane::Quarantine {
-            // A quarantined event was in flight when a channel closed, so it may already have reached the
-            // broker.
+            // A quarantined event was in flight when a channel closed, so the broker may already have it.
             Arc::make_mut(&mut publish.event).mark_repeat();
         }
         let deadline = self.origin + publish.deadline.since_origin();
@@ -221,8 +218,7 @@ async fn keep_channel(
 ) {
     /// A channel that lasted this long is reopened without delay.
     const HEALTHY_AFTER: Duration = Duration::from_secs(1);
-    /// Maximum delay before reopening. It is short because the messages that close channels move to
-    /// quarantine.
+    /// Maximum delay before reopening. It can be short because poison messages move to quarantine.
     const PAUSE_MAX: Duration = Duration::from_millis(500);
     let mut backoff = Backoff::new();
     while let Some(connection) = connections.next().await {
@@ -281,8 +277,7 @@ impl Quarantine {
         let verdict = publisher.publish(publication, deadline).await;
         let ended = publisher.ended();
         let id = publisher.id();
-        // Do not reuse a channel with an outstanding confirm: the next message would not be the only one in
-        // flight.
+        // Do not reuse a channel with an outstanding confirm: the next message must be alone on it.
         let settled = matches!(
             verdict,
             consign_amqp::Verdict::Acked { .. }

@@ -207,8 +207,7 @@ impl Topology {
         Ok(())
     }
 
-    /// Reports each exchange that a queue refers to but that is not in the topology, in `planned` or on the
-    /// broker.
+    /// Reports exchanges that queues refer to but that are not in the topology, `planned` or the broker.
     async fn check_unlisted_exchanges(
         &self,
         broker: &mut Broker,

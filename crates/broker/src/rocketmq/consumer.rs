@@ -22,9 +22,8 @@ use tracker::{Settlement, Ticket};
 pub struct SourceOptions {
     /// The proxies' addresses and the credentials.
     pub connect: Options,
-    /// The consumer group. All its members must have the same subscription, because the proxy acknowledges
-    /// messages that a member's filter excludes for the whole group. A new group starts at the end of the
-    /// topic.
+    /// The consumer group. All members need the same subscription, because the proxy acknowledges messages
+    /// that one member's filter excludes for the whole group. A new group starts at the end of the topic.
     pub group: String,
     pub topic: String,
     /// The message filter. The proxy acknowledges non-matching messages for the whole group.
@@ -36,15 +35,13 @@ pub struct SourceOptions {
     /// are limited. The time starts at the receive request, up to five seconds before the message arrives. By
     /// default, proxies allow 10 seconds to 12 hours.
     pub invisible: Duration,
-    /// Whether the group is ordered (`consumeMessageOrderly`). Messages of one message group are then
-    /// delivered one at a time, and a failed message blocks its successors until it succeeds or is
-    /// dead-lettered.
+    /// Whether the group is ordered (`consumeMessageOrderly`). Messages of a message group are then delivered
+    /// one at a time, and a failed message blocks the rest until it succeeds or is dead-lettered.
     pub ordered: bool,
     /// Whether failed messages return to the broker instead of being parked in the consumer's database. The
     /// broker counts attempts and dead-letters at its own limit. An ordered group never parks messages.
     pub broker_retries: bool,
-    /// Whether dead letters are also forwarded to the group's topic `%DLQ%<group>`, after they are recorded
-    /// in the consumer's database.
+    /// Whether dead letters are forwarded to the topic `%DLQ%<group>` after the database has recorded them.
     pub dead_letter_topic: bool,
 }
 
@@ -87,8 +84,7 @@ impl Source for RocketMqSource {
         self.shared.stop();
     }
 
-    /// Waits for pending long polls (up to five seconds) and for the broker to confirm all acknowledgements
-    /// and retries.
+    /// Waits for pending long polls (up to five seconds) and for the broker to confirm all settlements.
     async fn close(mut self) {
         self.shared.close();
         if timeout(CLOSE_WAIT, &mut self.driver).await.is_err() {

@@ -93,8 +93,7 @@ impl fmt::Debug for RocketMqDestination {
 
 impl RocketMqDestination {
     /// Starts connecting in the background. `origin` is the zero point of the relay's monotonic clock. Must
-    /// be called on a tokio runtime. Fails if the options are invalid, for example if the CA file cannot be
-    /// loaded.
+    /// be called on a tokio runtime. Fails if the options, such as the CA file, are invalid.
     pub async fn start(options: DestinationOptions, origin: Instant) -> Result<Self, StartError> {
         let DestinationOptions {
             connect,

@@ -105,8 +105,7 @@ struct Difference {
     found: String,
 }
 
-/// Returns the warning for a destination without a name server. The proxy alone cannot show topics, groups or
-/// settings.
+/// Returns the warning for a destination that has no name server and therefore cannot be checked.
 pub fn without_name_server(destination: &str) -> Finding {
     Finding::warning(
         "broker-not-visible",
@@ -258,9 +257,8 @@ impl Topic {
 }
 
 impl Group {
-    /// Returns an error for each master or proxy that has group members with a different subscription, which
-    /// loses messages, and a warning if the members cannot be listed. Fails if a name server or broker is
-    /// unreachable.
+    /// Returns an error for each master or proxy where members have a different subscription, which loses
+    /// messages, and a warning if members cannot be listed. Fails if the cluster is unreachable.
     pub async fn check_members(&self, admin: &Admin) -> Result<Vec<Finding>, AdminError> {
         groups::check_members(self, admin, &admin.masters().await?).await
     }

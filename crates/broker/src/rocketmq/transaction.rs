@@ -20,9 +20,8 @@ pub use ledger::RocketMqLedger;
 
 /// Sends half messages and receives the broker's transaction checks for a set of topics.
 ///
-/// The proxy sends a check to any client that declared the topic, so all such clients need access to the same
-/// marker store. Applications with separate stores need separate topics, because they cannot answer each
-/// other's checks.
+/// The proxy sends a check to any client that declared the topic, so all such clients must share one marker
+/// store. Applications with separate stores cannot answer each other's checks and need separate topics.
 #[derive(Clone)]
 pub struct RocketMqHalves {
     producer: Producer,
@@ -76,8 +75,7 @@ impl HalfMessages for RocketMqHalves {
             CallError::Unknown { reason } => HalfError::Unknown(reason),
             CallError::Answered { code, message } => {
                 let text = format!("{code}: {message}");
-                // These codes mean a failure behind the proxy or a timeout, so the message may have been
-                // stored.
+                // After a server error or a proxy timeout, the message may have been stored.
                 if matches!(code, Code::INTERNAL_SERVER_ERROR | Code::PROXY_TIMEOUT) {
                     HalfError::Unknown(text)
                 } else {

@@ -62,7 +62,6 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The broker's view of one channel.
 #[derive(Debug, Default)]
 struct Peer {
     /// Unacknowledged delivery tags.
@@ -266,7 +265,6 @@ impl World {
     }
 }
 
-/// Opens a channel and starts a consumer on it.
 fn consume(
     session: &mut Session,
     now: Instant,

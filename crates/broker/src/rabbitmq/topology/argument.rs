@@ -1,9 +1,6 @@
-//! The arguments of a queue declaration: their value types, and the queue types and versions that support
-//! them.
-//!
-//! Source: `declare_args` in `rabbit_amqqueue.erl` and each queue type's `capabilities`, in 3.10.8, 4.0.5 and
-//! 4.3.5. RabbitMQ rejects an argument meant for another queue type, but silently accepts an unknown
-//! argument.
+//! Queue arguments, with their value types and the queue types and versions that support them. RabbitMQ
+//! rejects an argument meant for another queue type, but silently accepts an unknown argument.
+//! Source: `declare_args` in `rabbit_amqqueue.erl` and each type's `capabilities` (3.10.8, 4.0.5, 4.3.5).
 
 use consign_amqp::FieldValue;
 use consign_core::declared::nearest_name;
@@ -21,7 +18,6 @@ enum ValueType {
 /// The oldest RabbitMQ version that consign supports.
 const OLDEST: (u32, u32) = (3, 10);
 
-/// A queue argument that RabbitMQ recognizes.
 pub(super) struct Argument {
     pub name: &'static str,
     /// The equivalent key in consign's config.

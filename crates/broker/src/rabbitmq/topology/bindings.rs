@@ -43,7 +43,6 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, findings: &mut Vec<Findi
     }
 }
 
-/// Returns whether the key is clearly meant to match all messages.
 fn is_catch_all(key: &str) -> bool {
     matches!(key, "" | "#" | "*")
 }

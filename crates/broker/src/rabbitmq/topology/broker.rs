@@ -24,7 +24,6 @@ const BUILT_IN_EXCHANGE: &str = "amq.direct";
 /// The prefix of a binding's description in errors.
 pub(super) const BINDING: &str = "the binding";
 
-/// The result of comparing a declaration with the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Compared {
     Same,
@@ -39,7 +38,6 @@ pub(super) struct Broker {
     channel: Option<Channel>,
 }
 
-/// The reply code and text of a rejected call.
 pub(super) type Refusal = (u16, String);
 /// The result of a call. The outer error means that the broker is unavailable.
 pub(super) type Answer<T> = Result<Result<T, Refusal>, TopologyError>;
@@ -101,7 +99,6 @@ impl Broker {
         answer.map_err(|refusal| refused(subject(), refusal))
     }
 
-    /// Returns the queue's status, using a passive declaration.
     pub async fn queue(&mut self, name: &str) -> Answer<QueueStatus> {
         self.call(async |channel| channel.queue_declare_passive(name).await).await
     }

@@ -17,8 +17,7 @@ impl QueueCounter {
         Self { connect: ConnectOptions { connection_name: Some(name.into()), ..connect }, broker: None }
     }
 
-    /// Returns the queue's status, or `None` if the queue is missing or inaccessible. Fails if the broker is
-    /// unreachable.
+    /// Returns a queue's status, or `None` if it is missing or inaccessible. Fails if the broker is down.
     pub async fn count(&mut self, queue: &str) -> Result<Option<QueueStatus>, TopologyError> {
         let broker = match &mut self.broker {
             Some(broker) => broker,

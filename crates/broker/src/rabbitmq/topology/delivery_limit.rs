@@ -49,14 +49,12 @@ pub(super) fn version_mismatch(
     None
 }
 
-/// What happens to a message that exceeds the limit.
 enum OverLimit {
     /// The message goes to a queue in the topology.
     Routed(String),
     /// The message goes to a queue or exchange outside the topology.
     Unknown(String),
-    /// The message is dropped, unless a policy (which AMQP cannot show) sets another limit or a dead-letter
-    /// exchange.
+    /// The message is dropped, unless a policy (invisible over AMQP) overrides the queue's settings.
     Dropped { because: String, fix: String },
 }
 
@@ -101,9 +99,8 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
     }
 }
 
-/// Checks that consign dead-letters a message before the broker does, because consign keeps a proof or a
-/// record. The broker's count also includes deliveries that were requeued unprocessed after a shutdown or a
-/// lost connection.
+/// Checks that consign, which keeps a record, dead-letters a message before the broker does. The broker also
+/// counts deliveries that were requeued unprocessed after a shutdown or a lost connection.
 fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server) -> Finding {
     const FINE: &str = "attempts-below-delivery-limit";
     if server.nack_leaves_no_trace() {

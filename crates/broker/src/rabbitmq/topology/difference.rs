@@ -4,7 +4,6 @@ use consign_core::finding::Finding;
 
 use super::argument;
 
-/// An argument whose value on the broker differs from the topology.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Difference {
     pub argument: String,
@@ -37,7 +36,6 @@ impl Difference {
     }
 }
 
-/// Returns the fix for an argument whose value on the broker is `found`.
 pub(super) fn fix(argument: &str, found: &str) -> String {
     const OR_EXTERNAL: &str = "or set external = true if another application creates it";
     match (argument, found) {
@@ -68,7 +66,6 @@ pub(super) fn with_redeclare(change: &str) -> String {
     format!("{change}; if the queue exists, delete it when it is empty and run consign topology apply")
 }
 
-/// Formats the broker's value as a line of config.
 fn config_line(argument: &str, found: &str) -> String {
     // The broker distinguishes `false` from an absent argument, and only `arguments` can express `false`.
     let known = argument::known(argument).filter(|_| found != "false");

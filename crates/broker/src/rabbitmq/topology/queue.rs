@@ -101,18 +101,15 @@ pub struct Queue {
     pub auto_delete: bool,
     pub bindings: Vec<Binding>,
     pub headers_bindings: Vec<HeadersBinding>,
-    /// The exchange for messages that are rejected, expire or exceed the delivery limit. An empty string
-    /// means the default exchange.
+    /// The exchange for rejected, expired and over-limit messages. `""` means the default exchange.
     pub dead_letter_exchange: Option<String>,
     /// The routing key of dead letters. `None` keeps each message's own key.
     pub dead_letter_key: Option<String>,
     /// How dead letters are moved. The broker's default is [`DeadLetterStrategy::AtMostOnce`].
     pub dead_letter_strategy: Option<DeadLetterStrategy>,
-    /// Whether only one consumer at a time receives messages, with failover to the next. Not supported by
-    /// streams.
+    /// Whether only one consumer at a time receives messages, with failover. Not supported by streams.
     pub single_active_consumer: bool,
-    /// The number of requeues after which a quorum queue removes a message. -1 means no limit on every broker
-    /// version.
+    /// The maximum number of requeues in a quorum queue. -1 means no limit, on every broker version.
     pub delivery_limit: Option<i64>,
     /// Maximum number of ready messages.
     pub max_length: Option<u64>,
@@ -164,18 +161,15 @@ impl Queue {
         self
     }
 
-    /// Returns the exchange of each binding.
     pub(super) fn bound_exchanges(&self) -> impl Iterator<Item = &str> {
         let by_key = self.bindings.iter().map(|binding| binding.exchange.as_str());
         by_key.chain(self.headers_bindings.iter().map(|binding| binding.exchange.as_str()))
     }
 
-    /// Returns whether the queue has a length or size limit.
     pub(super) const fn is_limited(&self) -> bool {
         self.max_length.is_some() || self.max_length_bytes.is_some()
     }
 
-    /// Returns the queue's description in findings.
     pub(super) fn subject(&self) -> String {
         format!("queue {:?}", self.name)
     }
@@ -188,7 +182,6 @@ impl Queue {
         self.delivery_limit.filter(|limit| *limit >= 0 || server.is_at_least(4, 0))
     }
 
-    /// Returns the declaration for this server's version.
     pub(super) fn declaration(&self, server: &Server) -> QueueDeclaration {
         QueueDeclaration {
             durable: self.durable,

@@ -10,7 +10,6 @@ use super::{
 };
 use crate::rabbitmq::server::Server;
 
-/// Returns all findings that need no further calls to the broker.
 pub(super) fn judge(topology: &Topology, server: &Server) -> Vec<Finding> {
     let mut findings = vec![judge_server(server)];
     for exchange in topology.exchanges.iter().filter(|exchange| !exchange.external) {
@@ -59,8 +58,7 @@ fn judge_server(server: &Server) -> Finding {
     Finding::fine("broker-version", subject, mirrored)
 }
 
-/// Notes a message size above the broker's default. This is not a warning, because AMQP cannot show whether
-/// the broker's limit was raised.
+/// Notes a size above the broker's default. AMQP cannot show the actual limit, so this is not a warning.
 pub(super) fn judge_size(message_bytes: usize, server: &Server) -> Option<Finding> {
     let by_default = server.message_bytes_max();
     (message_bytes > by_default).then(|| {
@@ -322,8 +320,7 @@ mod tests {
         assert_eq!(problems(&findings(limited, "3.13.7")), ["delivery-limit-loses"]);
     }
 
-    /// At-least-once dead-lettering needs both the strategy and the overflow setting
-    /// (rabbitmq/rabbitmq-server#3100).
+    /// At-least-once needs both the strategy and the overflow setting (rabbitmq/rabbitmq-server#3100).
     #[test]
     fn dead_lettering_without_confirms_is_a_warning() {
         let elsewhere = Queue { dead_letter_exchange: Some("dead".into()), ..quorum() };

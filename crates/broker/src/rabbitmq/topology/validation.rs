@@ -1,5 +1,4 @@
-//! Detects queue settings that are invalid on every RabbitMQ version. A config that contains them is
-//! rejected.
+//! Detects queue settings that are invalid on every RabbitMQ version, and so are rejected in a config.
 
 use super::{Overflow, Queue, QueueKind, argument};
 
@@ -16,8 +15,7 @@ pub struct Mistake {
 }
 
 impl Queue {
-    /// Returns the settings of this queue that the broker would reject or ignore, or that would lose
-    /// messages.
+    /// Returns the settings that the broker would reject or ignore, or that would lose messages.
     pub fn mistakes(&self) -> Vec<Mistake> {
         let mut mistakes = Vec::new();
         if self.external {
@@ -72,8 +70,7 @@ impl Queue {
                     "write overflow = \"reject-publish\" to reject new messages instead, or overflow = \
                      \"drop-head\" if losing the oldest is acceptable",
                 ),
-                // The broker logs a warning and falls back to drop-head (`overflow` in
-                // `rabbit_quorum_queue.erl`).
+                // The broker falls back to drop-head (`overflow` in `rabbit_quorum_queue.erl`).
                 (QueueKind::Quorum, Some(Overflow::RejectPublishDlx)) => add(
                     "queue-argument-unsupported",
                     "overflow",

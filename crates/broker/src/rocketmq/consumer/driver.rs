@@ -32,8 +32,7 @@ const CALL_WAIT: Duration = Duration::from_secs(3);
 /// Maximum number of concurrent settlement calls.
 const CALLS_MAX: usize = 8;
 const ACKS_PER_CALL: usize = 64;
-/// How long a closing source waits for the broker. Polls must finish, because cancelling one can lose a
-/// message.
+/// How long a closing source waits for the broker. Polls must finish: cancelling one can lose a message.
 pub(super) const CLOSE_WAIT: Duration = Duration::from_secs(8);
 /// Initial backoff after a failed receive.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -259,9 +258,8 @@ impl Driver {
         }
     }
 
-    /// Returns whether the broker and the options agree that the group is ordered or unordered. An unordered
-    /// group delivers in parallel (apache/rocketmq#8154), and parking messages would break an ordered group's
-    /// order.
+    /// Returns whether the broker and the options agree on ordering. An unordered group delivers in parallel
+    /// (apache/rocketmq#8154), and parking messages would break an ordered group's order.
     fn may_receive(&mut self) -> bool {
         let fifo_on_broker = self.settings.borrow_and_update().and_then(|settings| settings.fifo);
         let differs = match (self.options.ordered, fifo_on_broker) {

@@ -11,7 +11,6 @@ use crate::rocketmq::property::{EMPTY, EVENT_ID, EVENT_TYPE};
 
 const TRACE_PARENT: &str = "traceparent";
 
-/// Splits a delivery into its message, ordering key and receipt handle.
 pub(super) fn arrival(received: Received) -> Arrival<Handle> {
     let Received {
         topic,
@@ -35,7 +34,6 @@ pub(super) fn arrival(received: Received) -> Arrival<Handle> {
     Arrival { message: wire.message(), group, handle }
 }
 
-/// The fields of a delivery that make up its message.
 #[derive(Debug, Default)]
 struct Wire {
     topic: String,
@@ -121,8 +119,7 @@ mod tests {
         assert_eq!(message.headers, []);
     }
 
-    /// A handler must never see the placeholder, and NULL must differ from empty (Debezium DBZ-6760,
-    /// DBZ-5654).
+    /// Handlers must not see the placeholder, and NULL must differ from empty (DBZ-6760, DBZ-5654).
     #[test]
     fn a_placeholder_stands_for_an_empty_body() {
         let empty = wire(&[(EMPTY, "1")]).message();

@@ -48,7 +48,6 @@ pub(super) struct Limits {
     pub ordered: bool,
 }
 
-/// Identifies a tracked message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Ticket(u64);
 
@@ -60,7 +59,6 @@ pub(super) struct Arrival<H> {
     pub handle: H,
 }
 
-/// The action that finishes a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Settlement {
     Ack,
@@ -68,8 +66,7 @@ pub(super) enum Settlement {
     DeadLetter,
     /// Redeliver the message after approximately this delay.
     Return(Duration),
-    /// Redeliver an unprocessed message immediately, without counting an attempt. Ordered groups count it
-    /// anyway.
+    /// Redeliver an unprocessed message now. This counts as an attempt only in an ordered group.
     Release,
 }
 
@@ -99,7 +96,6 @@ pub(super) struct Call<H> {
     pub attempt: u32,
 }
 
-/// The result of a call.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Answer<H> {
     Done,
@@ -257,8 +253,7 @@ impl<H> Tracker<H> {
         None
     }
 
-    /// Records the result of a delivery, which later calls send to the broker. Fails if the handle has
-    /// expired.
+    /// Records the result of a delivery, to be sent to the broker later. Fails if the handle has expired.
     pub fn settle(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) -> Result<(), Expired> {
         let entry =
             self.entries.get_mut(&ticket).filter(|entry| entry.stage == Stage::Delivered).ok_or(Expired)?;
@@ -307,17 +302,14 @@ impl<H> Tracker<H> {
         }
     }
 
-    /// Returns whether no message is tracked and no receive is pending.
     pub fn idle(&self) -> bool {
         self.entries.is_empty() && self.reserved == 0
     }
 
-    /// Returns whether the consumer is processing any message.
     pub fn any_delivered(&self) -> bool {
         self.entries.values().any(|entry| entry.stage == Stage::Delivered)
     }
 
-    /// Returns up to `limit` calls that are due.
     pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<Call<H>> {
         while let Some(&(due, ticket)) = self.timers.first() {
             if due > now {
@@ -340,7 +332,6 @@ impl<H> Tracker<H> {
         self.timers.first().map(|(due, _)| *due)
     }
 
-    /// Records the result of a call that was sent at `sent`.
     pub fn answered(
         &mut self,
         ticket: Ticket,
@@ -441,8 +432,7 @@ impl<H> Tracker<H> {
         };
         let attempt = entry.attempt;
         let Some(handle) = entry.handle.take() else {
-            // A pending extension has the handle, and its answer will queue this message again. If no answer
-            // arrives, the message expires.
+            // A pending extension has the handle. Its answer requeues this call, or the message expires.
             if entry.visibility.certainly_expired(now) && matches!(request, Request::Settle(_)) {
                 self.remove(ticket);
             }
@@ -451,8 +441,7 @@ impl<H> Tracker<H> {
         Some(Call { ticket, handle, request, attempt })
     }
 
-    /// Queues the settlement for the broker. This unblocks the next message of the group, unless this message
-    /// is being returned.
+    /// Queues the settlement, and unblocks the group's next message unless this one will be redelivered.
     fn begin_settling(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) {
         if settlement.redelivers() {
             self.release_successors(ticket, now);

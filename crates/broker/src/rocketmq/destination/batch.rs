@@ -28,8 +28,7 @@ struct Queued {
     message: Message,
     bytes: usize,
     deadline: Instant,
-    /// Set by the dispatcher when it sends the message, or by the publisher at its deadline. The first to set
-    /// it wins.
+    /// Set by the dispatcher on sending, or by the publisher at its deadline. The first to set it wins.
     taken: Arc<AtomicBool>,
     answer: oneshot::Sender<Outcome>,
 }

@@ -24,7 +24,6 @@ struct Gate {
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// The reason why a message cannot be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Blocked {
     PredecessorFailed,

@@ -36,8 +36,7 @@ pub enum MessageType {
     Normal,
     /// Ordered within each aggregate, and sent one at a time per aggregate. Requires a relay in ordered mode.
     Fifo,
-    /// Visible to consumers this long after the event's `created_at`. The proxy allows at most 24 hours from
-    /// now.
+    /// Delivered this long after the event's `created_at`. The proxy allows at most 24 hours from now.
     Delay(Duration),
 }
 
@@ -47,12 +46,10 @@ pub enum EmptyBody {
     /// Reject the event.
     #[default]
     Reject,
-    /// Send one zero byte and the property `consign-empty`. consign's consumers see an empty body; other
-    /// consumers see the byte.
+    /// Send one zero byte and the property `consign-empty`. Only consign's consumers see an empty body.
     Placeholder,
 }
 
-/// The settings that apply to every message of a destination.
 #[derive(Clone, Debug)]
 pub(super) struct Mapping {
     pub message_type: MessageType,
@@ -128,8 +125,7 @@ impl Mapping {
         }
     }
 
-    /// Converts the event's headers and envelope. Empty headers are omitted, because RocketMQ has no empty
-    /// properties.
+    /// Converts the headers and envelope. Empty headers are omitted, because RocketMQ cannot store them.
     fn properties(&self, event: &Event) -> Result<BTreeMap<String, String>, String> {
         let mut properties = BTreeMap::new();
         for (name, value) in envelope::headers(event, &self.source) {
@@ -284,8 +280,7 @@ fn group(event: &Event) -> String {
     if plain { group } else { digest(&group) }
 }
 
-/// Hashes a group name that the proxy would reject. A collision would only make two groups wait for each
-/// other.
+/// Hashes a group name that the proxy would reject. A collision only makes two groups share an order.
 fn digest(group: &str) -> String {
     let digest = Sha256::digest(group.as_bytes());
     let mut name = "sha256:".to_owned();

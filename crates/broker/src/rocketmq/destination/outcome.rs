@@ -27,10 +27,9 @@ fn answered(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
         };
     }
     match code {
-        // A wrong topic type or an excessive delay is a configuration error that affects every message, so it
-        // must not dead-letter the backlog. Both can also be temporary: the proxy reports a wrong type while
-        // it cannot read the topic's metadata (apache/rocketmq#9595), and a delivery time gets closer while
-        // the row waits.
+        // A wrong topic type or an excessive delay affects every message, so it must not dead-letter the
+        // backlog. Both can also be temporary: the proxy reports a wrong type while it cannot read the
+        // topic's metadata (apache/rocketmq#9595), and a delivery time gets closer while the row waits.
         Code::TOPIC_NOT_FOUND
         | Code::ILLEGAL_TOPIC
         | Code::MESSAGE_PROPERTY_CONFLICT_WITH_TYPE

@@ -3,8 +3,7 @@
 use consign_core::finding::{Finding, Severity};
 use consign_rocketmq::admin::BrokerSettings;
 
-/// Applies the settings named in the fixes until no finding remains. Panics if a fix names no setting or does
-/// not work.
+/// Applies the settings named in the fixes until no finding remains. Panics if a fix does not work.
 pub(super) fn apply_fixes(lines: &str, judge: impl Fn(&BrokerSettings) -> Vec<Finding>) {
     // Fixing one limit can reveal another.
     const ROUNDS: usize = 5;

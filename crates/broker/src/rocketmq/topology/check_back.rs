@@ -60,7 +60,6 @@ impl std::fmt::Display for Budget {
     }
 }
 
-/// Returns all findings about the settings that affect half messages.
 pub(super) fn judge(broker: &str, settings: &BrokerSettings, transactions: &Transactions) -> Vec<Finding> {
     let subject = format!("broker {broker:?}");
     let budget = Budget::of(settings);
@@ -74,7 +73,6 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, transactions: &Tran
     findings
 }
 
-/// Returns an error if the broker rejects all half messages.
 pub(super) fn rejection(broker: &str, settings: &BrokerSettings) -> Option<Finding> {
     (settings.flag("rejectTransactionMessage") == Some(true)).then(|| {
         Finding::error(
@@ -198,7 +196,6 @@ fn judge_index(subject: &str, settings: &BrokerSettings, send_again: Duration) -
     })
 }
 
-/// Returns the number of intervals needed to cover `duration`.
 fn rounds(duration: Duration, interval: Duration) -> u128 {
     duration.as_millis().div_ceil(interval.as_millis().max(1))
 }

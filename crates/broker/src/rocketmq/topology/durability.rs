@@ -262,8 +262,7 @@ mod tests {
         assert_eq!(problems(&settings, Some(RELEASE_MIN)), []);
     }
 
-    /// The broker identifies deliveries by their millisecond, so two can collide (`PopReviveService` in
-    /// RocketMQ 5.5.0).
+    /// The broker keys deliveries by millisecond, so two can collide (`PopReviveService`, RocketMQ 5.5.0).
     #[test]
     fn deliveries_that_are_not_merged_in_memory_are_a_warning() {
         let durable = durable("SYNC_FLUSH", "brokerRole=SYNC_MASTER\ninSyncReplicas=2");
@@ -330,7 +329,7 @@ mod tests {
         /// Topics are never auto-created through a proxy (`TopicRouteService`, apache/rocketmq#6540). An
         /// auto-created group is not ordered (apache/rocketmq#8154).
         #[test]
-        fn groups_created_by_accident_are_a_warning_and_topics_are_none() {
+        fn auto_creation_is_a_warning_for_groups_but_not_for_topics() {
             let settings = format!("{SAFE}{}", CLOSED.replace("autoCreateSubscriptionGroup=false", ""));
             let open = format!("{settings}autoCreateTopicEnable=true\nautoCreateSubscriptionGroup=true");
 

@@ -8,7 +8,6 @@ use consign_rocketmq::{Filter, Subscription};
 
 use super::Group;
 
-/// Compares a group on a broker with the topology.
 pub(super) fn compare(group: &Group, broker: &Broker, found: Option<&GroupConfig>) -> Vec<Finding> {
     let subject = format!("group {:?} on broker {:?}", group.name, broker.name);
     let Some(found) = found else {
@@ -103,10 +102,8 @@ pub(super) async fn check_dead_letters(
 }
 
 /// Compares the subscriptions of connected members with the topology. Brokers and proxies keep only the
-/// group's newest subscription per topic, so the finding cannot name the member that differs.
-///
-/// Only the proxies can confirm that a group has no members: in cluster mode, brokers do not see their
-/// clients.
+/// group's newest subscription per topic, so the finding cannot name the member that differs. In cluster
+/// mode, brokers do not see the proxies' clients, so only proxies can confirm that there are no members.
 pub(super) async fn check_members(
     group: &Group,
     admin: &Admin,
@@ -139,7 +136,6 @@ pub(super) async fn check_members(
     Ok(findings)
 }
 
-/// Warns that the group's members cannot be listed.
 fn members_unknown(group: &Group, reason: &str) -> Finding {
     Finding::warning(
         "group-members-hidden",
@@ -273,7 +269,7 @@ mod tests {
 
     /// The proxy acknowledges messages that one member's filter excludes for the whole group.
     #[test]
-    fn members_with_another_subscription_are_an_error_and_the_order_of_tags_is_none() {
+    fn a_different_subscription_is_an_error_but_tag_order_is_ignored() {
         let own = Subscription { topic: "paid".to_owned(), filter: Filter::Tag("a || b".to_owned()) };
         let group = Group { subscriptions: vec![own], ..group(false) };
         let found = |topic: &str, language: Option<&str>, expression: &str| {

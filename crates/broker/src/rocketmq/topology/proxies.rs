@@ -1,8 +1,6 @@
-//! The consumer group through which proxies in cluster mode share their client lists.
-//!
-//! The proxies create the topic for this, but not the group. If the broker does not auto-create groups,
-//! members of a consumer group on different proxies cannot see each other (`AbstractSystemMessageSyncer`,
-//! apache/rocketmq#7306).
+//! The consumer group through which proxies in cluster mode share their client lists. The proxies create its
+//! topic but not the group. Without the group, consumers on different proxies cannot see each other
+//! (`AbstractSystemMessageSyncer`, apache/rocketmq#7306).
 
 use std::collections::BTreeMap;
 
@@ -15,7 +13,6 @@ const GROUP: &str = "CID_DefaultHeartBeatSyncerTopic";
 /// The broker's default for auto-created groups.
 const RETRIES: u32 = 16;
 
-/// Creates the group if it is missing and the proxies' topic exists.
 pub(super) async fn create_sync_group(admin: &Admin, broker: &Broker) -> Result<(), AdminError> {
     let missing = admin.topic(&broker.address, TOPIC).await?.is_some()
         && admin.group(&broker.address, GROUP).await?.is_none();
@@ -25,8 +22,7 @@ pub(super) async fn create_sync_group(admin: &Admin, broker: &Broker) -> Result<
     Ok(())
 }
 
-/// Returns an error if the proxies' topic exists, the group is missing, and the broker does not auto-create
-/// groups.
+/// Returns an error if the proxies' topic exists, but their group is missing and cannot be auto-created.
 pub(super) async fn check(
     admin: &Admin,
     broker: &Broker,

@@ -6,7 +6,6 @@ use consign_rocketmq::admin::{Admin, AdminError, Broker, BrokerSettings, TopicCo
 
 use super::{Topic, Topology};
 
-/// Compares a topic on a broker with the topology.
 pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig>) -> Vec<Finding> {
     let subject = format!("topic {:?} on broker {:?}", topic.name, broker.name);
     let Some(found) = found else {
@@ -58,9 +57,8 @@ pub(super) fn compare(topic: &Topic, broker: &Broker, found: Option<&TopicConfig
     findings
 }
 
-/// Returns the command that makes a topic match the topology and opens it for reading and writing. It
-/// includes the number of queues, which would otherwise be reset (`UpdateTopicSubCommand` in
-/// apache/rocketmq).
+/// Returns the command that makes a topic match the topology, readable and writable. It includes the number
+/// of queues, which would otherwise be reset (`UpdateTopicSubCommand` in apache/rocketmq).
 fn update(topic: &Topic, broker: &Broker) -> String {
     let Topic { name, kind, queues } = topic;
     format!(

@@ -61,8 +61,7 @@ fn proven(held: bool, age: Duration, broker: &str, retention: &IndexRetention) -
     Err(LedgerError(text))
 }
 
-/// Combines the brokers' answers: a message is found if any broker has it, and missing only if all report
-/// that.
+/// Combines two answers: a message is found if any broker has it, and missing only if all report that.
 fn combine(others: &Result<bool, LedgerError>, one: Result<bool, LedgerError>) -> Result<bool, LedgerError> {
     match (others, one) {
         (Ok(true), _) | (_, Ok(true)) => Ok(true),

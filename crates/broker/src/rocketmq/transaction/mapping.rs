@@ -66,8 +66,7 @@ pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Resu
     })
 }
 
-/// Recovers the original message from a half message that the broker discarded. Returns `None` if its topic
-/// is unknown.
+/// Recovers the original message from a discarded half message, or `None` if its topic is unknown.
 pub(super) fn stored(stored: &StoredMessage) -> Option<TransactionMessage> {
     const OWN: [&str; 6] = [STORE_HEADER, BEGUN_HEADER, EVENT_ID, EVENT_TYPE, EMPTY, BUSINESS_KEY];
     let topic = stored.real_topic()?.to_owned();
@@ -101,8 +100,7 @@ mod tests {
         }
     }
 
-    /// Simulates the broker discarding a message: it moves to a system topic, with its metadata in
-    /// properties.
+    /// Simulates the broker moving a discarded message to a system topic, with metadata in properties.
     fn discarded(message: Message) -> StoredMessage {
         let mut properties = message.properties;
         properties.insert("REAL_TOPIC".into(), message.topic);

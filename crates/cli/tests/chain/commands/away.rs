@@ -57,13 +57,7 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
         }
         // The long-running commands say it in their logs, at the most talkative level too.
         let mut child = Child::start("run", &config, &[("CONSIGN_LOG", "debug")]);
-        let trouble = [
-            "cannot connect to the broker",
-            "denied access to this user",
-            "cannot connect",
-            "problems",
-            "error",
-        ];
+        let trouble = ["denied access to this user", "cannot connect", "problems", "error"];
         world
             .eventually(SOON, "the trouble is in the log", async || {
                 let log = child.log();

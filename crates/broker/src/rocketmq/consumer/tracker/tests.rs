@@ -21,7 +21,6 @@ fn tracker(ordered: bool) -> Tracker<&'static str> {
     Tracker::new(Limits { prefetch: 4, invisible: INVISIBLE, ordered })
 }
 
-/// Simulates a receive that is sent and answered at `second`.
 fn receive(tracker: &mut Tracker<&'static str>, ids: &[&'static str], group: &str, second: u64) {
     let arrivals = ids.iter().map(|id| arrival(id, group)).collect();
     tracker.reserve(ids.len());

@@ -55,12 +55,10 @@ impl Visibility {
         self.renew.is_some_and(|renew| renew <= now) && self.certainly_held(now)
     }
 
-    /// Returns the duration to request in the next extension.
     pub fn extension(&self) -> Duration {
         (self.duration * 2).min(INVISIBLE_MAX)
     }
 
-    /// Records a successful extension.
     pub fn extend(&mut self, requested: Monotonic, answered: Monotonic, duration: Duration) {
         let (extensions, received) = (self.extensions + 1, self.received);
         *self = Self { received, extensions, ..Self::new(requested, answered, duration) };
@@ -76,7 +74,6 @@ impl Visibility {
         self.renew = (self.tries < TRIES && !left.is_zero()).then(|| now.plus(left / 2));
     }
 
-    /// Records that the broker reported the handle as expired.
     pub fn expire(&mut self, now: Monotonic) {
         let duration = Duration::ZERO;
         *self = Self { from: now, answered: now, duration, renew: None, ..*self };

@@ -309,8 +309,7 @@ mod untrusted_headers {
         assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
     }
 
-    /// The names come from `MessageConst` in RocketMQ 5.5.0. The proxy rejects them without naming the
-    /// header.
+    /// The proxy rejects these names (`MessageConst` in RocketMQ 5.5.0) without naming the header.
     #[test]
     fn names_that_newer_releases_reserve_are_rejected_by_name() {
         for name in ["ORIGIN_GROUP", "TRANS_OFFSET", "TIMER_ROLL_LABEL", "_SYS_MSG_PRIORITY_"] {

@@ -2,7 +2,6 @@ use consign_rocketmq::Address;
 
 use super::*;
 
-/// The variant of an outcome, without its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Class {
     Confirmed,
@@ -117,8 +116,7 @@ fn every_code_has_its_class() {
     assert!(missing.is_empty(), "codes without a class: {missing:?}");
 }
 
-/// The texts come from `SendMessageProcessor.handlePutMessageResult` and the remoting client in
-/// apache/rocketmq.
+/// The texts come from RocketMQ's `SendMessageProcessor.handlePutMessageResult` and remoting client.
 #[test]
 fn an_internal_error_is_classified_by_its_text() {
     use Class::{Refused, Rejected, Unknown, Unroutable};
