@@ -4,10 +4,9 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::table::{FieldTable, FieldValue};
 
-/// Nesting allowed in a received table; deeper ones are refused instead of recursing without bound.
+/// Maximum nesting depth of a received table, which bounds recursion.
 const MAX_DEPTH: usize = 32;
 
-/// Bytes that do not decode.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WireError {
     #[error("{0} ends too early")]
@@ -22,7 +21,6 @@ pub(crate) enum WireError {
     Other(&'static str),
 }
 
-/// A value that cannot be expressed on the wire.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} is {length} bytes long, the limit is {limit}")]
 pub(crate) struct TooLong {
@@ -31,7 +29,6 @@ pub(crate) struct TooLong {
     pub(crate) limit: usize,
 }
 
-/// Takes primitives off the front of a byte slice.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
@@ -81,13 +78,12 @@ impl<'a> Reader<'a> {
         self.take(length, "a short string")
     }
 
-    /// A short string that must be UTF-8.
     pub(crate) fn short(&mut self) -> Result<String, WireError> {
         let bytes = self.short_bytes()?;
         str::from_utf8(bytes).map(str::to_owned).map_err(|_| WireError::NotUtf8)
     }
 
-    /// A short string of a method: brokers do not validate names, so odd bytes must not be fatal.
+    /// Reads a short string and replaces invalid UTF-8, because brokers do not validate names.
     pub(crate) fn short_lossy(&mut self) -> Result<String, WireError> {
         Ok(String::from_utf8_lossy(self.short_bytes()?).into_owned())
     }
@@ -159,7 +155,6 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends a string of at most 255 bytes.
 pub(crate) fn put_short(buffer: &mut BytesMut, field: &'static str, text: &str) -> Result<(), TooLong> {
     let length = u8::try_from(text.len()).map_err(|_| TooLong { field, length: text.len(), limit: 255 })?;
     buffer.put_u8(length);
@@ -167,7 +162,6 @@ pub(crate) fn put_short(buffer: &mut BytesMut, field: &'static str, text: &str) 
     Ok(())
 }
 
-/// Appends a byte string with a 32-bit length.
 pub(crate) fn put_long(buffer: &mut BytesMut, field: &'static str, bytes: &[u8]) -> Result<(), TooLong> {
     let limit = u32::MAX as usize;
     let length = u32::try_from(bytes.len()).map_err(|_| TooLong { field, length: bytes.len(), limit })?;
@@ -176,7 +170,6 @@ pub(crate) fn put_long(buffer: &mut BytesMut, field: &'static str, bytes: &[u8])
     Ok(())
 }
 
-/// Appends a table; `field` names it in errors.
 pub(crate) fn put_table(buffer: &mut BytesMut, table: &FieldTable) -> Result<(), TooLong> {
     put_sized(buffer, |buffer| {
         for (key, value) in table.iter() {
@@ -187,7 +180,7 @@ pub(crate) fn put_table(buffer: &mut BytesMut, table: &FieldTable) -> Result<(),
     })
 }
 
-/// Appends what `write` appends, with its length in front.
+/// Appends the output of `write`, prefixed with its 32-bit length.
 fn put_sized(
     buffer: &mut BytesMut,
     write: impl FnOnce(&mut BytesMut) -> Result<(), TooLong>,

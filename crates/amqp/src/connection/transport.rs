@@ -1,4 +1,4 @@
-//! The socket: TCP, and TLS over it, with this client's errors.
+//! Opens the TCP or TLS stream and converts its errors to [`ConnectError`].
 
 use std::io;
 
@@ -8,7 +8,6 @@ use tokio::net::{TcpStream, lookup_host};
 use crate::error::ConnectError;
 use crate::options::{ConnectOptions, TlsOptions};
 
-/// Resolves the host and connects to the first address that answers.
 pub(super) async fn connect(options: &ConnectOptions) -> Result<TcpStream, ConnectError> {
     let host = options.host.clone();
     let address = format!("{host}:{}", options.port);
@@ -20,7 +19,6 @@ pub(super) async fn connect(options: &ConnectOptions) -> Result<TcpStream, Conne
     })
 }
 
-/// Makes the connection secure, or fails.
 pub(super) async fn secure(
     stream: TcpStream,
     options: &ConnectOptions,

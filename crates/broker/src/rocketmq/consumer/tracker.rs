@@ -1,0 +1,511 @@
+//! Tracks the messages that a source has received and not yet settled. This state machine does no I/O: it
+//! takes the time and the broker's responses, and returns the calls to make.
+//!
+//! ```text
+//! received ─► (Waiting) ─► Ready ─► Delivered ─► Settling ─► removed
+//!                            ▲          │ failed, in an ordered group
+//!                            └─ Paused ◄┘
+//! ```
+//!
+//! **Invisible time** starts on the broker at some point between the receive request and its response. A
+//! message is therefore *certainly held* until request time + duration, and *certainly expired* after
+//! response time + duration. An expired message is removed, and the broker redelivers it.
+//!
+//! **Extensions** are rare, not a heartbeat. Each writes a record on the broker, may be ignored
+//! (apache/rocketmq#9583) or rejected under load (apache/rocketmq#9515), and a later expiry counts as an
+//! attempt (apache/rocketmq-clients#951). So an extension is requested late, doubles the duration, and is
+//! limited to a few times. The new handle replaces the old one only when the broker responds OK.
+//!
+//! **Order.** In an ordered group, a message is delivered only after its predecessor in the message group is
+//! settled. A failed message keeps its position and is retried locally. When a message returns to the broker,
+//! its successors are released too, because the broker redelivers all of them.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::time::Duration;
+
+use consign_core::delivery::Message;
+use consign_core::time::Monotonic;
+
+mod visibility;
+
+use visibility::Visibility;
+
+#[cfg(test)]
+mod tests;
+
+/// Initial delay before an unanswered settlement is retried. The delay doubles with each attempt.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
+/// Maximum attempts to return a message. After that, it is redelivered when its invisible time expires.
+const RETURN_TRIES: u32 = 3;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    /// Maximum number of unsettled messages.
+    pub prefetch: usize,
+    pub invisible: Duration,
+    /// Whether the messages of one message group are delivered one at a time.
+    pub ordered: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Ticket(u64);
+
+#[derive(Debug)]
+pub(super) struct Arrival<H> {
+    pub message: Message,
+    /// The ordering key: the message group, or the queue if the message has no group.
+    pub group: String,
+    pub handle: H,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Settlement {
+    Ack,
+    /// Move the message to the group's dead-letter topic.
+    DeadLetter,
+    /// Redeliver the message after approximately this delay.
+    Return(Duration),
+    /// Redeliver an unprocessed message now. This counts as an attempt only in an ordered group.
+    Release,
+}
+
+impl Settlement {
+    fn redelivers(self) -> bool {
+        match self {
+            Self::Return(_) | Self::Release => true,
+            Self::Ack | Self::DeadLetter => false,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Request {
+    Settle(Settlement),
+    /// Keep the message invisible for this duration from now.
+    Extend(Duration),
+}
+
+/// A call to make to the broker. The handle is returned with the answer.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Call<H> {
+    pub ticket: Ticket,
+    pub handle: H,
+    pub request: Request,
+    /// The delivery attempt, starting at 1.
+    pub attempt: u32,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Answer<H> {
+    Done,
+    /// The invisible time was extended, and only the new handle is valid.
+    Extended(H),
+    /// The handle has expired, so another consumer may have the message.
+    Expired,
+    /// A permanent failure.
+    Refused(H),
+    /// A temporary failure: not sent, not answered, or rejected for now.
+    Retry(H),
+}
+
+/// The handle has expired, and the broker will redeliver the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Expired;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// Blocked by an earlier message of its message group.
+    Waiting,
+    Ready,
+    /// Being processed by the consumer.
+    Delivered,
+    /// Failed in an ordered group, and due for a local retry at this time.
+    Paused(Monotonic),
+    /// The result is decided, but the broker has not confirmed it yet.
+    Settling {
+        settlement: Settlement,
+        tries: u32,
+        not_before: Monotonic,
+    },
+}
+
+#[derive(Debug)]
+struct Entry<H> {
+    stage: Stage,
+    /// `None` while a call is using the handle.
+    handle: Option<H>,
+    /// Taken on delivery, except in an ordered group, which keeps it for local retries.
+    message: Option<Message>,
+    attempt: u32,
+    group: String,
+    visibility: Visibility,
+}
+
+#[derive(Debug)]
+pub(super) struct Tracker<H> {
+    limits: Limits,
+    entries: HashMap<Ticket, Entry<H>>,
+    /// Prefetch slots reserved for pending receives.
+    reserved: usize,
+    next_ticket: u64,
+    ready: VecDeque<Ticket>,
+    /// The messages of each message group in order. Used only in an ordered group.
+    groups: HashMap<String, VecDeque<Ticket>>,
+    /// Messages that may need a call to the broker.
+    pending: VecDeque<Ticket>,
+    /// When to check each message again. Outdated timers have no effect.
+    timers: BTreeSet<(Monotonic, Ticket)>,
+    /// Set when a ready message expired and the consumer has not requested one since. Receiving pauses,
+    /// because each further expiry would use up a delivery attempt.
+    demand_paused: bool,
+    stopped: bool,
+}
+
+impl<H> Tracker<H> {
+    pub fn new(limits: Limits) -> Self {
+        Self {
+            limits,
+            entries: HashMap::new(),
+            reserved: 0,
+            next_ticket: 0,
+            ready: VecDeque::new(),
+            groups: HashMap::new(),
+            pending: VecDeque::new(),
+            timers: BTreeSet::new(),
+            demand_paused: false,
+            stopped: false,
+        }
+    }
+
+    /// Returns the number of free prefetch slots, which is 0 while receiving is stopped or paused.
+    fn free_slots(&self) -> usize {
+        if self.stopped || self.demand_paused {
+            return 0;
+        }
+        self.limits.prefetch.saturating_sub(self.entries.len() + self.reserved)
+    }
+
+    /// Records that the consumer is waiting for a message. Returns true if that resumes receiving.
+    pub fn record_demand(&mut self) -> bool {
+        std::mem::replace(&mut self.demand_paused, false)
+    }
+
+    /// Reserves up to `wanted` slots for a receive, and returns the number reserved.
+    pub fn reserve(&mut self, wanted: usize) -> usize {
+        let slots = wanted.min(self.free_slots());
+        self.reserved += slots;
+        slots
+    }
+
+    /// Records the result of a receive that reserved `slots` and was sent at `requested`.
+    pub fn received(
+        &mut self,
+        slots: usize,
+        arrivals: Vec<Arrival<H>>,
+        requested: Monotonic,
+        now: Monotonic,
+    ) {
+        self.reserved -= slots;
+        for arrival in arrivals {
+            self.hold(arrival, Visibility::new(requested, now, self.limits.invisible), now);
+        }
+    }
+
+    fn hold(&mut self, arrival: Arrival<H>, visibility: Visibility, now: Monotonic) {
+        let ticket = Ticket(self.next_ticket);
+        self.next_ticket += 1;
+        let Arrival { message, group, handle } = arrival;
+        let mut first = true;
+        if self.limits.ordered {
+            let queue = self.groups.entry(group.clone()).or_default();
+            first = queue.is_empty();
+            queue.push_back(ticket);
+        }
+        let stage = if first { Stage::Ready } else { Stage::Waiting };
+        let attempt = message.delivery_count;
+        let entry = Entry { stage, handle: Some(handle), message: Some(message), attempt, group, visibility };
+        self.entries.insert(ticket, entry);
+        if first {
+            self.ready.push_back(ticket);
+        }
+        self.schedule_timers(ticket);
+        if self.stopped {
+            self.release(ticket, now);
+        }
+    }
+
+    /// Returns the next message to deliver, skipping expired ones.
+    pub fn next(&mut self, now: Monotonic) -> Option<(Ticket, Message)> {
+        while let Some(ticket) = self.ready.pop_front() {
+            let ordered = self.limits.ordered;
+            let Some(entry) = self.entries.get_mut(&ticket) else { continue };
+            if entry.stage != Stage::Ready {
+                continue;
+            }
+            if entry.visibility.certainly_held(now) {
+                let message = if ordered { entry.message.clone() } else { entry.message.take() };
+                entry.stage = Stage::Delivered;
+                return Some((ticket, message.expect("a ready message has not been delivered yet")));
+            }
+            self.abandon(ticket, now);
+        }
+        None
+    }
+
+    /// Records the result of a delivery, to be sent to the broker later. Fails if the handle has expired.
+    pub fn settle(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) -> Result<(), Expired> {
+        let entry =
+            self.entries.get_mut(&ticket).filter(|entry| entry.stage == Stage::Delivered).ok_or(Expired)?;
+        if entry.visibility.certainly_expired(now) {
+            if settlement.redelivers() {
+                self.abandon(ticket, now);
+            } else {
+                self.remove(ticket);
+            }
+            return Err(Expired);
+        }
+        match settlement {
+            // A stopped consumer returns unprocessed messages without a delay. Failed messages have a delay.
+            Settlement::Return(Duration::ZERO) if self.stopped => {
+                self.begin_settling(ticket, Settlement::Release, now);
+            }
+            Settlement::Return(delay) if self.limits.ordered && !self.stopped => {
+                entry.attempt = entry.attempt.saturating_add(1);
+                if let Some(message) = &mut entry.message {
+                    message.delivery_count = entry.attempt;
+                    message.redelivered = true;
+                }
+                let until = now.plus(delay);
+                entry.stage = Stage::Paused(until);
+                self.timers.insert((until, ticket));
+            }
+            Settlement::Return(_) | Settlement::Release | Settlement::Ack | Settlement::DeadLetter => {
+                self.begin_settling(ticket, settlement, now);
+            }
+        }
+        Ok(())
+    }
+
+    /// Stops receiving and delivering, and releases all messages that the consumer is not processing.
+    pub fn stop(&mut self, now: Monotonic) {
+        self.stopped = true;
+        let mut kept: Vec<_> = self
+            .entries
+            .iter()
+            .filter(|(_, entry)| !matches!(entry.stage, Stage::Delivered | Stage::Settling { .. }))
+            .map(|(ticket, _)| *ticket)
+            .collect();
+        kept.sort_unstable();
+        for ticket in kept {
+            self.release(ticket, now);
+        }
+    }
+
+    pub fn idle(&self) -> bool {
+        self.entries.is_empty() && self.reserved == 0
+    }
+
+    pub fn any_delivered(&self) -> bool {
+        self.entries.values().any(|entry| entry.stage == Stage::Delivered)
+    }
+
+    pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<Call<H>> {
+        while let Some(&(due, ticket)) = self.timers.first() {
+            if due > now {
+                break;
+            }
+            self.timers.pop_first();
+            self.on_timer(ticket, now);
+        }
+        let mut calls = Vec::new();
+        while calls.len() < limit
+            && let Some(ticket) = self.pending.pop_front()
+        {
+            calls.extend(self.call(ticket, now));
+        }
+        calls
+    }
+
+    /// Returns the time at which [`Tracker::calls`] must run again at the latest.
+    pub fn next_deadline(&self) -> Option<Monotonic> {
+        self.timers.first().map(|(due, _)| *due)
+    }
+
+    pub fn answered(
+        &mut self,
+        ticket: Ticket,
+        request: Request,
+        answer: Answer<H>,
+        sent: Monotonic,
+        now: Monotonic,
+    ) {
+        match request {
+            Request::Settle(settlement) => self.settled(ticket, settlement, answer, now),
+            Request::Extend(duration) => self.extended(ticket, duration, answer, sent, now),
+        }
+    }
+
+    fn settled(&mut self, ticket: Ticket, requested: Settlement, answer: Answer<H>, now: Monotonic) {
+        let Some(entry) = self.entries.get_mut(&ticket) else { return };
+        let Stage::Settling { settlement, tries, not_before } = &mut entry.stage else { return };
+        let handle = match answer {
+            // The dead letter is already recorded in the database, so a plain acknowledgement is enough.
+            Answer::Refused(handle) if requested == Settlement::DeadLetter => {
+                *settlement = Settlement::Ack;
+                handle
+            }
+            Answer::Done | Answer::Expired | Answer::Extended(_) | Answer::Refused(_) => {
+                return self.remove(ticket);
+            }
+            Answer::Retry(handle) => handle,
+        };
+        entry.handle = Some(handle);
+        let pause = RETRY_DELAY_MIN.saturating_mul(1 << (*tries).min(5)).min(RETRY_DELAY_MAX);
+        *tries += 1;
+        *not_before = now.plus(pause);
+        let (due, tries) = (*not_before, *tries);
+        let exhausted = requested.redelivers() && tries >= RETURN_TRIES;
+        if exhausted || entry.visibility.certainly_expired(due) {
+            return self.remove(ticket);
+        }
+        self.timers.insert((due, ticket));
+    }
+
+    fn extended(
+        &mut self,
+        ticket: Ticket,
+        duration: Duration,
+        answer: Answer<H>,
+        sent: Monotonic,
+        now: Monotonic,
+    ) {
+        let Some(entry) = self.entries.get_mut(&ticket) else { return };
+        match answer {
+            Answer::Extended(handle) => {
+                entry.handle = Some(handle);
+                entry.visibility.extend(sent, now, duration);
+            }
+            Answer::Refused(handle) | Answer::Retry(handle) => {
+                entry.handle = Some(handle);
+                entry.visibility.not_extended(now);
+            }
+            Answer::Expired | Answer::Done => entry.visibility.expire(now),
+        }
+        self.schedule_timers(ticket);
+        self.pending.push_back(ticket);
+    }
+
+    fn schedule_timers(&mut self, ticket: Ticket) {
+        let Some(entry) = self.entries.get(&ticket) else { return };
+        self.timers.extend(entry.visibility.moments().map(|moment| (moment, ticket)));
+    }
+
+    /// Handles a message's timer, which may be outdated.
+    fn on_timer(&mut self, ticket: Ticket, now: Monotonic) {
+        let Some(entry) = self.entries.get_mut(&ticket) else { return };
+        match entry.stage {
+            Stage::Settling { .. } => return self.pending.push_back(ticket),
+            Stage::Paused(until) if until <= now => {
+                entry.stage = Stage::Ready;
+                self.ready.push_back(ticket);
+            }
+            Stage::Delivered | Stage::Paused(_) | Stage::Ready | Stage::Waiting => {}
+        }
+        let entry = &self.entries[&ticket];
+        if entry.stage != Stage::Delivered && !entry.visibility.certainly_held(now) {
+            self.demand_paused |= entry.stage == Stage::Ready;
+            return self.abandon(ticket, now);
+        }
+        if entry.visibility.wants_extension(now) {
+            self.pending.push_back(ticket);
+        }
+    }
+
+    fn call(&mut self, ticket: Ticket, now: Monotonic) -> Option<Call<H>> {
+        let entry = self.entries.get_mut(&ticket)?;
+        let request = match entry.stage {
+            Stage::Settling { not_before, .. } if not_before > now => return None,
+            Stage::Settling { settlement, .. } => Request::Settle(settlement),
+            _ if entry.visibility.wants_extension(now) => Request::Extend(entry.visibility.extension()),
+            _ => return None,
+        };
+        let attempt = entry.attempt;
+        let Some(handle) = entry.handle.take() else {
+            // A pending extension has the handle. Its answer requeues this call, or the message expires.
+            if entry.visibility.certainly_expired(now) && matches!(request, Request::Settle(_)) {
+                self.remove(ticket);
+            }
+            return None;
+        };
+        Some(Call { ticket, handle, request, attempt })
+    }
+
+    /// Queues the settlement, and unblocks the group's next message unless this one will be redelivered.
+    fn begin_settling(&mut self, ticket: Ticket, settlement: Settlement, now: Monotonic) {
+        if settlement.redelivers() {
+            self.release_successors(ticket, now);
+        }
+        self.leave_group(ticket);
+        if let Some(entry) = self.entries.get_mut(&ticket) {
+            entry.message = None;
+            entry.stage = Stage::Settling { settlement, tries: 0, not_before: now };
+            self.pending.push_back(ticket);
+        }
+    }
+
+    fn release(&mut self, ticket: Ticket, now: Monotonic) {
+        self.leave_group(ticket);
+        if let Some(entry) = self.entries.get_mut(&ticket) {
+            entry.message = None;
+            entry.stage = Stage::Settling { settlement: Settlement::Release, tries: 0, not_before: now };
+            self.pending.push_back(ticket);
+        }
+    }
+
+    /// Drops an unfinished message, which the broker will redeliver.
+    fn abandon(&mut self, ticket: Ticket, now: Monotonic) {
+        self.release_successors(ticket, now);
+        self.remove(ticket);
+    }
+
+    /// Releases the successors of an unfinished message so that they cannot overtake it. Messages received
+    /// after it expired are kept, because its redelivery precedes them.
+    fn release_successors(&mut self, ticket: Ticket, now: Monotonic) {
+        let Some(entry) = self.entries.get(&ticket) else { return };
+        let Some(queue) = self.groups.get(&entry.group) else { return };
+        let expires = entry.visibility.held_until();
+        let behind: Vec<_> = queue
+            .iter()
+            .skip_while(|other| **other != ticket)
+            .skip(1)
+            .copied()
+            .filter(|other| self.entries[other].visibility.received() < expires)
+            .collect();
+        for other in behind {
+            self.release(other, now);
+        }
+    }
+
+    fn remove(&mut self, ticket: Ticket) {
+        self.leave_group(ticket);
+        self.entries.remove(&ticket);
+    }
+
+    /// Removes a message from its message group and makes the next one ready.
+    fn leave_group(&mut self, ticket: Ticket) {
+        let Some(entry) = self.entries.get(&ticket) else { return };
+        let Some(queue) = self.groups.get_mut(&entry.group) else { return };
+        queue.retain(|other| *other != ticket);
+        let Some(first) = queue.front().copied() else {
+            self.groups.remove(&entry.group);
+            return;
+        };
+        if let Some(next) = self.entries.get_mut(&first)
+            && next.stage == Stage::Waiting
+        {
+            next.stage = Stage::Ready;
+            self.ready.push_back(first);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The invisible time of one message, and when to extend it.
+
+use std::time::Duration;
+
+use consign_core::time::Monotonic;
+
+/// Maximum number of extensions, each of which doubles the duration: five minutes grow to about two and a
+/// half hours in total. After that the message is redelivered, and the consumer skips it as a duplicate.
+const EXTENSIONS_MAX: u32 = 4;
+/// Attempts per extension. The second is made after half of the remaining time.
+const TRIES: u32 = 2;
+/// The longest invisible time that a proxy allows by default.
+const INVISIBLE_MAX: Duration = Duration::from_hours(12);
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Visibility {
+    /// The earliest time at which the broker's timer may have started.
+    from: Monotonic,
+    /// The latest time at which the broker's timer may have started.
+    answered: Monotonic,
+    /// When the message was first received.
+    received: Monotonic,
+    duration: Duration,
+    extensions: u32,
+    tries: u32,
+    /// When to request an extension.
+    renew: Option<Monotonic>,
+}
+
+impl Visibility {
+    /// Starts an invisible time granted by a call that was sent at `requested` and answered at `answered`.
+    pub fn new(requested: Monotonic, answered: Monotonic, duration: Duration) -> Self {
+        let renew = Some(requested.plus(duration / 4 * 3));
+        Self { from: requested, answered, received: answered, duration, extensions: 0, tries: 0, renew }
+    }
+
+    pub fn received(&self) -> Monotonic {
+        self.received
+    }
+
+    /// Returns the time until which no other consumer can have the message.
+    pub fn held_until(&self) -> Monotonic {
+        self.from.plus(self.duration)
+    }
+
+    pub fn certainly_held(&self, now: Monotonic) -> bool {
+        now < self.held_until()
+    }
+
+    pub fn certainly_expired(&self, now: Monotonic) -> bool {
+        now >= self.answered.plus(self.duration)
+    }
+
+    pub fn wants_extension(&self, now: Monotonic) -> bool {
+        self.renew.is_some_and(|renew| renew <= now) && self.certainly_held(now)
+    }
+
+    pub fn extension(&self) -> Duration {
+        (self.duration * 2).min(INVISIBLE_MAX)
+    }
+
+    pub fn extend(&mut self, requested: Monotonic, answered: Monotonic, duration: Duration) {
+        let (extensions, received) = (self.extensions + 1, self.received);
+        *self = Self { received, extensions, ..Self::new(requested, answered, duration) };
+        if extensions >= EXTENSIONS_MAX {
+            self.renew = None;
+        }
+    }
+
+    /// Records a failed extension. The previous invisible time still applies.
+    pub fn not_extended(&mut self, now: Monotonic) {
+        self.tries += 1;
+        let left = self.held_until().since(now);
+        self.renew = (self.tries < TRIES && !left.is_zero()).then(|| now.plus(left / 2));
+    }
+
+    pub fn expire(&mut self, now: Monotonic) {
+        let duration = Duration::ZERO;
+        *self = Self { from: now, answered: now, duration, renew: None, ..*self };
+    }
+
+    /// Returns the times at which the message must be checked again.
+    pub fn moments(&self) -> impl Iterator<Item = Monotonic> + use<> {
+        [Some(self.held_until()), self.renew].into_iter().flatten()
+    }
+}
