@@ -1,4 +1,4 @@
-//! `[api]`: how long the requests of an idempotent API are kept, in whichever language it is written.
+//! `[api]`: retention of idempotent API requests, whichever language the API is written in.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The keys of `[relay]` about the log of attempts.
+//! The `[relay]` keys that configure the log of publish attempts.
 
 use std::time::Duration;
 
@@ -7,19 +7,17 @@ use consign_store::retention::AttemptLog;
 use super::checker::Checker;
 use super::raw::RawRelay;
 
-/// A hundred years: longer spans are a misunderstanding.
 const DAYS_MAX: u64 = 36_500;
 
-/// The log of attempts.
+/// Settings for the log of publish attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttemptConfig {
-    /// Which attempts leave a row.
+    /// Which attempts are logged.
     pub log: AttemptLog,
-    /// How long the rows are kept.
+    /// How long log rows are kept.
     pub retention: Duration,
 }
 
-/// Checks the log's keys.
 pub fn attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
     let words = [
         ("inline", AttemptLog::Inline),
@@ -28,11 +26,12 @@ pub fn attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
         ("off", AttemptLog::Off),
     ];
     let days: u64 = checker.within("relay.attempt_days", raw.attempt_days, 1..=DAYS_MAX);
-    // A row for each success would take away what the mode is for, also where the event's own row cannot record it.
-    let is_cheap = raw.mode == "exclusive" && !checker.has("relay.attempt_log");
+    // Exclusive mode exists to save database writes, so by default it logs no successes, even if the event's
+    // own row cannot record them.
+    let failures_only = raw.mode == "exclusive" && !checker.has("relay.attempt_log");
     AttemptConfig {
         log: checker
-            .choice("relay.attempt_log", if is_cheap { "failures" } else { &raw.attempt_log }, &words)
+            .choice("relay.attempt_log", if failures_only { "failures" } else { &raw.attempt_log }, &words)
             .unwrap_or_default(),
         retention: Duration::from_hours(days * 24),
     }

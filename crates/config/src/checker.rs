@@ -1,4 +1,4 @@
-//! The checker: collects every mistake while the raw form becomes the checked one.
+//! Validates config values and collects every error instead of stopping at the first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -11,22 +11,22 @@ use consign_core::finding::Finding;
 
 use consign_store::mapping::Identifier;
 
-use super::exposed;
+use super::file_permissions;
 use super::problem::{Place, Problem};
 use super::secret::Secret;
 use super::source::Source;
 use super::text::{self, Limit};
 use super::url::{ConnectionUrl, InvalidUrl, writes_password};
 
-/// The environment a config is read in.
+/// The environment variables available to a config.
 #[derive(Clone, Debug, Default)]
 pub struct Environment {
-    /// The process's environment variables.
+    /// Values by variable name.
     pub variables: BTreeMap<String, String>,
 }
 
 impl Environment {
-    /// The environment of this process; variables that are not UTF-8 are left out.
+    /// Returns this process's environment, skipping variables that are not UTF-8.
     pub fn of_process() -> Self {
         let variables = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
@@ -34,30 +34,30 @@ impl Environment {
     }
 }
 
-/// One pass over a config. Methods return a usable value even when they report a mistake, so that the pass goes on;
-/// the config is only used when nothing was reported.
+/// One validation pass over a config. Methods return a stand-in value after an error so that the pass can
+/// continue. The resulting config is used only if no error was reported.
 pub struct Checker<'a> {
     source: &'a Source<'a>,
     environment: &'a Environment,
     directory: &'a Path,
     problems: Vec<Problem>,
     findings: Vec<Finding>,
-    /// The key of a url with a password in the config itself.
-    reveals: Option<String>,
+    /// The key of a secret that is written directly in the config file.
+    inline_secret: Option<String>,
     owner: Owner,
 }
 
-/// Whose config is read.
+/// The service that a config belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
-    /// This process runs by it.
+    /// This process.
     This,
-    /// Another service's: its secrets need not be here.
-    Neighbour,
+    /// Another service, whose secrets and files may be missing on this machine.
+    OtherService,
 }
 
 impl<'a> Checker<'a> {
-    /// A checker for the config whose relative paths start at `directory`.
+    /// Creates a checker that resolves relative paths against `directory`.
     pub fn new(
         source: &'a Source<'a>,
         environment: &'a Environment,
@@ -65,73 +65,75 @@ impl<'a> Checker<'a> {
         owner: Owner,
     ) -> Self {
         let problems = source.foreign().to_vec();
-        Self { source, environment, directory, problems, findings: Vec::new(), reveals: None, owner }
+        Self { source, environment, directory, problems, findings: Vec::new(), inline_secret: None, owner }
     }
 
-    /// Everything that was refused, and what was only found.
+    /// Returns the fatal errors and the non-fatal findings.
     pub fn into_reports(self) -> (Vec<Problem>, Vec<Finding>) {
         (self.problems, self.findings)
     }
 
-    /// Reports a mistake.
-    pub fn refuse(&mut self, key: &str, text: impl Display) {
+    /// Records an error that prevents startup.
+    pub fn reject(&mut self, key: &str, text: impl Display) {
         let place = self.source.place(key);
         self.problems.push(Problem { place, key: key.to_owned(), text: text.to_string() });
     }
 
-    /// Reports what is wrong and no reason not to start, because configs with it have been running: `doctor` shows it, and the
-    /// log of each start. The finding's subject is a key.
-    pub fn tolerate(&mut self, mut finding: Finding) {
+    /// Records a problem that must not prevent startup, because earlier releases accepted such configs. It
+    /// appears in `doctor` and in the startup log. The finding's subject must be a config key.
+    pub fn add_finding(&mut self, mut finding: Finding) {
         let place = self.source.place(&finding.subject);
         finding.subject = format!("{} ({place})", finding.subject);
         self.findings.push(finding);
     }
 
-    /// Checks who can read the config, when a password is in it.
+    /// Warns if the config file contains a secret and is world-readable.
     pub fn check_readers(&mut self, config: &Path) {
-        if let Some(key) = self.reveals.take() {
+        if let Some(key) = self.inline_secret.take() {
             self.check_secret(&key, config);
         }
     }
 
-    /// Checks who can read a file with a secret.
+    /// Warns if a secret file is world-readable.
     pub fn check_secret(&mut self, key: &str, path: &Path) {
-        if let Some(finding) = exposed::finding(key, path) {
-            self.tolerate(finding);
+        if let Some(finding) = file_permissions::finding(key, path) {
+            self.add_finding(finding);
         }
     }
 
-    /// True when the key was written.
+    /// Returns whether the key is set in the file or the environment.
     pub fn has(&self, key: &str) -> bool {
         self.source.has(key)
     }
 
-    /// A text that must be there and not be empty.
+    /// Requires a non-blank string. `example` is shown in the error.
     pub fn required(&mut self, key: &str, value: Option<String>, example: &str) -> Option<String> {
         match value {
             Some(text) if !text.trim().is_empty() => Some(text),
             Some(_) => {
-                self.refuse(key, format!("is empty: write {example}"));
+                self.reject(key, format!("must not be empty: write {example}"));
                 None
             }
             None => {
-                self.refuse(key, format!("is missing: write {example}"));
+                self.reject(key, format!("required key is missing: write {example}"));
                 None
             }
         }
     }
 
-    /// A name of our own: letters, digits, `-`, `_` and `.`, at most `length` characters, no double underscore.
+    /// Validates a user-chosen name. A double underscore is the separator in environment overrides.
     pub fn name(&mut self, key: &str, name: &str, length: usize) {
         let valid =
             |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.');
         if name.is_empty() || name.len() > length || !name.chars().all(valid) || name.contains("__") {
-            let rule = format!("use 1 to {length} letters, digits, -, _ and . without a double underscore");
-            self.refuse(key, format!("{name:?} is not a usable name: {rule}"));
+            let rule = format!(
+                "use 1 to {length} letters, digits, hyphens, dots and underscores, with no double underscore"
+            );
+            self.reject(key, format!("{name:?} is not a valid name: {rule}"));
         }
     }
 
-    /// A number within bounds.
+    /// Requires `number` to be in `range`.
     pub fn within<N>(&mut self, key: &str, number: u64, range: RangeInclusive<N>) -> N
     where
         N: TryFrom<u64> + PartialOrd + Copy + Display,
@@ -140,23 +142,21 @@ impl<'a> Checker<'a> {
             Ok(number) if range.contains(&number) => number,
             _ => {
                 let (low, high) = (range.start(), range.end());
-                self.refuse(key, format!("{number} is out of range: use {low} to {high}"));
+                self.reject(key, format!("{number} is out of range: use {low} to {high}"));
                 *low
             }
         }
     }
 
-    /// A span of whole seconds within bounds.
     pub fn seconds(&mut self, key: &str, seconds: u64, range: RangeInclusive<u64>) -> Duration {
         Duration::from_secs(self.within(key, seconds, range))
     }
 
-    /// A span of whole milliseconds within bounds.
     pub fn milliseconds(&mut self, key: &str, milliseconds: u64, range: RangeInclusive<u64>) -> Duration {
         Duration::from_millis(self.within(key, milliseconds, range))
     }
 
-    /// One of a few words.
+    /// Returns the value that `choices` maps `word` to.
     pub fn choice<T: Clone>(&mut self, key: &str, word: &str, choices: &[(&str, T)]) -> Option<T> {
         let found = choices.iter().find(|(known, _)| *known == word).map(|(_, choice)| choice.clone());
         if found.is_none() {
@@ -165,33 +165,33 @@ impl<'a> Checker<'a> {
                 || format!("use one of {}", known.collect::<Vec<_>>().join(", ")),
                 |near| format!("did you mean {near:?}?"),
             );
-            self.refuse(key, format!("{word:?} is not known: {fix}"));
+            self.reject(key, format!("unknown value {word:?}: {fix}"));
         }
         found
     }
 
-    /// Reports a name that is not among the known ones, with the nearest.
+    /// Requires `name` to be in `known`. The error suggests a similar name, or else `fix`.
     pub fn known(&mut self, key: &str, name: &str, known: &[&str], fix: &str) -> bool {
         if known.contains(&name) {
             return true;
         }
         let near = nearest_name(name, known.iter().copied());
         let fix = near.map_or_else(|| fix.to_owned(), |near| format!("did you mean {near:?}?"));
-        self.refuse(key, format!("{name:?} is unknown: {fix}"));
+        self.reject(key, format!("unknown name {name:?}: {fix}"));
         false
     }
 
-    /// Reports names that stand in a list twice. `key_of` gives the key of an entry.
+    /// Rejects duplicate names. `key_of` maps a list index to its config key.
     pub fn unique(&mut self, names: &[&str], key_of: impl Fn(usize) -> String) {
         let mut seen = BTreeSet::new();
         for (index, name) in names.iter().enumerate() {
             if !seen.insert(name) {
-                self.refuse(&key_of(index), format!("{name:?} is used twice: give every entry its own"));
+                self.reject(&key_of(index), format!("{name:?} is used twice: entries must be unique"));
             }
         }
     }
 
-    /// A table or column name, safe to put into SQL.
+    /// Requires a table or column name that is safe to interpolate into SQL.
     pub fn identifier(&mut self, key: &str, name: &str, kind: Named) {
         let parsed = match kind {
             Named::Table => Identifier::table(name),
@@ -202,42 +202,46 @@ impl<'a> Checker<'a> {
         }
         let dot = match kind {
             Named::Table => {
-                ", with at most one dot between schema and table; put a name with a dot or a hyphen of its own in backticks"
+                ", with at most one dot between schema and table; use backticks around a name that contains \
+                 a dot or a hyphen"
             }
             Named::Column => "",
         };
-        self.refuse(
+        self.reject(
             key,
             format!(
-                "{name:?} is not a usable name: use letters, digits, _ and $, not starting with a digit, at most \
-                 64 characters{dot}"
+                "{name:?} is not a valid SQL name: use at most 64 letters, digits, _ and $, not starting \
+                 with a digit{dot}"
             ),
         );
     }
 
-    /// A path; relative ones start at the config's folder.
+    /// Resolves a path relative to the config file's directory.
     pub fn path(&self, path: &str) -> PathBuf {
         self.directory.join(path)
     }
 
-    /// A path to a file that must exist and be within its limit.
+    /// Resolves the path of a file that must exist and fit the size limit.
     pub fn file(&mut self, key: &str, path: Option<String>, limit: Limit) -> Option<PathBuf> {
         let path = self.path(&path?);
         if !path.is_file() && self.owner == Owner::This {
             let shown = path.display();
-            self.refuse(
+            self.reject(
                 key,
-                format!("{shown} is not a readable file: relative paths start at the config's folder"),
+                format!(
+                    "{shown} is not a readable file (relative paths are resolved from the config file's \
+                     directory)"
+                ),
             );
         }
         if let Err(problem) = limit.check_file(&path) {
-            self.refuse(key, format!("{} {problem}", path.display()));
+            self.reject(key, format!("{} {problem}", path.display()));
             return None;
         }
         Some(path)
     }
 
-    /// A url with the password from its file, when there is one.
+    /// Parses a connection URL and adds the password from its password file, if one is set.
     pub fn url(
         &mut self,
         key: &str,
@@ -246,55 +250,58 @@ impl<'a> Checker<'a> {
         password: (&str, Option<String>),
     ) -> Option<ConnectionUrl> {
         let variables = &self.environment.variables;
-        let unset = || (self.owner == Owner::Neighbour).then(|| "unset".to_owned());
+        let unset = || (self.owner == Owner::OtherService).then(|| "unset".to_owned());
         let parsed = ConnectionUrl::parse(text, |name| variables.get(name).cloned().or_else(unset));
         let mut url = match parsed {
             Ok(url) => url,
             Err(problem) => {
-                self.refuse(key, problem);
+                self.reject(key, problem);
                 return None;
             }
         };
         if !schemes.contains(&url.scheme.as_str()) {
-            self.refuse(key, format!("scheme {:?} is not known: use {}", url.scheme, schemes.join(" or ")));
+            self.reject(
+                key,
+                format!("unsupported URL scheme {:?}: use {}", url.scheme, schemes.join(" or ")),
+            );
         }
         if writes_password(text) {
-            self.reveals(key);
+            self.note_inline_secret(key);
         }
         let (password_key, file) = password;
         if let Some(secret) = file.and_then(|file| self.secret(password_key, &file)) {
             if url.password.is_some() {
-                self.refuse(password_key, "the url holds a password too: keep one of them");
+                self.reject(password_key, "the URL also contains a password: remove one of the two");
             }
             url.password = Some(secret);
         }
         Some(url)
     }
 
-    /// Notes that a secret is written out at this key.
-    pub fn reveals(&mut self, key: &str) {
+    /// Records that `key` holds a secret in plain text.
+    pub fn note_inline_secret(&mut self, key: &str) {
         if matches!(self.source.place(key), Place::File { .. }) {
-            self.reveals = Some(key.to_owned());
+            self.inline_secret = Some(key.to_owned());
         }
     }
 
-    /// Whether this process runs by the config.
+    /// Returns whether the config belongs to this process rather than to another service.
     pub fn is_own(&self) -> bool {
         self.owner == Owner::This
     }
 
-    /// A text with the variable's value in place of each `${NAME}`.
+    /// Replaces each `${NAME}` in `text` with the value of that environment variable.
     pub fn expanded(&mut self, key: &str, text: &str) -> Option<Secret> {
         let mut pieces = text.split("${");
         let mut whole = pieces.next().unwrap_or_default().to_owned();
         for piece in pieces {
             let Some((name, rest)) = piece.split_once('}') else {
-                self.refuse(key, InvalidUrl::Placeholder);
+                self.reject(key, InvalidUrl::Placeholder);
                 return None;
             };
             let value = self.environment.variables.get(name).map(String::as_str);
             let Some(value) = value.or((!self.is_own()).then_some("unset")) else {
-                self.refuse(key, InvalidUrl::Unset(name.into()));
+                self.reject(key, InvalidUrl::Unset(name.into()));
                 return None;
             };
             whole.extend([value, rest]);
@@ -302,34 +309,34 @@ impl<'a> Checker<'a> {
         Some(Secret::new(whole))
     }
 
-    /// The secret in a file.
+    /// Reads a secret from a file.
     pub fn secret(&mut self, key: &str, path: &str) -> Option<Secret> {
         let path = self.path(path);
         match text::read(&path, Limit::SECRET) {
             Ok(text) => {
-                // Editors and `echo` end files with a line break that is no part of the secret.
+                // Editors and `echo` add a trailing line break that is not part of the secret.
                 let text = text.strip_suffix('\n').unwrap_or(&text);
                 let text = text.strip_suffix('\r').unwrap_or(text);
                 if text.is_empty() {
-                    self.refuse(key, format!("{} is empty: put the secret into it", path.display()));
+                    self.reject(key, format!("{} is empty: write the secret to this file", path.display()));
                     return None;
                 }
                 self.check_secret(key, &path);
                 Some(Secret::new(text))
             }
-            Err(_) if self.owner == Owner::Neighbour => Some(Secret::new("NotOnThisMachineAtAll")),
+            Err(_) if self.owner == Owner::OtherService => Some(Secret::new("NotOnThisMachineAtAll")),
             Err(problem) => {
-                self.refuse(key, format!("{} {problem}", path.display()));
+                self.reject(key, format!("{} {problem}", path.display()));
                 None
             }
         }
     }
 }
 
-/// What an identifier names.
+/// The kind of object that an SQL identifier names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Named {
-    /// A table, which may stand behind its schema and a dot.
+    /// A table, optionally qualified as `schema.table`.
     Table,
     Column,
 }

@@ -1,4 +1,4 @@
-//! `[[consumer]]`: consumers declared with a key, a comparison and SQL statements.
+//! `[[consumer]]`: consumers defined by a business key, a comparison and SQL statements.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,47 +21,47 @@ mod source;
 
 pub use sharing::strays;
 
-/// 4 GiB less one byte: more than any broker takes in one message.
+/// Just under 4 GiB, which exceeds the message size limit of every broker.
 const HELD_BYTES_MAX: usize = u32::MAX as usize;
 
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
-    /// What it does with a message.
+    /// The business key, comparison and statements applied to each message.
     pub consumer: Arc<DeclaredConsumer>,
-    /// What payloads must look like before anything else looks at them.
+    /// The JSON Schema that a payload must match before it is processed.
     pub schema: Option<Arc<PayloadSchema>>,
-    /// Where its messages come from.
+    /// The destination to consume from.
     pub source: DestinationName,
-    /// The queue there, or the consumer group.
+    /// The queue or RocketMQ consumer group to read.
     pub queue: String,
-    /// The event types it takes; every type when there are none.
+    /// The event types to handle. Empty means all types.
     pub events: Vec<String>,
-    /// How many deliveries may be unacknowledged.
+    /// Maximum number of unacknowledged deliveries.
     pub prefetch: u16,
-    /// How many bytes of payloads may be unacknowledged before no further message is taken.
+    /// The consumer stops fetching while unacknowledged payloads exceed this many bytes.
     pub held_bytes: usize,
-    /// A message with a longer payload is put aside.
+    /// Messages with a larger payload are dead-lettered.
     pub message_bytes_max: Option<usize>,
-    /// How many deliveries are processed side by side.
+    /// Number of concurrent workers.
     pub workers: usize,
-    /// How many deliveries share a transaction at most.
+    /// Maximum number of deliveries in one transaction.
     pub batch: usize,
-    /// How long a delivery waits for others to share its transaction.
+    /// Maximum time to wait for a batch to fill.
     pub batch_linger: Duration,
-    /// What becomes of a delivery whose key was applied with another content.
+    /// The action for a delivery whose business key was already applied with different content.
     pub on_conflict: OnConflict,
-    /// How long a delivery waits for the step before it, when a sequential guard misses that; then it is put aside.
+    /// How long a sequential guard waits for a missing earlier version before it dead-letters the delivery.
     pub gap_wait: Option<Duration>,
-    /// How often a delivery that fails is tried before it is put aside.
+    /// Number of attempts before a failing delivery is dead-lettered.
     pub attempts_max: u32,
-    /// How long it waits between tries.
+    /// Delay between attempts.
     pub retry_delay: Duration,
-    /// Where it is published when it is put aside; `None` records it in `consign_dead_delivery`.
+    /// The route for dead letters. `None` stores them in `consign_dead_delivery`.
     pub dead_letter: Option<Route>,
 }
 
 impl ConsumerConfig {
-    /// What reads its messages.
+    /// Returns the interpreter that validates and decodes this consumer's messages.
     pub fn interpreter(&self) -> Validated {
         Validated {
             consumer: Arc::clone(&self.consumer),
@@ -71,41 +71,40 @@ impl ConsumerConfig {
     }
 }
 
-/// What becomes of a delivery that contradicts an applied one.
+/// The action for a delivery whose business key was already applied with different content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnConflict {
-    /// It is acknowledged once `consign_conflict` holds it.
+    /// Record the conflict in `consign_conflict` and acknowledge the delivery.
     RecordAndAck,
-    /// It is recorded, then put aside as dead.
+    /// Record the conflict and dead-letter the delivery.
     DeadLetter,
-    /// It is recorded, and the consumer stops.
+    /// Record the conflict and stop the consumer.
     Stop,
 }
 
-/// The checked parts that consumers refer to.
-pub struct Surroundings<'a> {
-    /// Every destination that can be used.
+/// The validated config sections that consumers refer to.
+pub struct Context<'a> {
+    /// The destinations that passed validation.
     pub destinations: &'a BTreeMap<DestinationName, DestinationConfig>,
-    /// The names of all destinations as written, usable or not.
+    /// The names of all destinations, including invalid ones.
     pub names: &'a [&'a str],
-    /// The marker table.
     pub inbox: &'a InboxConfig,
 }
 
-/// Checks every `[[consumer]]`. One that cannot be used is reported and left out.
+/// Validates every `[[consumer]]`. Invalid consumers are reported and omitted.
 pub fn consumers(
     checker: &mut Checker<'_>,
     raw: Vec<RawConsumer>,
-    around: &Surroundings<'_>,
+    context: &Context<'_>,
 ) -> Vec<ConsumerConfig> {
     let written: Vec<String> = raw.iter().map(|raw| raw.name.clone().unwrap_or_default()).collect();
     let names: Vec<&str> = written.iter().map(String::as_str).collect();
     checker.unique(&names, |index| format!("consumer[{index}].name"));
     source::check_shared_groups(checker, &raw);
-    sharing::check(checker, &raw, around);
+    sharing::check(checker, &raw, context);
     raw.into_iter()
         .enumerate()
-        .filter_map(|(index, raw)| consumer(checker, &format!("consumer[{index}]"), raw, around))
+        .filter_map(|(index, raw)| consumer(checker, &format!("consumer[{index}]"), raw, context))
         .collect()
 }
 
@@ -113,7 +112,7 @@ fn consumer(
     checker: &mut Checker<'_>,
     key: &str,
     mut raw: RawConsumer,
-    around: &Surroundings<'_>,
+    context: &Context<'_>,
 ) -> Option<ConsumerConfig> {
     let name_key = format!("{key}.name");
     let name = checker.required(&name_key, raw.name.take(), "name = \"points-award\"");
@@ -121,8 +120,8 @@ fn consumer(
         checker.name(&name_key, name, 64);
     }
     let events = std::mem::take(&mut raw.events);
-    let source = source::source(checker, key, &mut raw, around);
-    let dead_letter = raw.dead_letter.take().and_then(|raw| dead_letter(checker, key, raw, around));
+    let source = source::source(checker, key, &mut raw, context);
+    let dead_letter = raw.dead_letter.take().and_then(|raw| dead_letter(checker, key, raw, context));
     let prefetch = checker.within(&format!("{key}.prefetch"), raw.prefetch, 1..=u16::MAX);
     let held_bytes = checker.within(&format!("{key}.held_bytes"), raw.held_bytes, 1..=HELD_BYTES_MAX);
     let message_bytes_max = raw
@@ -130,9 +129,11 @@ fn consumer(
         .map(|bytes| checker.within(&format!("{key}.message_bytes_max"), bytes, 1..=HELD_BYTES_MAX));
     let workers = checker.within(&format!("{key}.workers"), raw.workers, 1..=1024);
     if workers > usize::from(prefetch) {
-        let text =
-            format!("{workers} workers share a prefetch of {prefetch}: raise prefetch, or some never work");
-        checker.refuse(&format!("{key}.workers"), text);
+        let text = format!(
+            "{workers} workers exceed the prefetch of {prefetch}, so some would always be idle: raise \
+                 prefetch or lower workers"
+        );
+        checker.reject(&format!("{key}.workers"), text);
     }
     let batch = batch(checker, key, raw.batch, prefetch);
     let batch_linger = checker.milliseconds(
@@ -153,9 +154,9 @@ fn consumer(
     let guard = raw.guard.take().and_then(|raw| guard::guard(checker, &format!("{key}.guard"), raw));
     let gap_wait = guard.as_ref().and_then(|(_, wait)| *wait);
     let guard = guard.map(|(guard, _)| guard);
-    let declared = declared::declared(checker, key, name, raw, guard, around.inbox);
+    let declared = declared::declared(checker, key, name, raw, guard, context.inbox);
     let (source, queue) = source?;
-    let group = match around.destinations.get(&source) {
+    let group = match context.destinations.get(&source) {
         Some(DestinationConfig::RocketMq(cluster)) => cluster.group(&queue),
         Some(
             DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_),
@@ -168,7 +169,7 @@ fn consumer(
         source::check_tags(checker, key, group, &events);
     }
     if let Some(letter) = &dead_letter {
-        source::check_dead_letter(checker, key, group.map(|group| (&source, group)), letter, around);
+        source::check_dead_letter(checker, key, group.map(|group| (&source, group)), letter, context);
     }
     Some(ConsumerConfig {
         consumer: Arc::new(declared?),
@@ -196,13 +197,13 @@ fn schema(checker: &mut Checker<'_>, key: &str, file: Option<String>) -> Option<
     match text::read(&path, text::Limit::SCHEMA).and_then(|text| PayloadSchema::parse(&text)) {
         Ok(schema) => Some(Arc::new(schema)),
         Err(problem) => {
-            checker.refuse(key, format!("{shown} {problem}"));
+            checker.reject(key, format!("{shown} {problem}"));
             None
         }
     }
 }
 
-/// A batch cannot fill when the broker sends fewer deliveries than that; the default follows a small prefetch.
+/// Validates the batch size. A batch larger than `prefetch` could never fill, so the default is capped at it.
 fn batch(checker: &mut Checker<'_>, key: &str, batch: u64, prefetch: u16) -> usize {
     let key = format!("{key}.batch");
     if !checker.has(&key) {
@@ -210,10 +211,11 @@ fn batch(checker: &mut Checker<'_>, key: &str, batch: u64, prefetch: u16) -> usi
     }
     let batch = checker.within(&key, batch, 1..=1000);
     if batch > usize::from(prefetch) {
-        checker.refuse(
+        checker.reject(
             &key,
             format!(
-                "a batch of {batch} never fills with a prefetch of {prefetch}: lower it, or raise prefetch"
+                "a batch of {batch} can never fill with a prefetch of {prefetch}: lower batch or raise \
+                 prefetch"
             ),
         );
     }
@@ -224,13 +226,13 @@ fn dead_letter(
     checker: &mut Checker<'_>,
     key: &str,
     raw: RawDeadLetter,
-    around: &Surroundings<'_>,
+    context: &Context<'_>,
 ) -> Option<Route> {
     let (destination_key, route_key) =
         (format!("{key}.dead_letter.destination"), format!("{key}.dead_letter.key"));
     let destination = checker.required(&destination_key, raw.destination, "destination = \"NAME\"");
     let route = checker.required(&route_key, raw.key, "key = \"points-award.dead\"");
     let destination = destination?;
-    checker.known(&destination_key, &destination, around.names, &format!("add [destination.{destination}]"));
+    checker.known(&destination_key, &destination, context.names, &format!("add [destination.{destination}]"));
     Some(Route { destination: DestinationName::new(destination), key: route? })
 }

@@ -1,4 +1,4 @@
-//! `[dashboard]`: where a running process tells how it fares, and to whom.
+//! `[dashboard]`: the HTTP listener for metrics, health checks and the web UI, and its access control.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -6,59 +6,59 @@ use super::checker::Checker;
 use super::raw::{RawDashboard, RawProxy, RawToken};
 use super::secret::Secret;
 
-/// Shorter secrets can be guessed.
+/// Minimum token length. Shorter tokens could be guessed.
 const SECRET_CHARACTERS_MIN: usize = 16;
 
-/// Where metrics, health and the pages are, and who gets in.
+/// The dashboard's address and access rules.
 #[derive(Clone, Debug)]
 pub struct DashboardConfig {
-    /// Where the process listens.
+    /// The address to listen on.
     pub listen: SocketAddr,
-    /// What browsers see, where that is something else.
+    /// The URL that browsers use, if it differs from `listen`.
     pub url: Option<PublicUrl>,
-    /// Without tokens and proxy, everybody gets in who reaches the address.
+    /// Access tokens. With no tokens and no proxy, anyone who can reach the address has access.
     pub tokens: Vec<Token>,
     pub proxy: Option<ProxyConfig>,
-    /// Nobody changes anything through the pages.
+    /// Disables all actions in the web UI.
     pub readonly: bool,
-    /// What it takes to see payloads; `None` when nobody does.
+    /// The role required to view payloads. `None` hides payloads from everyone.
     pub payloads: Option<Permission>,
-    /// Members of payloads, and headers, that nobody sees; in lower case.
+    /// Lower-case names of payload fields and headers that are hidden from everyone.
     pub redact: Vec<String>,
 }
 
-/// What somebody may do; the config calls it a role.
+/// An access level, called `role` in the config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Permission {
-    /// Sees.
+    /// Read-only access.
     Viewer,
-    /// Sees and acts.
+    /// May also perform actions.
     Operator,
 }
 
-/// What somebody shows to be let in.
+/// An access token for the dashboard.
 #[derive(Clone, Debug)]
 pub struct Token {
-    /// Whose it is.
+    /// The name of the token's holder.
     pub name: String,
     pub secret: Secret,
     pub permission: Permission,
 }
 
-/// The address of the pages in a browser.
+/// The URL at which browsers reach the dashboard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PublicUrl {
     pub is_https: bool,
-    /// As in the header `Host`: in lower case, and without the scheme's own port.
+    /// The expected `Host` header: lower case, without the scheme's default port.
     pub host: String,
-    /// Empty, or a path without a slash at its end.
+    /// The path prefix without a trailing slash. May be empty.
     pub prefix: String,
 }
 
-/// A proxy that has checked who somebody is.
+/// A reverse proxy that authenticates users.
 #[derive(Clone, Debug)]
 pub struct ProxyConfig {
-    /// Networks as their first address and their length in bits, IPv4 within IPv6.
+    /// The proxy's networks as address and prefix length. IPv4 networks are mapped into IPv6.
     from: Vec<(u128, u32)>,
     /// The header that names the user.
     pub user: String,
@@ -69,13 +69,13 @@ pub struct ProxyConfig {
 }
 
 impl ProxyConfig {
-    /// Whether a request from this address comes from the proxy.
+    /// Returns whether `peer` is one of the proxy's addresses.
     pub fn is_at(&self, peer: IpAddr) -> bool {
         self.from.iter().any(|(first, length)| (first ^ bits(peer)).leading_zeros() >= *length)
     }
 }
 
-/// Checks `[dashboard]`; without the section the process listens nowhere.
+/// Validates `[dashboard]`. Without the section, the process opens no HTTP listener.
 pub fn dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> Option<DashboardConfig> {
     let RawDashboard { listen, url, token, proxy, readonly, payloads, redact } = raw?;
     let names: Vec<&str> = token.iter().map(|token| token.name.as_deref().unwrap_or_default()).collect();
@@ -86,8 +86,9 @@ pub fn dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> Option
     let url = url.and_then(|url| {
         let read = public_url(&url);
         if read.is_none() {
-            let text = "is not the address of pages: write a scheme, a host and a plain path, as https://ops.example.com/consign/";
-            checker.refuse("dashboard.url", text);
+            let text = "invalid URL: write a scheme, a host and a plain path, such as \
+                 https://ops.example.com/consign/";
+            checker.reject("dashboard.url", text);
         }
         read
     });
@@ -97,16 +98,18 @@ pub fn dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> Option
     let payloads = checker.choice("dashboard.payloads", &payloads, &readers).flatten();
     let redact = redact.iter().map(|name| name.to_lowercase()).collect();
     let Ok(address) = listen.parse::<SocketAddr>() else {
-        let text = format!("{listen:?} is not an address: write an IP address and a port, as 127.0.0.1:9185");
-        checker.refuse("dashboard.listen", text);
+        let text = format!(
+            "{listen:?} is not a valid address: write an IP address and a port, such as 127.0.0.1:9185"
+        );
+        checker.reject("dashboard.listen", text);
         return None;
     };
     if is_open && !address.ip().to_canonical().is_loopback() {
         let text = format!(
-            "{listen:?} can be reached from other machines, and there is no token: add token = [{{ name = \
-             \"prometheus\", file = \"metrics.token\", role = \"viewer\" }}], or listen at 127.0.0.1"
+            "{listen:?} is reachable from other machines, but no token is set: add token = [{{ name = \
+             \"prometheus\", file = \"metrics.token\", role = \"viewer\" }}], or listen on 127.0.0.1"
         );
-        checker.refuse("dashboard.listen", text);
+        checker.reject("dashboard.listen", text);
     }
     Some(DashboardConfig { listen: address, url, tokens, proxy, readonly, payloads, redact })
 }
@@ -122,22 +125,28 @@ fn public_url(url: &str) -> Option<PublicUrl> {
     is_plain.then_some(PublicUrl { is_https, host, prefix })
 }
 
-fn is_made_of(text: &str, signs: &str) -> bool {
+fn is_made_of(text: &str, punctuation: &str) -> bool {
     !text.is_empty()
-        && text.chars().all(|character| character.is_ascii_alphanumeric() || signs.contains(character))
+        && text.chars().all(|character| character.is_ascii_alphanumeric() || punctuation.contains(character))
 }
 
 fn proxy(checker: &mut Checker<'_>, RawProxy { from, user, groups, operators }: RawProxy) -> ProxyConfig {
-    const FIX: &str = "write the addresses of the proxy, as from = [\"10.0.0.7\", \"10.1.0.0/24\"]";
+    const FIX: &str = "list the proxy's addresses, such as from = [\"10.0.0.7\", \"10.1.0.0/24\"]";
     if from.is_empty() {
-        checker.refuse("dashboard.proxy.from", format!("is missing: {FIX}"));
+        checker.reject("required key is missing: {FIX}", format!("is missing: {FIX}"));
     }
     for text in from.iter().filter(|text| network(text).is_none()) {
-        checker.refuse("dashboard.proxy.from", format!("{text:?} is no network, or is everybody: {FIX}"));
+        checker.reject(
+            "dashboard.proxy.from",
+            format!("{text:?} is not a valid network, or matches every address: {FIX}"),
+        );
     }
     for (key, header) in [("dashboard.proxy.user", &user), ("dashboard.proxy.groups", &groups)] {
         if !is_made_of(header, "-_") {
-            checker.refuse(key, format!("{header:?} is not the name of a header: use letters, digits and -"));
+            checker.reject(
+                key,
+                format!("{header:?} is not a valid header name: use letters, digits and hyphens"),
+            );
         }
     }
     ProxyConfig { from: from.iter().filter_map(|text| network(text)).collect(), user, groups, operators }
@@ -173,10 +182,10 @@ fn token(checker: &mut Checker<'_>, index: usize, raw: RawToken) -> Option<Token
     let text = secret.expose();
     if text.len() < SECRET_CHARACTERS_MIN || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
         let text = format!(
-            "{file:?} holds no usable token: write at least {SECRET_CHARACTERS_MIN} letters, digits and signs into it, \
-             as openssl rand -hex 32 makes them"
+            "{file:?} does not contain a valid token: use at least {SECRET_CHARACTERS_MIN} printable ASCII \
+             characters without spaces, such as the output of `openssl rand -hex 32`"
         );
-        checker.refuse(&key("file"), text);
+        checker.reject(&key("file"), text);
     }
     Some(Token { name: name?, secret, permission: permission? })
 }

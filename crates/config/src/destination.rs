@@ -1,4 +1,4 @@
-//! `[destination.NAME]`: where events go, and what must exist there.
+//! `[destination.NAME]`: the brokers and HTTP providers that events are sent to, and their topology.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ pub use embedded::EmbeddedConfig;
 pub use rabbitmq::RabbitMqConfig;
 pub use rocketmq::{GroupConfig, RocketMqConfig, TIMEOUT_MAX, Target, check_relay, kind_word};
 
-/// The longest name an AMQP short string carries, in bytes.
+/// Maximum length of an AMQP short string, in bytes.
 const NAME_BYTES_MAX: usize = 255;
 
 #[derive(Clone, Debug)]
@@ -33,14 +33,14 @@ pub enum DestinationConfig {
     RocketMq(Box<RocketMqConfig>),
     /// A queue file on this machine.
     Embedded(EmbeddedConfig),
-    /// A provider of effects.
+    /// An HTTP provider, such as a payment API.
     Http(Box<Options>),
 }
 
-/// Files for TLS, in PEM form.
+/// Paths of PEM files for TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The certificate authorities to trust; `None` for the system's.
+    /// The certificate authorities to trust. `None` uses the system's.
     pub ca: Option<PathBuf>,
     /// The client's certificate chain.
     pub client_cert: Option<PathBuf>,
@@ -49,12 +49,12 @@ pub struct TlsFiles {
 }
 
 impl DestinationConfig {
-    /// The provider, when it is one.
+    /// Returns the provider options if this is an HTTP destination.
     pub fn provider(&self) -> Option<&Options> {
         if let Self::Http(options) = self { Some(options) } else { None }
     }
 
-    /// The names of its queues, or of its consumer groups: what a consumer reads by name.
+    /// Returns the names of the queues or consumer groups that consumers can read.
     pub fn queue_names(&self) -> Vec<&str> {
         match self {
             Self::RabbitMq(broker) => {
@@ -67,7 +67,7 @@ impl DestinationConfig {
     }
 }
 
-/// Checks every `[destination.NAME]`. One that cannot be used is reported and left out.
+/// Validates every `[destination.NAME]`. Invalid destinations are reported and omitted.
 pub fn destinations(
     checker: &mut Checker<'_>,
     raw: BTreeMap<String, RawDestination>,
@@ -85,7 +85,7 @@ pub fn destinations(
                 http::http(checker, &key, *raw, relay).map(|it| DestinationConfig::Http(it.into()))
             }
             None => {
-                refuse_type(checker, &format!("{key}.type"), raw.kind);
+                reject_type(checker, &format!("{key}.type"), raw.kind);
                 None
             }
         };
@@ -96,7 +96,7 @@ pub fn destinations(
     destinations
 }
 
-fn refuse_type(checker: &mut Checker<'_>, key: &str, kind: Option<String>) {
+fn reject_type(checker: &mut Checker<'_>, key: &str, kind: Option<String>) {
     if let Some(kind) =
         checker.required(key, kind, "type = \"rabbitmq\", \"rocketmq\", \"embedded\" or \"http\"")
     {
@@ -104,7 +104,7 @@ fn refuse_type(checker: &mut Checker<'_>, key: &str, kind: Option<String>) {
     }
 }
 
-/// Checks the files of a table with TLS.
+/// Validates the `tls_*_file` keys of the section at `key`.
 pub fn tls_files(
     checker: &mut Checker<'_>,
     key: &str,
@@ -125,8 +125,9 @@ pub fn tls_files(
 
 fn check_content_type(checker: &mut Checker<'_>, key: &str, content_type: Option<&str>) {
     if content_type.is_some_and(|text| !text.is_empty() && !consign_broker::envelope::is_content_type(text)) {
-        let text = "is not a media type of at most 255 printable ASCII characters: write one such as \"application/avro\", or \"\" for none";
-        checker.refuse(&format!("{key}.content_type"), text);
+        let text = "invalid media type: use at most 255 printable ASCII characters, such as \"application/avro\", \
+             or \"\" for no content type";
+        checker.reject(&format!("{key}.content_type"), text);
     }
 }
 
@@ -138,27 +139,36 @@ fn check_tls(
     tls: &TlsFiles,
 ) {
     if url.scheme != encrypted && *tls != TlsFiles::default() {
-        let text = format!("is not encrypted although tls files are given: write {encrypted}://");
-        checker.refuse(&format!("{key}.url"), text);
+        let text = format!("TLS files are set, but the URL does not use TLS: write {encrypted}://");
+        checker.reject(&format!("{key}.url"), text);
     }
     check_client(checker, key, tls);
 }
 
-/// Checks that a client's certificate has its key.
+/// Requires the client certificate and its private key to be set together.
 pub fn check_client(checker: &mut Checker<'_>, key: &str, tls: &TlsFiles) {
     match (&tls.client_cert, &tls.client_key) {
         (Some(_), None) => {
-            checker.refuse(&format!("{key}.tls_client_cert_file"), "needs tls_client_key_file too: add it");
+            checker.reject(
+                &format!("{key}.tls_client_cert_file"),
+                "a client certificate needs its private key: add tls_client_key_file",
+            );
         }
         (None, Some(_)) => {
-            checker.refuse(&format!("{key}.tls_client_key_file"), "needs tls_client_cert_file too: add it");
+            checker.reject(
+                &format!("{key}.tls_client_key_file"),
+                "a private key needs its client certificate: add tls_client_cert_file",
+            );
         }
         (Some(_), Some(_)) | (None, None) => {}
     }
 }
 
-fn short(checker: &mut Checker<'_>, key: &str, name: &str) {
+fn check_short_string(checker: &mut Checker<'_>, key: &str, name: &str) {
     if name.is_empty() || name.len() > NAME_BYTES_MAX {
-        checker.refuse(key, format!("has {} bytes: names and keys have 1 to {NAME_BYTES_MAX}", name.len()));
+        checker.reject(
+            key,
+            format!("names and keys must be 1 to {NAME_BYTES_MAX} bytes long, not {}", name.len()),
+        );
     }
 }

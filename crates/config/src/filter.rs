@@ -1,4 +1,4 @@
-//! `[filter]`: the memory of repeats outside the database.
+//! `[filter]`: a Redis cache that detects duplicates before they reach the database.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,22 +10,21 @@ use super::horizon::Horizon;
 use super::raw::RawFilter;
 use super::url::ConnectionUrl;
 
-/// A filter on Redis.
+/// Settings for the Redis duplicate filter.
 #[derive(Clone, Debug)]
 pub struct FilterConfig {
-    /// Its url, `redis` or `rediss`; the path is the database's number.
+    /// A `redis://` or `rediss://` URL whose path is the database number.
     pub url: ConnectionUrl,
     /// A file with the certificate authorities to trust.
     pub tls_ca_file: Option<PathBuf>,
-    /// What every key begins with.
+    /// The prefix of every Redis key.
     pub prefix: String,
-    /// How long an operation is remembered.
+    /// How long an applied operation stays in the filter.
     pub ttl: Duration,
-    /// How long a call may take.
+    /// The timeout for each Redis call.
     pub timeout: Duration,
 }
 
-/// Checks `[filter]`; without the section there is no filter.
 pub fn filter(checker: &mut Checker<'_>, raw: Option<RawFilter>, horizon: Horizon) -> Option<FilterConfig> {
     const LONGEST: u64 = 100 * 365 * 86_400;
     let raw = raw?;
@@ -34,16 +33,18 @@ pub fn filter(checker: &mut Checker<'_>, raw: Option<RawFilter>, horizon: Horizo
     }
     let printable = raw.prefix.bytes().all(|byte| byte.is_ascii_graphic());
     if !printable || !(1..=64).contains(&raw.prefix.len()) {
-        let text =
-            format!("{:?} is not usable: write 1 to 64 characters of ASCII without spaces", raw.prefix);
-        checker.refuse("filter.prefix", text);
+        let text = format!(
+            "{:?} is not a valid prefix: use 1 to 64 printable ASCII characters without spaces",
+            raw.prefix
+        );
+        checker.reject("filter.prefix", text);
     }
     let ttl = match raw.ttl_seconds {
         Some(seconds) => checker.seconds("filter.ttl_seconds", seconds, 1..=LONGEST),
         None => horizon.total(),
     };
     if let Err(problem) = check_ttl(ttl, horizon.total()) {
-        checker.refuse("filter.ttl_seconds", problem);
+        checker.reject("filter.ttl_seconds", problem);
     }
     let timeout = checker.milliseconds("filter.timeout_milliseconds", raw.timeout_milliseconds, 1..=10_000);
     let tls_ca_file = checker.file("filter.tls_ca_file", raw.tls_ca_file, crate::text::Limit::PEM);
@@ -52,21 +53,22 @@ pub fn filter(checker: &mut Checker<'_>, raw: Option<RawFilter>, horizon: Horizo
     let url = checker.url("filter.url", &url, &["redis", "rediss"], password)?;
     check_url(checker, &url);
     if tls_ca_file.is_some() && url.scheme != "rediss" {
-        checker.refuse("filter.url", "is not encrypted although a tls file is given: write rediss://");
+        checker.reject("filter.url", "tls_ca_file is set, but the URL does not use TLS: write rediss://");
     }
     Some(FilterConfig { url, tls_ca_file, prefix: raw.prefix, ttl, timeout })
 }
 
-/// Neither the path nor the query is shown: they may be the rest of a password that has a raw slash or question mark.
+/// Errors must not quote the path or query: they may be the rest of a password with an unescaped `/` or `?`.
 fn check_url(checker: &mut Checker<'_>, url: &ConnectionUrl) {
     let number = |path: &str| path.bytes().all(|byte| byte.is_ascii_digit()) && path.len() <= 4;
     if !url.path.as_deref().is_none_or(number) {
-        checker.refuse("filter.url", "names a database that is no number: write redis://user@host:6379/0");
+        checker
+            .reject("filter.url", "the URL's path must be a database number: write redis://user@host:6379/0");
     }
     if !url.query.is_empty() {
-        checker.refuse(
+        checker.reject(
             "filter.url",
-            "has a query, which is not used: remove the part from the ? on, and write a ? of the password as %3F",
+            "a Redis URL cannot have a query: remove it, or write %3F if the ? is part of the password",
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Config files, overrides from the environment, and the urls in both.
+//! Fuzz tests for config files, environment overrides and connection URLs.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -89,7 +89,7 @@ fn read(text: &str, variables: BTreeMap<String, String>) -> Result<Config, Strin
         .map_err(|error| error.to_string())
 }
 
-/// `WHOLE` with lines left out, doubled, moved and bent.
+/// Returns `WHOLE` with random lines removed, added, duplicated, swapped or corrupted.
 fn config(source: &mut Source) -> String {
     const LINES: [&str; 15] = [
         "url = \"sqlite:points.db\"",
@@ -129,20 +129,20 @@ fn config(source: &mut Source) -> String {
     }
 }
 
-/// A config is used or refused with every mistake named, and no message holds a password.
+/// Any input is accepted or gives an error message, and no message contains a password.
 #[test]
 fn config_files() {
-    assert!(read(WHOLE, BTreeMap::new()).is_ok(), "the config that everything begins with can be used");
+    assert!(read(WHOLE, BTreeMap::new()).is_ok(), "the seed config must be valid");
     run("config_files", |source| {
         if let Err(message) = read(&config(source), BTreeMap::new()) {
             assert!(!message.is_empty());
-            // A broken password is still a password, as far as it goes.
+            // Part of a password must not leak either.
             assert!(!message.contains(&SECRET[..8]), "{message}");
         }
     });
 }
 
-/// The same for overrides from the environment.
+/// Errors in environment overrides never contain a password.
 #[test]
 fn config_overrides() {
     run("config_overrides", |source| {
@@ -167,7 +167,7 @@ fn config_overrides() {
     });
 }
 
-/// A url that was read is written so that it is read again as the same one.
+/// Formatting a parsed URL and parsing it again gives the same URL.
 #[test]
 fn connection_urls() {
     let variable = |name: &str| (name == "PASSWORD").then(|| "p:/?@#%".to_owned());

@@ -1,6 +1,7 @@
-//! The horizon: how long after an event's first copy another copy of it may still come.
+//! The deduplication horizon: the longest time between an event's first delivery and a duplicate.
 //!
-//! A marker that is forgotten earlier lets a late copy be applied again; a filter that forgets earlier is of less use.
+//! Purging a deduplication record earlier would let a late duplicate be applied again. Expiring a filter
+//! entry earlier only makes the filter less effective.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,29 +15,28 @@ use super::outbox::OutboxConfig;
 use super::store::InboxConfig;
 use super::transaction::TransactionConfig;
 
-/// The longest pause between two tries of a delivery, however long `retry_delay_seconds` doubles.
+/// The cap on a consumer's exponential backoff.
 const CONSUMER_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 const DAY: u64 = 86_400;
 
-/// How late a copy of an event may come, and why.
+/// The longest time between an event's first delivery and a duplicate, broken down by cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Horizon {
-    /// How long the relay may go on publishing a row: all its attempts, each with the longest lease and delay; or how long the
-    /// message of a transaction may come again, when that is longer.
+    /// How long the relay may keep publishing an event: all attempts, each with the longest lease and delay.
+    /// If a transactional message can be resent for longer, that duration counts instead.
     pub publishing: Duration,
-    /// How long a consumer may go on trying a delivery: all its attempts with the longest pause, and the wait for a
-    /// gap.
+    /// How long a consumer may keep retrying a delivery, including the wait for a missing version.
     pub consuming: Duration,
-    /// How far back somebody may publish events again.
+    /// How far back operators may replay events.
     pub replay: Duration,
 }
 
 impl Horizon {
-    /// The horizon of these settings. Rows and deliveries that wait for a database or a broker that is away count no
-    /// attempts; `replay_horizon_days` must be longer than the longest such outage.
+    /// Computes the horizon. `others` are the retry policies of destinations and routes; the longest counts.
     ///
-    /// `others` are the retry policies of destinations and routes: the most patient one counts.
+    /// Database and broker outages use up no attempts, so `replay_horizon_days` must exceed the longest
+    /// outage.
     pub fn of<'a>(
         relay: &'a RelaySettings,
         others: impl IntoIterator<Item = &'a RetryPolicy>,
@@ -54,9 +54,9 @@ impl Horizon {
         let consuming = consumers.iter().map(|consumer| {
             let pause = consumer.retry_delay.max(CONSUMER_PAUSE_MAX);
             let tries = pause.saturating_mul(consumer.attempts_max);
-            // Another release may leave its messages to it at the last moment.
-            let stray = if consumer.events.is_empty() { Duration::ZERO } else { inbox.stray_patience };
-            tries.saturating_add(consumer.gap_wait.unwrap_or_default()).saturating_add(stray)
+            // A consumer on another release may park an unhandled message for this one until the last moment.
+            let unhandled = if consumer.events.is_empty() { Duration::ZERO } else { inbox.stray_patience };
+            tries.saturating_add(consumer.gap_wait.unwrap_or_default()).saturating_add(unhandled)
         });
         Self {
             publishing: most,
@@ -74,7 +74,7 @@ impl fmt::Display for Horizon {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             formatter,
-            "{} s: {} s of publishing, {} s of consuming and {} s of replay",
+            "{} s ({} s of publish retries, {} s of consumer retries and {} s of replay)",
             self.total().as_secs(),
             self.publishing.as_secs(),
             self.consuming.as_secs(),
@@ -83,16 +83,16 @@ impl fmt::Display for Horizon {
     }
 }
 
-/// Refuses to purge sent events while somebody may replay them.
+/// Rejects a retention that would purge sent events within the replay horizon.
 pub fn check_sent_retention(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], inbox: &InboxConfig) {
-    let days = |span: Duration| span.as_secs() / DAY;
+    let days = |duration: Duration| duration.as_secs() / DAY;
     for (index, outbox) in outboxes.iter().enumerate() {
         if let Some(retention) = outbox.retention.filter(|retention| *retention < inbox.replay_horizon) {
-            checker.refuse(
+            checker.reject(
                 &format!("outbox[{index}].retention_days"),
                 format!(
-                    "{} is less than replay_horizon_days, which is {}: a sent event that is purged cannot be replayed; raise \
-                     it to {} or more, or lower replay_horizon_days",
+                    "{} is less than inbox.replay_horizon_days ({}), and purged events cannot be replayed: \
+                     raise retention_days to at least {}, or lower replay_horizon_days",
                     days(retention),
                     days(inbox.replay_horizon),
                     days(inbox.replay_horizon)
@@ -102,14 +102,14 @@ pub fn check_sent_retention(checker: &mut Checker<'_>, outboxes: &[OutboxConfig]
     }
 }
 
-/// Refuses to forget markers while copies of their events may still come.
+/// Rejects a retention that would purge deduplication records while duplicates can still arrive.
 pub fn check_retention(checker: &mut Checker<'_>, inbox: &InboxConfig, horizon: Horizon) {
     let Some(retention) = inbox.retention.filter(|retention| *retention < horizon.total()) else { return };
-    checker.refuse(
+    checker.reject(
         "inbox.retention_days",
         format!(
-            "{} days are {} s, and copies of an event may come for {horizon}: raise it to {} or more, or lower \
-             replay_horizon_days",
+            "{} keeps deduplication records for only {} s, but duplicates can arrive for {horizon}: raise \
+             retention_days to at least {}, or lower replay_horizon_days",
             retention.as_secs() / DAY,
             retention.as_secs(),
             horizon.total().as_secs().div_ceil(DAY)

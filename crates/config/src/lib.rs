@@ -1,16 +1,14 @@
-//! The config: `consign.toml`, overridden by the environment, checked once at start; and what is made from it.
+//! Reads and validates `consign.toml`, and opens the databases and brokers that it configures.
 //!
-//! ```text
-//! file ─┐
-//!       ├─ source ─► raw (as written, defaults filled in) ─ checker ─► Config, or every mistake with its place
-//! env ──┘
-//! ```
+//! Loading has two passes, each of which reports all the errors it finds, with their locations. The first
+//! finds syntax errors, unknown keys and wrong types. The second validates values and references and builds a
+//! [`Config`].
 //!
-//! Two passes, so that as many mistakes as possible come at once: the first finds what is not TOML, unknown keys and
-//! wrong types; the second judges values and what they refer to. Only the checked form leaves this crate.
-//!
-//! - `parts`: stores, destinations, sources and the filter. `schema`: what payloads must look like.
-//! - `setup`: databases and tables. `topology`: exchanges, queues, topics and groups.
+//! - `source`, `overlay`, `shape`, `unknown`, `raw`: the first pass, including environment overrides.
+//! - `checker` and one module per section (`store`, `relay`, `destination`, `consumer` ...): the second pass.
+//! - [`parts`]: opens the configured stores, destinations, sources and duplicate filter.
+//! - [`setup`]: creates databases and tables. [`topology`]: checks and creates exchanges, queues, topics and
+//!   groups.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -26,12 +24,13 @@ mod checker;
 mod consumer;
 mod dashboard;
 mod destination;
-mod exposed;
+mod file_permissions;
 mod filter;
 #[cfg(test)]
 mod fuzz;
 mod horizon;
-mod neighbour;
+mod mysql;
+mod other_service;
 mod outbox;
 mod overlay;
 pub mod parts;
@@ -43,7 +42,6 @@ mod retry;
 mod route;
 mod schema;
 mod secret;
-mod server;
 pub mod setup;
 mod shape;
 mod source;
@@ -64,13 +62,13 @@ pub use destination::{
 };
 pub use filter::FilterConfig;
 pub use horizon::Horizon;
-pub use neighbour::Neighbour;
+pub use mysql::Tls;
+pub use other_service::Neighbour;
 pub use outbox::OutboxConfig;
 pub use problem::{ConfigError, Place, Problem};
 pub use raw::LISTEN;
 pub use relay::RelayConfig;
 pub use secret::Secret;
-pub use server::Tls;
 pub use store::{Database, InboxConfig, StoreConfig};
 pub use transaction::TransactionConfig;
 pub use url::{ConnectionUrl, writes_password};
@@ -83,105 +81,100 @@ use raw::{Raw, RawConsumer, RawRoute};
 use reconcile::ReconcileConfig;
 use source::Source;
 
-/// Where the config is; part of every command that needs one.
+/// The `--config` option, shared by every command that reads a config.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ConfigArguments {
-    /// The config file; relative paths inside it start at its folder.
+    /// Path of the config file; relative paths in it are resolved from its directory.
     #[arg(long, env = "CONSIGN_CONFIG", value_name = "FILE", default_value = "consign.toml", global = true)]
     pub config: PathBuf,
 }
 
-/// A checked config: every name it refers to exists, every bound holds, every template and statement is parsed.
+/// A validated config: all references resolve, all values are in range, and all templates and SQL are parsed.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The database of outbox, inbox and business tables.
+    /// The database that holds the outbox, inbox and business tables.
     pub store: StoreConfig,
-    /// The outbox tables; at least one.
+    /// The outbox tables. Never empty.
     pub outboxes: Vec<OutboxConfig>,
-    /// The marker table.
+    /// The table of deduplication records.
     pub inbox: InboxConfig,
     /// The relay and its retry policy.
     pub relay: RelayConfig,
-    /// The log of attempts.
+    /// The log of publish attempts.
     pub attempts: AttemptConfig,
     /// The destinations by name.
     pub destinations: BTreeMap<DestinationName, DestinationConfig>,
-    /// Which events go where.
+    /// The rules that map event types to destinations.
     pub routes: RouteTable,
-    /// The declared consumers.
+    /// The consumers defined by `[[consumer]]`.
     pub consumers: Vec<ConsumerConfig>,
-    /// What answers for transaction messages.
+    /// The service that resolves RocketMQ transactional messages.
     pub transaction: Option<TransactionConfig>,
-    /// The memory of repeats outside the database.
+    /// The Redis duplicate filter.
     pub filter: Option<FilterConfig>,
-    /// How long the requests of an idempotent API are kept.
+    /// The retention of idempotent API requests.
     pub api: Option<OnceSettings>,
-    /// How late copies of an event may come: markers that are kept shorter would let them be applied again.
+    /// How late a duplicate can arrive. Deduplication records must be kept at least this long.
     pub horizon: Horizon,
-    /// Where the process tells how it fares.
+    /// The HTTP listener for metrics, health checks and the web UI.
     pub dashboard: Option<DashboardConfig>,
     /// The databases of other services, by name.
     pub neighbours: BTreeMap<String, Neighbour>,
-    /// What is compared with what, and when.
+    /// The reconciliation checks and their schedule.
     pub reconcile: ReconcileConfig,
-    /// What is created at start.
+    /// The objects to create at startup.
     pub setup: SetupConfig,
-    /// What is wrong with it and no reason not to start: told by `doctor`, and in the log of each start.
+    /// Problems that do not prevent startup. They appear in `doctor` and in the startup log.
     pub findings: Vec<Finding>,
-    /// All of it as written, for comparisons with a later config.
+    /// The raw values, used to compare this config with a reloaded one.
     pub written: Written,
 }
 
 impl Config {
-    /// Whether there is an outbox: a database that only consumers use gets none.
+    /// Returns whether the config needs an outbox. A consumer-only config does not.
     pub fn produces(&self) -> bool {
         !self.routes.is_empty() || self.consumers.is_empty()
     }
 
-    /// The destinations that are providers of effects.
+    /// Returns the HTTP destinations.
     pub fn providers(&self) -> impl Iterator<Item = (&DestinationName, &Options)> {
         self.destinations.iter().filter_map(|(name, destination)| Some((name, destination.provider()?)))
     }
 
-    /// Whether there are any.
+    /// Returns whether any HTTP destination is configured.
     pub fn has_effects(&self) -> bool {
         self.providers().next().is_some()
     }
 
-    /// Whether there are markers: a database that only relays use gets none.
+    /// Returns whether the config has consumers and therefore needs deduplication records.
     pub const fn consumes(&self) -> bool {
         !self.consumers.is_empty()
     }
 }
 
-/// `[setup]`: for examples, tests and first steps; a production database is migrated in a reviewed step.
+/// `[setup]`: automatic setup for examples, tests and trials. Migrate production in a reviewed step instead.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SetupConfig {
     /// Long-running commands create the database, the tables and the topology before they start.
     pub on_start: bool,
-    /// Statements for the business tables, run before consign's own tables are created; must be repeatable.
+    /// Idempotent SQL that creates the business tables. It runs before consign creates its own tables.
     pub sql_file: Option<PathBuf>,
 }
 
 impl ConfigArguments {
-    /// Loads the config in this process's environment.
-    ///
-    /// # Errors
-    /// The file cannot be read or the config cannot be used.
+    /// Loads the config with this process's environment variables. See [`Config::load`].
     pub fn load(&self) -> Result<Config, ConfigError> {
         Config::load(&self.config, &Environment::of_process())
     }
 }
 
 impl Config {
-    /// Loads and checks a config file.
-    ///
-    /// # Errors
-    /// The file cannot be read, or the config has mistakes: all that were found.
+    /// Loads and validates a config file. The error lists every problem that was found.
     pub fn load(file: &Path, environment: &Environment) -> Result<Self, ConfigError> {
         let shown = file.display().to_string();
         let text = text::read(file, text::Limit::CONFIG).map_err(|problem| {
-            let hint = if file.is_file() { "" } else { ": name the config with --config or CONSIGN_CONFIG" };
+            let hint =
+                if file.is_file() { "" } else { "; set the config path with --config or CONSIGN_CONFIG" };
             ConfigError::new(vec![Problem {
                 place: Place::File { file: shown.clone(), line: 1 },
                 key: String::new(),
@@ -192,10 +185,7 @@ impl Config {
         Self::read(&shown, &text, directory, environment)
     }
 
-    /// Checks a config's text; `directory` is where relative paths start.
-    ///
-    /// # Errors
-    /// The config has mistakes: all that were found.
+    /// Validates config text like [`Config::load`], resolving relative paths against `directory`.
     pub fn read(
         file: &str,
         text: &str,
@@ -214,7 +204,7 @@ impl Config {
     ) -> Result<Self, ConfigError> {
         let overrides = match owner {
             Owner::This => Override::among(&environment.variables),
-            Owner::Neighbour => Vec::new(),
+            Owner::OtherService => Vec::new(),
         };
         let (raw, source) = Source::read(file, text, &overrides)?;
         let mut checker = Checker::new(&source, environment, directory, owner);
@@ -227,7 +217,7 @@ impl Config {
         }
     }
 
-    /// The config, unless a part of it could not even be stood in for; every mistake is reported to the checker.
+    /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.
     fn check(checker: &mut Checker<'_>, raw: Raw) -> Option<Self> {
         let written = Written::of(&raw);
         let Raw {
@@ -257,9 +247,9 @@ impl Config {
         if relay.exclusive
             && store.as_ref().is_some_and(|store| matches!(store.database, Database::Sqlite { .. }))
         {
-            checker.refuse(
+            checker.reject(
                 "relay.mode",
-                "\"exclusive\" is for MySQL and MariaDB: on SQLite write \"competing\"",
+                "\"exclusive\" requires MySQL or MariaDB: use \"competing\" with SQLite",
             );
         }
         let of_destinations = retry::of_destinations(checker, &mut destination, retry);
@@ -272,11 +262,11 @@ impl Config {
         let policies = route::Policies { relay: retry, destinations: of_destinations };
         let routes = route::routes(checker, route, &names, &policies);
         let routes = destination::http::check_routes(checker, &destinations, &targets, &routes);
-        let around = consumer::Surroundings { destinations: &destinations, names: &names, inbox: &inbox };
-        let consumers = consumer::consumers(checker, consumer, &around);
+        let context = consumer::Context { destinations: &destinations, names: &names, inbox: &inbox };
+        let consumers = consumer::consumers(checker, consumer, &context);
         let of_rules =
             routes.rules().iter().filter_map(|rule| Some((&rule.destination, rule.retry.as_ref()?)));
-        // What goes to a provider meets no marker.
+        // HTTP calls are not deduplicated by consumers, so their retries do not extend the horizon.
         let is_broker = |name| destinations.get(name).and_then(DestinationConfig::provider).is_none();
         let others = policies
             .destinations
@@ -287,7 +277,7 @@ impl Config {
         horizon::check_retention(checker, &inbox, horizon);
         let filter = filter::filter(checker, filter, horizon);
         let dashboard = dashboard::dashboard(checker, dashboard);
-        let neighbours = neighbour::neighbours(checker, database, store.as_ref());
+        let neighbours = other_service::other_services(checker, database, store.as_ref());
         let reconcile = reconcile::reconcile(checker, reconcile, (&outboxes, &consumers, &neighbours));
         let api = api.map(|raw| api::api(checker, &raw));
         let setup = SetupConfig {
@@ -317,7 +307,7 @@ impl Config {
     }
 }
 
-/// Everything that is published under a key of the config.
+/// Collects the publish targets of all routes and dead-letter settings.
 fn targets(routes: &[RawRoute], consumers: &[RawConsumer]) -> Vec<Target> {
     let routes = routes.iter().enumerate().map(|(index, route)| Target {
         key: format!("route[{index}].key"),

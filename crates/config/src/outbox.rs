@@ -1,4 +1,4 @@
-//! `[[outbox]]`: the outbox tables, the names of their columns, and the databases of those that are elsewhere.
+//! `[[outbox]]`: outbox tables, their column mappings and the databases they are in.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,11 +8,11 @@ use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
 
 use super::checker::{Checker, Named};
+use super::mysql::mysql_url;
 use super::raw::{RawOutbox, Word};
-use super::server::mysql_url;
 use super::store::{DAYS_MAX, Database, StoreConfig, columns, days, sqlite_file};
 
-/// The contract's columns of an outbox table, the optional ones last.
+/// The standard column names of an outbox table, with the optional columns last.
 pub const OUTBOX_COLUMNS: [&str; 20] = [
     "event_id",
     "aggregate_id",
@@ -36,34 +36,35 @@ pub const OUTBOX_COLUMNS: [&str; 20] = [
     "sent_at",
 ];
 
-/// Payloads up to this length are read together with the rows that are due.
-const PAYLOAD_BYTES_LEAST: u64 = 4096;
+/// Minimum `payload_bytes_max`. Payloads up to this size are always fetched together with their rows.
+const PAYLOAD_LIMIT_MIN: u64 = 4096;
 
 /// One outbox table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutboxConfig {
-    /// Its name in messages and metrics.
+    /// The name used in messages and metrics.
     pub name: String,
-    /// The database it is in; `None` for that of `[store]`.
+    /// The database that holds the table. `None` means the one in `[store]`.
     pub database: Option<Database>,
-    /// The table, with or without its schema.
+    /// The table name, optionally qualified with its schema.
     pub table: String,
-    /// Contract columns that have other names here, and those names.
+    /// Maps standard column names to this table's names, where they differ.
     pub columns: BTreeMap<String, String>,
-    /// The words of its status column.
+    /// The values stored in the status column.
     pub statuses: Statuses,
-    /// How events are named by its ids.
+    /// How event ids are derived from the table's ids.
     pub ids: IdSettings,
-    /// What becomes of a row that was sent.
+    /// Whether a row is kept or deleted once it is sent.
     pub on_sent: OnSent,
-    /// An event with a longer payload goes DEAD unread.
+    /// Events with a larger payload are marked DEAD without reading the payload.
     pub payload_bytes_max: Option<u64>,
-    /// How long sent rows are kept; `None` keeps them for ever.
+    /// How long sent rows are kept. `None` keeps them forever.
     pub retention: Option<Duration>,
 }
 
 impl OutboxConfig {
-    /// The one of several outboxes whose prefix an event's id has: people paste ids without saying where they are from.
+    /// Returns the outbox with the longest `id_prefix` that matches `event_id`, so users need not name the
+    /// outbox.
     pub fn named_by<'a>(outboxes: &'a [Self], event_id: &str) -> Option<&'a Self> {
         let prefix = |outbox: &Self| {
             outbox.ids.prefix.as_ref().filter(|prefix| event_id.starts_with(*prefix)).map_or(0, String::len)
@@ -72,7 +73,7 @@ impl OutboxConfig {
     }
 }
 
-/// Checks `[[outbox]]`; without any there is one under the contract's names.
+/// Validates `[[outbox]]`. Without any entry, there is one outbox with the standard names.
 pub fn outboxes(
     checker: &mut Checker<'_>,
     raw: Vec<RawOutbox>,
@@ -95,9 +96,11 @@ pub fn outboxes(
         };
         if outboxes[..index].iter().any(same) {
             let table = &outbox.table;
-            checker.refuse(
+            checker.reject(
                 &format!("{key}.table"),
-                format!("{table:?} is used twice: give every entry its own, or a url of its own"),
+                format!(
+                    "table {table:?} is used by two outboxes: give each outbox its own table or its own url"
+                ),
             );
         }
     }
@@ -126,9 +129,8 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     let on_sent = checker.choice(&format!("{key}.on_sent"), &on_sent, &words).unwrap_or_default();
     let retention_days =
         retention_days.map(|days| checker.within(&format!("{key}.retention_days"), days, 0..=DAYS_MAX));
-    let payload_bytes_max = payload_bytes_max.map(|bytes| {
-        checker.within(&format!("{key}.payload_bytes_max"), bytes, PAYLOAD_BYTES_LEAST..=1 << 30)
-    });
+    let payload_bytes_max = payload_bytes_max
+        .map(|bytes| checker.within(&format!("{key}.payload_bytes_max"), bytes, PAYLOAD_LIMIT_MIN..=1 << 30));
     let database = database(checker, key, url, password_file, store);
     let statuses = status_words(checker, key, &statuses);
     OutboxConfig {
@@ -148,7 +150,7 @@ fn status_words(checker: &mut Checker<'_>, key: &str, statuses: &BTreeMap<String
     let pairs = statuses.iter().map(|(status, Word(word))| (status.as_str(), word.as_str()));
     Statuses::new(pairs).unwrap_or_else(|InvalidStatuses(invalid)| {
         for invalid in invalid {
-            checker.refuse(&format!("{key}.statuses.{}", invalid.status()), invalid);
+            checker.reject(&format!("{key}.statuses.{}", invalid.status()), invalid);
         }
         Statuses::default()
     })
@@ -160,13 +162,13 @@ fn ids(checker: &mut Checker<'_>, key: &str, prefix: Option<String>, bytes: &str
     let bytes = checker.choice(&format!("{key}.id_bytes"), bytes, &orders).unwrap_or_default();
     if let Some(prefix) = &prefix {
         let usable = prefix.len() <= PREFIX_MAX && prefix.bytes().all(|byte| byte.is_ascii_graphic());
-        // "a1" and 23 would be "a12" and 3.
+        // With a trailing digit, prefix "a1" and id 23 would collide with prefix "a12" and id 3.
         if !usable || prefix.ends_with(|last: char| last.is_ascii_digit()) {
-            checker.refuse(
+            checker.reject(
                 &format!("{key}.id_prefix"),
                 format!(
-                    "{prefix:?} cannot stand before ids: use at most {PREFIX_MAX} ASCII characters without blanks, the last \
-                     of them no digit, such as \"orders-\""
+                    "{prefix:?} is not a valid id prefix: use at most {PREFIX_MAX} printable ASCII \
+                     characters without spaces, not ending in a digit, such as \"orders-\""
                 ),
             );
         }
@@ -174,22 +176,26 @@ fn ids(checker: &mut Checker<'_>, key: &str, prefix: Option<String>, bytes: &str
     IdSettings { prefix, bytes }
 }
 
-/// Two outboxes with one prefix would name two events alike.
+/// Rejects two outboxes with the same `id_prefix`, whose event ids could collide.
 fn different_prefixes(checker: &mut Checker<'_>, outboxes: &[OutboxConfig]) {
     for (index, outbox) in outboxes.iter().enumerate() {
         let same =
             |other: &&OutboxConfig| outbox.ids.prefix.is_some() && other.ids.prefix == outbox.ids.prefix;
         if let Some(other) = outboxes[..index].iter().find(same) {
             let (prefix, other) = (outbox.ids.prefix.as_deref().unwrap_or_default(), &other.name);
-            checker.refuse(
+            checker.reject(
                 &format!("outbox[{index}].id_prefix"),
-                format!("{prefix:?} is that of outbox {other:?} too, so two events could have one id: give each its own"),
+                format!(
+                    "outbox {other:?} also uses the prefix {prefix:?}, so event ids could collide: give \
+                     each outbox its own prefix"
+                ),
             );
         }
     }
 }
 
-/// The database of an outbox with a url: of the same kind as `[store]`, with its time zone and encryption.
+/// Validates an outbox's own `url`. It must use the same engine as `[store]` and inherits its time zone and
+/// TLS.
 fn database(
     checker: &mut Checker<'_>,
     key: &str,
@@ -199,9 +205,9 @@ fn database(
 ) -> Option<Database> {
     let Some(url) = url else {
         if password_file.is_some() {
-            checker.refuse(
+            checker.reject(
                 &format!("{key}.password_file"),
-                "belongs to a url: write url beside it, or remove it",
+                "applies only to an outbox with its own url: add url or remove this key",
             );
         }
         return None;
@@ -214,9 +220,9 @@ fn database(
             Database::MySql { url, time_zone: time_zone.clone() }
         }
         (Database::Sqlite { .. }, None) | (Database::MySql { .. }, Some(_)) => {
-            checker.refuse(
+            checker.reject(
                 &format!("{key}.url"),
-                "is of another kind than [store] url: one process works on MySQL or on SQLite",
+                "must use the same database engine as store.url: one process cannot mix MySQL and SQLite",
             );
             return None;
         }

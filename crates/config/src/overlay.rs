@@ -1,4 +1,4 @@
-//! Overrides from the environment: `CONSIGN__SECTION__KEY`, entries of lists by index or by name.
+//! Environment overrides of the form `CONSIGN__SECTION__KEY`. List entries are addressed by index or by name.
 
 use std::ops::Range;
 
@@ -8,7 +8,6 @@ use toml::de::{DeArray, DeTable, DeValue};
 use super::problem::{Place, Problem};
 use super::shape::Shape;
 
-/// What overriding variables begin with.
 const PREFIX: &str = "CONSIGN__";
 
 /// One environment variable that overrides a value.
@@ -19,7 +18,7 @@ pub struct Override {
 }
 
 impl Override {
-    /// The overriding ones among `variables`, sorted by name.
+    /// Returns the variables that start with `CONSIGN__`, sorted by name.
     pub fn among<'a>(variables: impl IntoIterator<Item = (&'a String, &'a String)>) -> Vec<Self> {
         let mut overrides: Vec<Self> = variables
             .into_iter()
@@ -31,8 +30,9 @@ impl Override {
     }
 }
 
-/// Puts the overrides into the tree. The value of override `n` gets the empty span at `base + n` as its place;
-/// everything that comes with it, inside it or around it, gets a span that begins there and ends nowhere else.
+/// Applies the overrides to the parsed TOML tree. So that errors can name the variable, the value of override
+/// `n` gets the empty span at `base + n`. Nested values and newly created parents get unique spans that start
+/// there.
 pub fn apply<'i>(
     root: &mut Spanned<DeValue<'i>>,
     shape: &Shape,
@@ -53,7 +53,7 @@ pub fn apply<'i>(
     problems
 }
 
-/// Hands out spans for what comes from variables.
+/// Allocates unique spans for values that come from variables.
 struct Spans {
     at: usize,
     end: usize,
@@ -70,7 +70,7 @@ impl Spans {
     }
 }
 
-/// A number, truth value, array, table or quoted text is read as TOML; anything else is plain text.
+/// Parses an integer, boolean, array, table or quoted string as TOML. Anything else is a plain string.
 fn value<'i>(text: &'i str, spans: &mut Spans) -> Spanned<DeValue<'i>> {
     let value = match DeValue::parse(text).map(Spanned::into_inner) {
         Ok(DeValue::Float(_) | DeValue::Datetime(_)) | Err(_) => DeValue::String(text.into()),
@@ -79,7 +79,7 @@ fn value<'i>(text: &'i str, spans: &mut Spans) -> Spanned<DeValue<'i>> {
     Spanned::new(spans.whole(), placed(value, spans))
 }
 
-/// The value with the place of its variable in everything inside it.
+/// Recursively gives every nested value a span that points to its variable.
 fn placed<'i>(value: DeValue<'i>, spans: &mut Spans) -> DeValue<'i> {
     let mut part = |value: Spanned<DeValue<'i>>| {
         let span = spans.part();
@@ -110,7 +110,7 @@ fn put<'i>(
         return Ok(());
     };
     if segment.is_empty() {
-        return Err(format!("the name has an empty part: write {PREFIX}SECTION__KEY"));
+        return Err(format!("the variable name has an empty segment: write {PREFIX}SECTION__KEY"));
     }
     match (shape, target.get_mut()) {
         (Shape::List(entry), DeValue::Array(items)) => {
@@ -123,7 +123,7 @@ fn put<'i>(
         }
         (_, DeValue::Table(table)) => {
             let key = existing_key(table, segment)?.unwrap_or_else(|| segment.to_lowercase());
-            // An unknown key is put in all the same: it is reported like one in the file, with the suggestion.
+            // Insert an unknown key anyway, so that it is reported with a suggestion like one in the file.
             let inner = shape.under(&key).unwrap_or(&Shape::Value);
             if table.get(key.as_str()).is_none() {
                 let empty = match inner {
@@ -140,17 +140,22 @@ fn put<'i>(
             let target = table.get_mut(key.as_str()).expect("the key is there or was just inserted");
             put(target, inner, rest, value, spans)
         }
-        _ => Err(format!("{segment} goes deeper than the value it overrides: shorten the name")),
+        _ => {
+            Err(format!("cannot set {segment}, because its parent is not a table: shorten the variable name"))
+        }
     }
 }
 
-/// Where in a list an entry is: by index, or by its name. The index behind the last entry appends one.
+/// Finds a list entry by index or by name. The index after the last entry appends a new one.
 fn position(items: &DeArray<'_>, segment: &str) -> Result<usize, String> {
     if let Ok(index) = segment.parse::<usize>() {
         return if index <= items.len() {
             Ok(index)
         } else {
-            Err(format!("there is no entry {index}: the list has {} entries, counted from 0", items.len()))
+            Err(format!(
+                "index {index} is out of range: use 0 to {}, where the last index adds an entry",
+                items.len()
+            ))
         };
     }
     let matching: Vec<usize> = items
@@ -160,28 +165,33 @@ fn position(items: &DeArray<'_>, segment: &str) -> Result<usize, String> {
             item.get_ref()
                 .get("name")
                 .and_then(|name| name.get_ref().as_str())
-                .is_some_and(|name| same(name, segment))
+                .is_some_and(|name| matches_segment(name, segment))
         })
         .map(|(index, _)| index)
         .collect();
     match matching.as_slice() {
         [index] => Ok(*index),
-        [] => Err(format!("no entry of the list is called {segment}: use its index from 0, or its name")),
-        _ => Err(format!("several entries of the list are called {segment}: use the index from 0")),
+        [] => {
+            Err(format!("no list entry is named {segment}: use an entry's name or its index, counted from 0"))
+        }
+        _ => Err(format!("several list entries are named {segment}: use the entry's index, counted from 0")),
     }
 }
 
 fn existing_key(table: &DeTable<'_>, segment: &str) -> Result<Option<String>, String> {
-    let matching: Vec<String> =
-        table.keys().map(|key| key.get_ref().to_string()).filter(|key| same(key, segment)).collect();
+    let matching: Vec<String> = table
+        .keys()
+        .map(|key| key.get_ref().to_string())
+        .filter(|key| matches_segment(key, segment))
+        .collect();
     match matching.as_slice() {
         [] => Ok(None),
         [key] => Ok(Some(key.clone())),
-        several => Err(format!("{segment} may mean {}: rename one of them", several.join(" or "))),
+        several => Err(format!("{segment} could mean {}: rename one of them", several.join(" or "))),
     }
 }
 
-/// Variables are upper case and have no hyphens.
-fn same(name: &str, segment: &str) -> bool {
+/// Compares a key with a variable name segment, which is upper case and has underscores for hyphens.
+fn matches_segment(name: &str, segment: &str) -> bool {
     name.replace('-', "_").eq_ignore_ascii_case(segment)
 }

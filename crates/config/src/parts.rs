@@ -1,4 +1,4 @@
-//! The parts a config names: destinations and sources, and the store. Nothing here decides anything.
+//! Opens the stores, destinations and sources that a config describes. This module contains only wiring.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -33,7 +33,7 @@ pub use store::{
     outbox_to_look,
 };
 
-/// Every destination of the config, connected or connecting.
+/// The clients for all configured destinations.
 pub struct Broker {
     destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
     files: BTreeMap<DestinationName, embedded::Queue>,
@@ -42,7 +42,7 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Opens queue files and starts connecting to brokers; a broker that is away is no failure.
+    /// Opens queue files and starts connecting to brokers. An unavailable broker is not an error.
     pub async fn open(config: &Config, clock: ProcessClock) -> anyhow::Result<Self> {
         let mut destinations = BTreeMap::new();
         let mut files = BTreeMap::new();
@@ -51,7 +51,7 @@ impl Broker {
             let destination = match destination {
                 DestinationConfig::RabbitMq(broker) => {
                     for Finding { subject, text, fix, .. } in topology::rabbitmq::errors(name, broker) {
-                        tracing::error!(destination = %name, subject, text, fix, "the destination does not do what the config seems to say");
+                        tracing::error!(destination = %name, subject, text, fix, "the destination is misconfigured");
                     }
                     AnyDestination::RabbitMq(Box::new(rabbitmq_destination(
                         name,
@@ -79,7 +79,7 @@ impl Broker {
         Ok(Self { destinations, files, providers: Providers::open(config).await?, clock })
     }
 
-    /// Brokers and providers, for the relay of an outbox.
+    /// Returns all brokers and HTTP providers, for use by the relay of `outbox`.
     pub fn destinations_of(&self, outbox: &Outbox) -> BTreeMap<DestinationName, Arc<AnyDestination>> {
         self.destinations.clone().into_iter().chain(self.providers.destinations(outbox, self.clock)).collect()
     }
@@ -88,12 +88,12 @@ impl Broker {
         &self.providers
     }
 
-    /// The brokers by name.
+    /// Returns the brokers by name.
     pub const fn destinations(&self) -> &BTreeMap<DestinationName, Arc<AnyDestination>> {
         &self.destinations
     }
 
-    /// The queue or group a consumer reads.
+    /// Opens the queue or group that `consumer` reads.
     pub async fn source(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<AnySource> {
         let place = format!("consumer {:?}", consumer.consumer.name());
         match config.destinations.get(&consumer.source) {
@@ -109,7 +109,8 @@ impl Broker {
                 Ok(AnySource::RocketMq(Box::new(source)))
             }
             Some(DestinationConfig::Embedded(_)) => {
-                let queue = self.files.get(&consumer.source).context("every queue file is open")?;
+                let queue =
+                    self.files.get(&consumer.source).context("the consumer's queue file was not opened")?;
                 let options = embedded::SourceOptions {
                     queue: consumer.queue.clone(),
                     prefetch: consumer.prefetch,
@@ -128,16 +129,16 @@ fn source_name(name: &DestinationName) -> String {
     format!("consign/{name}")
 }
 
-/// What to do about a queue file that cannot be opened.
-pub const QUEUE_FILE: &str =
-    "name in path a queue file or a new one, in a folder that exists and where this user may write";
+/// The suggested fix for a queue file that cannot be opened.
+pub const QUEUE_FILE: &str = "set path to an existing queue file or a new file, in a directory that exists and is writable by this \
+     user";
 
-/// Opens a queue file with its declared queues.
+/// Opens a queue file and declares its queues.
 pub async fn open_file(config: &EmbeddedConfig) -> anyhow::Result<embedded::Queue> {
     open_queues(config).await.map_err(|error| anyhow::anyhow!("{error}; {QUEUE_FILE}"))
 }
 
-/// The same, for who gives the advice elsewhere.
+/// Like [`open_file`], but the error does not include the suggested fix.
 pub async fn open_queues(config: &EmbeddedConfig) -> Result<embedded::Queue, embedded::QueueError> {
     let queue = embedded::Queue::open(&config.path).await?;
     for declared in &config.queues {
@@ -163,10 +164,7 @@ fn rabbitmq_destination(
     Ok(RabbitMqDestination::new(options, clock.origin()))
 }
 
-/// The client's options for a broker url.
-///
-/// # Errors
-/// What is wrong with its query, as something that is said of the url.
+/// Converts a RabbitMQ URL to client options. Fails if the query is invalid.
 pub fn connect_options(url: &ConnectionUrl, tls: &TlsFiles) -> anyhow::Result<ConnectOptions> {
     let encrypted = url.scheme == "amqps";
     let mut options = ConnectOptions {
@@ -186,13 +184,13 @@ pub fn connect_options(url: &ConnectionUrl, tls: &TlsFiles) -> anyhow::Result<Co
         });
     }
     for (key, value) in &url.query {
-        // Neither keys nor values are shown: they may be the rest of a password that has a raw question mark.
+        // Errors must not quote the query: it may be the rest of a password with an unescaped `?`.
         anyhow::ensure!(
             matches!(key.as_str(), "heartbeat" | "connection_timeout"),
-            "has an unknown key after its question mark: use heartbeat or connection_timeout"
+            "the URL has an unknown query parameter: use heartbeat or connection_timeout"
         );
         let taken = options.set(key, value.clone());
-        anyhow::ensure!(taken.is_ok(), "has a {key} that is not a whole number of seconds up to 65535");
+        anyhow::ensure!(taken.is_ok(), "{key} in the URL is not a whole number of seconds up to 65535");
     }
     Ok(options)
 }

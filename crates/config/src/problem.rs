@@ -1,44 +1,44 @@
-//! What is wrong with a config, and where: file and line, or the environment variable.
+//! Config errors and their locations.
 
 use std::fmt;
 
 /// The number of problems that an error prints. A file with more is probably not a config at all.
 pub const SHOWN_MAX: usize = 100;
 
-/// Where a value was written.
+/// The location of a config value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
     /// A line of the config file.
     File {
         /// The file's name as given.
         file: String,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
     },
     /// An environment variable that overrides a value.
     Variable(String),
 }
 
-/// One mistake.
+/// One error in a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Where it was written.
+    /// The location of the offending value.
     pub place: Place,
-    /// The key it is about, as a path; empty for the file as a whole.
+    /// The key's full path, or empty if the error concerns the whole file.
     pub key: String,
-    /// What is wrong and what to write instead. Never holds a secret.
+    /// The cause and the suggested fix. Never contains a secret.
     pub text: String,
 }
 
-/// A config that cannot be used, with every mistake that was found.
+/// All errors found in an invalid config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
-    /// The mistakes, in the order of the file; never empty.
+    /// The errors in file order. Never empty.
     pub problems: Vec<Problem>,
 }
 
 impl ConfigError {
-    /// An error of these mistakes, put in the order of the file; those of variables come last.
+    /// Sorts the problems by line, with those from environment variables last.
     pub fn new(mut problems: Vec<Problem>) -> Self {
         problems.sort_by_key(|problem| match &problem.place {
             Place::File { line, .. } => *line,

@@ -1,7 +1,7 @@
-//! The config as written: every key, its type and its default. The checked form is [`super::Config`].
+//! The unvalidated config: every key with its type and default. [`super::Config`] is the validated form.
 //!
-//! Required keys are optional here, so that a missing one is reported together with everything else. Values that
-//! have a fixed set of words stay text, for the same reason.
+//! Required keys are optional here and enumerations are strings, so that validation can report all errors
+//! together.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,21 +16,21 @@ use serde::{Deserialize, Serialize};
 mod consumer;
 mod dashboard;
 mod destination;
+mod fraction;
 mod http;
 mod rabbitmq;
 mod reconcile;
 mod rocketmq;
-mod share;
 mod word;
 
 pub use consumer::{RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawStatement};
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
 pub use destination::{RawBroker, RawDestination, RawEmbedded, RawEmbeddedQueue};
+pub use fraction::Fraction;
 pub use http::{RawAbsent, RawAnswer, RawApi, RawFound, RawHttp, RawLookup, RawWhen};
 pub use rabbitmq::{RawBindingTable, RawExchange, RawQueue, RawQueueBinding, RawRabbitMq};
 pub use reconcile::{RawCheck, RawDatabase, RawReconcile, RawSide};
 pub use rocketmq::{RawGroup, RawRocketMq, RawTopic, RawTransaction};
-pub use share::Share;
 pub use word::Word;
 
 /// The whole file.
@@ -154,20 +154,20 @@ pub struct RawRelay {
 pub struct RawRetry {
     pub base_seconds: u64,
     pub cap_seconds: u64,
-    pub jitter: Share,
+    pub jitter: Fraction,
     pub attempts_max: u64,
     pub min_age_before_dead_seconds: u64,
     pub max_age_seconds: Option<u64>,
     pub unroutable: String,
 }
 
-/// `[destination.NAME.retry]` and `retry = { … }` of a route: what differs.
+/// `[destination.NAME.retry]` or a route's `retry`: overrides for individual `[retry]` keys.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawRetryPart {
     pub base_seconds: Option<u64>,
     pub cap_seconds: Option<u64>,
-    pub jitter: Option<Share>,
+    pub jitter: Option<Fraction>,
     pub attempts_max: Option<u64>,
     pub min_age_before_dead_seconds: Option<u64>,
     pub max_age_seconds: Option<u64>,
@@ -244,7 +244,7 @@ impl Default for RawFilter {
 }
 
 impl Default for RawRelay {
-    /// The engine's own defaults, so that they are written down once.
+    /// Uses the engine's defaults, so that they are defined in one place.
     fn default() -> Self {
         let settings = RelaySettings::default();
         Self {
@@ -277,13 +277,12 @@ impl Default for RawRelay {
 }
 
 impl Default for RawRetry {
-    /// The policy's own defaults, so that they are written down once.
     fn default() -> Self {
         let policy = RetryPolicy::default();
         Self {
             base_seconds: policy.base.as_secs(),
             cap_seconds: policy.cap.as_secs(),
-            jitter: Share(policy.jitter),
+            jitter: Fraction(policy.jitter),
             attempts_max: policy.attempts_max.into(),
             min_age_before_dead_seconds: policy.min_age_before_dead.as_secs(),
             max_age_seconds: None,
@@ -316,6 +315,6 @@ fn whole(number: usize) -> u64 {
     u64::try_from(number).expect("a usize has at most 64 bits")
 }
 
-fn milliseconds(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).expect("default spans are far below 2^64 milliseconds")
+fn milliseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).expect("default durations are far below 2^64 milliseconds")
 }

@@ -1,4 +1,4 @@
-//! `[reconcile]`: what is compared with what, how fast and how often.
+//! `[reconcile]`: the data that reconciliation compares, its schedule and its rate limit.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -14,66 +14,66 @@ use super::raw::{RawCheck, RawReconcile, RawSide};
 use super::store::DAYS_MAX;
 use super::{ConsumerConfig, Neighbour, OutboxConfig};
 
-/// What a check may read of an event, beside places in its payload.
+/// The event fields that a check can read, in addition to JSON pointers into the payload.
 const EVENT_FIELDS: [&str; 4] = ["event_id", "aggregate_id", "aggregate_type", "business_key"];
 
 #[derive(Clone, Debug)]
 pub struct ReconcileConfig {
-    /// How often a running process does it; `None` leaves it to the command.
+    /// The interval between automatic runs. With `None`, only `consign reconcile` starts a run.
     pub every: Option<Duration>,
-    /// What is younger may still be on its way.
+    /// Data newer than this is skipped, because its events may still be in flight.
     pub grace: Duration,
-    /// `None` reads as fast as the databases answer.
+    /// The read rate limit. `None` means unlimited.
     pub rows_per_second: Option<NonZeroU32>,
-    /// Where sorted keys are while a run lasts; `None` for the system's temporary folder.
+    /// The directory for temporary files of sorted keys. `None` uses the system's.
     pub work_folder: Option<PathBuf>,
-    /// Consumers that also get events of producers that no config here names.
+    /// Consumers that also receive events from producers unknown to this config.
     pub fed_by_others: Vec<String>,
-    /// Consumers that got no event from before a moment, and that moment in microseconds of Unix time.
+    /// For each listed consumer, the time of the earliest event it could receive, in Unix microseconds.
     pub since: BTreeMap<String, i64>,
     pub checks: Vec<DeclaredCheck>,
 }
 
-/// Two sides that must have the same keys, with the same values.
+/// A check that two data sets have the same keys and values.
 #[derive(Clone, Debug)]
 pub struct DeclaredCheck {
     pub name: String,
     pub left: Side,
     pub right: Side,
-    /// An expression in SQL over a row of the left side: the payload of the event that it lacks.
+    /// An SQL expression that builds the payload of a missing event from a row of the left side.
     pub repair: Option<String>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Side {
-    /// A `[database.NAME]`; `None` for this service.
+    /// The name of a `[database.NAME]`, or `None` for this service.
     pub database: Option<String>,
     pub source: Source,
     pub key: KeyTemplate,
     pub measure: Measure,
 }
 
-/// What a side consists of.
+/// The data that one side of a check reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The rows of a table that meet a condition in SQL, and the column that dates them.
+    /// The table rows that match an SQL condition. `at` is their timestamp column.
     Table { name: String, condition: Option<String>, at: Option<String> },
-    /// The events of a type, whatever their status.
+    /// The events of one type, in any status.
     Events(String),
 }
 
-/// What a side says about a key.
+/// The value that is compared for each key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Measure {
-    /// That it is there.
+    /// Only whether the key exists.
     Presence,
     Value(String),
-    /// The sum over all rows of the key, which is 0 without any.
+    /// The sum over all rows with the key, or 0 if there are none.
     Sum(String),
 }
 
 impl Measure {
-    /// The column, or the field of an event, that it reads.
+    /// Returns the column or event field that is measured.
     pub fn field(&self) -> Option<&str> {
         match self {
             Self::Presence => None,
@@ -82,25 +82,30 @@ impl Measure {
     }
 }
 
-/// The checked parts that checks refer to.
-type Around<'c> = (&'c [OutboxConfig], &'c [ConsumerConfig], &'c BTreeMap<String, Neighbour>);
+/// The validated config sections that checks refer to.
+type Context<'c> = (&'c [OutboxConfig], &'c [ConsumerConfig], &'c BTreeMap<String, Neighbour>);
 
-pub(crate) fn reconcile(checker: &mut Checker<'_>, raw: RawReconcile, around: Around<'_>) -> ReconcileConfig {
-    let consumers: Vec<&str> = around.1.iter().map(|consumer| consumer.consumer.name()).collect();
-    // Those of other services are written DATABASE/CONSUMER, and are not known yet.
+pub(crate) fn reconcile(
+    checker: &mut Checker<'_>,
+    raw: RawReconcile,
+    context: Context<'_>,
+) -> ReconcileConfig {
+    let consumers: Vec<&str> = context.1.iter().map(|consumer| consumer.consumer.name()).collect();
+    // Other services' consumers are written DATABASE/CONSUMER. Their configs are not loaded yet.
     let fed = raw.fed_by_others.iter().map(|name| ("reconcile.fed_by_others", name));
     for (key, name) in fed.chain(raw.since.keys().map(|name| ("reconcile.since", name))) {
         if !name.contains('/') {
-            checker.known(key, name, &consumers, "name a [[consumer]]");
+            checker.known(key, name, &consumers, "use the name of a [[consumer]]");
         }
     }
     let since =
-        raw.since.into_iter().filter_map(|(name, text)| Some((name, moment(checker, &text)?))).collect();
+        raw.since.into_iter().filter_map(|(name, text)| Some((name, timestamp(checker, &text)?))).collect();
     let names: Vec<&str> = raw.check.iter().map(|check| check.name.as_deref().unwrap_or_default()).collect();
     checker.unique(&names, |index| format!("reconcile.check[{index}].name"));
     for (index, name) in names.iter().enumerate().filter(|(_, name)| consumers.contains(name)) {
-        let text = format!("{name:?} is the check that this consumer has by itself: choose another name");
-        checker.refuse(&format!("reconcile.check[{index}].name"), text);
+        let text =
+            format!("{name:?} is already the name of a consumer's built-in check: choose another name");
+        checker.reject(&format!("reconcile.check[{index}].name"), text);
     }
     let every = raw
         .every_minutes
@@ -118,18 +123,19 @@ pub(crate) fn reconcile(checker: &mut Checker<'_>, raw: RawReconcile, around: Ar
         fed_by_others: raw.fed_by_others,
         since,
         checks: checks
-            .filter_map(|(index, raw)| check(checker, &format!("reconcile.check[{index}]"), raw, around))
+            .filter_map(|(index, raw)| check(checker, &format!("reconcile.check[{index}]"), raw, context))
             .collect(),
     }
 }
 
-fn moment(checker: &mut Checker<'_>, text: &str) -> Option<i64> {
-    let micros =
-        Timestamp::parse(text).ok().and_then(|moment| moment.since_unix_epoch()?.as_micros().try_into().ok());
+fn timestamp(checker: &mut Checker<'_>, text: &str) -> Option<i64> {
+    let micros = Timestamp::parse(text)
+        .ok()
+        .and_then(|timestamp| timestamp.since_unix_epoch()?.as_micros().try_into().ok());
     if micros.is_none() {
-        checker.refuse(
+        checker.reject(
             "reconcile.since",
-            format!("{text:?} is no moment: write it as \"2026-12-01T09:00:00+08:00\""),
+            format!("{text:?} is not a valid timestamp: use the format \"2026-12-01T09:00:00+08:00\""),
         );
     }
     micros
@@ -139,55 +145,56 @@ fn check(
     checker: &mut Checker<'_>,
     section: &str,
     raw: RawCheck,
-    around: Around<'_>,
+    context: Context<'_>,
 ) -> Option<DeclaredCheck> {
     let key = |key: &str| format!("{section}.{key}");
     let name = checker.required(&key("name"), raw.name, "name = \"paid-orders\"");
     if let Some(name) = &name {
         checker.name(&key("name"), name, 64);
     }
-    let left = side(checker, &key("left"), raw.left.unwrap_or_default(), around);
-    let right = side(checker, &key("right"), raw.right.unwrap_or_default(), around);
+    let left = side(checker, &key("left"), raw.left.unwrap_or_default(), context);
+    let right = side(checker, &key("right"), raw.right.unwrap_or_default(), context);
     let check = DeclaredCheck { name: name?, left: left?, right: right?, repair: raw.repair };
     if check.left.measure.field().is_some() != check.right.measure.field().is_some() {
-        checker.refuse(
-            section,
-            "one side has a value or a sum and the other has none: write one on both, or on neither",
-        );
+        checker.reject(section, "only one side has a value or a sum: set one on both sides or on neither");
     }
     for (name, side, other) in [("left", &check.left, &check.right), ("right", &check.right, &check.left)] {
-        if let Some(refusal) = purged(side, other, around.0) {
-            checker.refuse(&key(name), refusal);
+        if let Some(error) = purged(side, other, context.0) {
+            checker.reject(&key(name), error);
         }
     }
-    if check.repair.is_some() && !is_repairable(&check, around.0) {
-        checker.refuse(
+    if check.repair.is_some() && !is_repairable(&check, context.0) {
+        checker.reject(
             &key("repair"),
-            "needs a table of [store] with `at` on the left, events with key = \"{aggregate_id}\" on the right, and one outbox \
-             in that database: write them so, or remove it",
+            "repair requires a [store] table with `at` on the left, events with key = \"{aggregate_id}\" on \
+             the right, and a single outbox in that database: change the check or remove repair",
         );
     }
     Some(check)
 }
 
-/// Why events that are purged would be taken for missing.
+/// Returns an error message if purged events would distort the comparison.
 fn purged(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> Option<&'static str> {
     if !matches!((&side.source, &side.database), (Source::Events(_), None)) {
         return None;
     }
     if outboxes.iter().any(|outbox| outbox.on_sent == OnSent::Delete) {
         return Some(
-            "sent events are deleted at once: write retention_days instead of on_sent = \"delete\", or compare with markers",
+            "cannot compare events that are deleted as soon as they are sent: replace on_sent = \"delete\" \
+             with retention_days, or compare with deduplication records",
         );
     }
     outboxes.iter().find(|outbox| outbox.retention.is_some())?;
     if matches!(side.measure, Measure::Sum(_)) {
         return Some(
-            "events are deleted after retention_days, so their sum shrinks: take the sum of a table",
+            "cannot sum events that are purged after retention_days, because the sum would shrink: sum a \
+             table instead",
         );
     }
-    matches!(other.source, Source::Table { at: None, .. })
-        .then_some("events are deleted after retention_days, so old rows would lack theirs: date the other side, as at = \"paid_at\"")
+    matches!(other.source, Source::Table { at: None, .. }).then_some(
+        "events are purged after retention_days, so old rows would appear to have no event: set a \
+             timestamp column on the other side, such as at = \"paid_at\"",
+    )
 }
 
 fn is_repairable(DeclaredCheck { left, right, .. }: &DeclaredCheck, outboxes: &[OutboxConfig]) -> bool {
@@ -197,10 +204,10 @@ fn is_repairable(DeclaredCheck { left, right, .. }: &DeclaredCheck, outboxes: &[
         && matches!(outboxes, [only] if only.database.is_none())
 }
 
-fn side(checker: &mut Checker<'_>, section: &str, raw: RawSide, around: Around<'_>) -> Option<Side> {
+fn side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Context<'_>) -> Option<Side> {
     let key = |key: &str| format!("{section}.{key}");
     if let Some(database) = &raw.database {
-        let known: Vec<&str> = around.2.keys().map(String::as_str).collect();
+        let known: Vec<&str> = context.2.keys().map(String::as_str).collect();
         checker.known(&key("database"), database, &known, &format!("add [database.{database}]"));
     }
     let source = match (raw.table, raw.events) {
@@ -211,25 +218,25 @@ fn side(checker: &mut Checker<'_>, section: &str, raw: RawSide, around: Around<'
         }
         (None, Some(event_type)) => {
             if raw.condition.is_some() || raw.at.is_some() {
-                checker.refuse(section, "`where` and `at` belong to a table: remove them from events");
+                checker.reject(section, "`where` and `at` apply only to a table, not to events: remove them");
             }
             Source::Events(event_type)
         }
         (None, None) | (Some(_), Some(_)) => {
-            let text = "needs either a table or events: write { table = \"purchase_order\", key = \"{id}\" } or { events = \
-                        \"OrderPaid\", key = \"{aggregate_id}\" }";
-            checker.refuse(section, text);
+            let text = "set exactly one of table and events: write { table = \"purchase_order\", key = \"{id}\" } \
+                 or { events = \"OrderPaid\", key = \"{aggregate_id}\" }";
+            checker.reject(section, text);
             return None;
         }
     };
     if raw.value.is_some() && raw.sum.is_some() {
-        checker.refuse(section, "has both a value and a sum: keep one of them");
+        checker.reject(section, "both value and sum are set: remove one of them");
     }
     let measured = if raw.sum.is_some() { "sum" } else { "value" };
     let measure = raw.sum.map(Measure::Sum).or(raw.value.map(Measure::Value)).unwrap_or(Measure::Presence);
     let template = checker.required(&key("key"), raw.key, "key = \"{id}\"")?;
     let template =
-        KeyTemplate::parse(&template).map_err(|invalid| checker.refuse(&key("key"), invalid)).ok()?;
+        KeyTemplate::parse(&template).map_err(|invalid| checker.reject(&key("key"), invalid)).ok()?;
     for (name, field) in
         template.names().map(|field| ("key", field)).chain(measure.field().map(|field| (measured, field)))
     {
@@ -237,8 +244,10 @@ fn side(checker: &mut Checker<'_>, section: &str, raw: RawSide, around: Around<'
             Source::Table { .. } => checker.identifier(&key(name), field, Named::Column),
             Source::Events(_) if field.starts_with('/') => {}
             Source::Events(_) => {
-                let fix =
-                    format!("use {}, or a place in the payload such as /orderId", EVENT_FIELDS.join(", "));
+                let fix = format!(
+                    "use {}, or a JSON pointer into the payload such as /orderId",
+                    EVENT_FIELDS.join(", ")
+                );
                 checker.known(&key(name), field, &EVENT_FIELDS, &fix);
             }
         }

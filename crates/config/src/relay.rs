@@ -1,4 +1,4 @@
-//! `[relay]`: the relay engine's numbers.
+//! `[relay]`: the relay's mode, limits and timeouts.
 
 use std::time::Duration;
 
@@ -10,28 +10,27 @@ use consign_core::retry::RetryPolicy;
 use super::checker::Checker;
 use super::raw::RawRelay;
 
-/// A day: no span of the relay may be longer.
+/// The upper bound for the relay's durations, in seconds.
 const DAY: u64 = 86_400;
-/// Half a minute: polling slower than this is a misunderstanding.
+/// The upper bound for the polling interval, in milliseconds.
 const POLL_MAX: u64 = 30_000;
 
 #[derive(Clone, Debug)]
 pub struct RelayConfig {
-    /// Its name in records, messages and metrics.
+    /// The name used in database records, messages and metrics.
     pub name: String,
     /// The engine's settings, the retry policy included.
     pub settings: RelaySettings,
-    /// One relay publishes, and the others stand by.
+    /// Whether one leader publishes while the other relays stand by.
     pub exclusive: bool,
-    /// How many partitions ordered relays share aggregates by.
+    /// Number of partitions across which ordered relays distribute aggregates.
     pub partitions: u16,
-    /// How long a relay keeps its partitions without a word.
+    /// How long a relay keeps its partitions without renewing the lease.
     pub partition_lease: Duration,
-    /// Where producers say that they committed; none leaves everything to polling.
+    /// The address on which producers signal a commit. With `None`, the relay relies on polling.
     pub wakeup: Option<Address>,
 }
 
-/// Whether the mode promises an order.
 #[derive(Clone, Copy)]
 enum Mode {
     Competing,
@@ -39,7 +38,6 @@ enum Mode {
     Exclusive,
 }
 
-/// Checks `[relay]`; `retry` is its policy.
 pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> RelayConfig {
     checker.name("relay.name", &raw.name, 64);
     let order = order(checker, &raw);
@@ -88,7 +86,7 @@ pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> Re
         retry,
         order,
     };
-    consistent(checker, &settings);
+    check_consistency(checker, &settings);
     let partitions = checker.within("relay.partitions", raw.partitions, 1..=1024);
     let partition_lease =
         checker.seconds("relay.partition_lease_seconds", raw.partition_lease_seconds, 3..=3600);
@@ -108,7 +106,7 @@ fn wakeup(checker: &mut Checker<'_>, text: Option<&str>) -> Option<Address> {
         Ok(Address::Unix(path)) => Address::unix(checker.path(&path.to_string_lossy())),
         other => other,
     };
-    address.map_err(|problem| checker.refuse("relay.wakeup", problem)).ok()
+    address.map_err(|problem| checker.reject("relay.wakeup", problem)).ok()
 }
 
 fn order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
@@ -121,15 +119,16 @@ fn order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
     }
 }
 
-fn consistent(checker: &mut Checker<'_>, settings: &RelaySettings) {
+fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
     let PublishLimits { deadline, margin } = settings.publish;
     let (lease, needed) = (settings.lease.as_secs(), deadline.as_secs() + margin.as_secs());
     if needed > lease {
-        checker.refuse(
+        checker.reject(
             "relay.lease_seconds",
             format!(
-                "a lease of {lease} s cannot hold a publish deadline of {} s and a margin of {} s: raise it to {needed} \
-                 or more, or lower publish_deadline_seconds or margin_seconds",
+                "a lease of {lease} s is too short for a publish deadline of {} s plus a margin of {} s: \
+                 raise lease_seconds to at least {needed}, or lower publish_deadline_seconds or \
+                 margin_seconds",
                 deadline.as_secs(),
                 margin.as_secs()
             ),
@@ -137,17 +136,17 @@ fn consistent(checker: &mut Checker<'_>, settings: &RelaySettings) {
     }
     if settings.poll_min > settings.poll_max {
         let (low, high) = (settings.poll_min.as_millis(), settings.poll_max.as_millis());
-        checker.refuse(
+        checker.reject(
             "relay.poll_min_milliseconds",
-            format!("{low} is more than poll_max_milliseconds, which is {high}: lower it"),
+            format!("{low} exceeds poll_max_milliseconds ({high}): lower this value or raise the maximum"),
         );
     }
     for (key, bytes) in [("batch_bytes", settings.batch_bytes), ("window_bytes", settings.window_bytes)] {
         if bytes > settings.held_bytes {
-            checker.refuse(
+            checker.reject(
                 &format!("relay.{key}"),
                 format!(
-                    "{bytes} is more than held_bytes, which is {}: lower it, or raise held_bytes",
+                    "{bytes} exceeds held_bytes ({}): lower this value or raise held_bytes",
                     settings.held_bytes
                 ),
             );

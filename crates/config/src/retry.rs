@@ -1,4 +1,4 @@
-//! `[retry]`, and what destinations and routes say differently.
+//! `[retry]`, and its overrides in destinations and routes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,15 +10,14 @@ use super::checker::Checker;
 use super::raw::{RawBroker, RawDestination, RawRetry, RawRetryPart};
 
 const DAY: u64 = 86_400;
-/// A year: what is older than this and still wanted has no end.
+/// The upper bound for `max_age_seconds`: one year. Leave the key unset for no limit.
 const AGE_MAX: u64 = 366 * DAY;
 
-/// Checks `[retry]`.
 pub fn policy(checker: &mut Checker<'_>, raw: RawRetry) -> RetryPolicy {
     overridden(checker, "retry", &raw.into(), RetryPolicy::default())
 }
 
-/// Takes the policies out of the destinations and checks them over the relay's own.
+/// Removes each destination's retry overrides from the raw config and applies them to the relay's policy.
 pub fn of_destinations(
     checker: &mut Checker<'_>,
     destinations: &mut BTreeMap<String, RawDestination>,
@@ -26,18 +25,20 @@ pub fn of_destinations(
 ) -> BTreeMap<DestinationName, RetryPolicy> {
     let mut policies = BTreeMap::new();
     for (name, destination) in destinations {
-        let under =
+        let defaults =
             matches!(destination.broker, Some(RawBroker::Http(_))).then(|| for_providers(checker, relay));
-        let Some(part) = destination.retry.take().or(under.map(|_| RawRetryPart::default())) else {
+        let Some(part) = destination.retry.take().or(defaults.map(|_| RawRetryPart::default())) else {
             continue;
         };
-        let policy = overridden(checker, &format!("destination.{name}.retry"), &part, under.unwrap_or(relay));
+        let policy =
+            overridden(checker, &format!("destination.{name}.retry"), &part, defaults.unwrap_or(relay));
         policies.insert(DestinationName::new(name.as_str()), policy);
     }
     policies
 }
 
-/// A provider is somebody else's, and may be broken over a weekend. What `[retry]` says in so many words still holds.
+/// Returns slower defaults for HTTP providers, which may be down for a weekend. Keys set in `[retry]` still
+/// apply.
 fn for_providers(checker: &Checker<'_>, relay: RetryPolicy) -> RetryPolicy {
     let either =
         |key: &str, written, usual| if checker.has(&format!("retry.{key}")) { written } else { usual };
@@ -54,16 +55,16 @@ fn for_providers(checker: &Checker<'_>, relay: RetryPolicy) -> RetryPolicy {
     }
 }
 
-/// The policy `under` with the keys that are written at `key` in their places.
+/// Returns `defaults` with the overrides of the section at `key` applied.
 pub fn overridden(
     checker: &mut Checker<'_>,
     key: &str,
     raw: &RawRetryPart,
-    under: RetryPolicy,
+    defaults: RetryPolicy,
 ) -> RetryPolicy {
     let unroutable = [("retry", UnroutablePolicy::Retry), ("dead", UnroutablePolicy::Dead)];
     let at = |name: &str| format!("{key}.{name}");
-    let mut policy = under;
+    let mut policy = defaults;
     if let Some(seconds) = raw.base_seconds {
         policy.base = checker.seconds(&at("base_seconds"), seconds, 1..=DAY);
     }
@@ -73,8 +74,8 @@ pub fn overridden(
     if let Some(share) = raw.jitter {
         policy.jitter = share.0;
         if !(0.0..=1.0).contains(&share.0) {
-            checker.refuse(&at("jitter"), format!("{} is out of range: use 0 to 1", share.0));
-            policy.jitter = under.jitter;
+            checker.reject(&at("jitter"), format!("{} is out of range: use 0 to 1", share.0));
+            policy.jitter = defaults.jitter;
         }
     }
     if let Some(attempts) = raw.attempts_max {
@@ -93,14 +94,14 @@ pub fn overridden(
     if policy.base > policy.cap && (raw.base_seconds.is_some() || raw.cap_seconds.is_some()) {
         let (base, cap) = (policy.base.as_secs(), policy.cap.as_secs());
         if raw.base_seconds.is_some() {
-            checker.refuse(
+            checker.reject(
                 &at("base_seconds"),
-                format!("{base} is more than cap_seconds, which is {cap}: lower it"),
+                format!("{base} exceeds cap_seconds ({cap}): lower base_seconds or raise cap_seconds"),
             );
         } else {
-            checker.refuse(
+            checker.reject(
                 &at("cap_seconds"),
-                format!("{cap} is less than base_seconds, which is {base}: raise it"),
+                format!("{cap} is less than base_seconds ({base}): raise cap_seconds or lower base_seconds"),
             );
         }
     }

@@ -1,4 +1,4 @@
-//! `[[route]]`: which event types go where.
+//! `[[route]]`: maps event types to destinations.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use super::checker::Checker;
 use super::raw::RawRoute;
 use super::retry;
 
-/// The retry policies that routes build on.
+/// The retry policies that routes inherit.
 pub struct Policies {
     pub relay: RetryPolicy,
-    /// Those of destinations that have one.
+    /// Only destinations with their own policy are listed.
     pub destinations: BTreeMap<DestinationName, RetryPolicy>,
 }
 
-/// Checks every `[[route]]` against the destinations' names.
+/// Validates every `[[route]]`. `names` lists the configured destinations.
 pub fn routes(
     checker: &mut Checker<'_>,
     raw: Vec<RawRoute>,
@@ -39,13 +39,13 @@ pub fn routes(
         }
         let template = Template::parse(&raw.key);
         if let Err(problem) = &template {
-            checker.refuse(&format!("{key}.key"), problem);
+            checker.reject(&format!("{key}.key"), problem);
         }
         let destination = destination.map(DestinationName::new);
         let retry = raw.retry.map(|part| {
             let own = destination.as_ref().and_then(|name| policies.destinations.get(name));
-            let under = *own.unwrap_or(&policies.relay);
-            retry::overridden(checker, &format!("{key}.retry"), &part, under)
+            let defaults = *own.unwrap_or(&policies.relay);
+            retry::overridden(checker, &format!("{key}.retry"), &part, defaults)
         });
         if let (Some(event_type), Some(destination), Ok(key)) = (event_type, destination, template) {
             rules.push(Rule { event_type, destination, key, retry });
@@ -57,22 +57,20 @@ pub fn routes(
 
 fn check_event_type(checker: &mut Checker<'_>, key: &str, event_type: &str, earlier: &[Rule]) {
     if event_type.find('*').is_some_and(|at| at + 1 < event_type.len()) {
-        checker.refuse(
-            key,
-            format!("{event_type:?} has a * that is not at its end: write an exact type or prefix*"),
-        );
+        checker.reject(key, format!("{event_type:?} has a misplaced wildcard: * is allowed only at the end"));
         return;
     }
-    // The first match wins, so an earlier rule that takes everything this one takes leaves nothing to it.
+    // The first matching route wins, so a broader earlier route makes this one unreachable.
     let covers = |rule: &&Rule| match rule.event_type.strip_suffix('*') {
         Some(prefix) => event_type.starts_with(prefix),
         None => rule.event_type == event_type,
     };
     if let Some(rule) = earlier.iter().find(covers) {
-        checker.refuse(
+        checker.reject(
             key,
             format!(
-                "{event_type:?} is never reached, because {:?} above takes it first: move it up",
+                "the route for {event_type:?} is unreachable, because the earlier route {:?} matches first: \
+                 move this route above it",
                 rule.event_type
             ),
         );

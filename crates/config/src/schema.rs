@@ -1,7 +1,7 @@
-//! JSON Schema: payloads that do not fit are refused before anything else looks at them.
+//! Validates payloads against a JSON Schema before they are processed.
 //!
-//! Numbers are compared exactly: the JSON library is built with arbitrary precision, so that neither an id above 2^53
-//! nor a long fraction is rounded on its way to a rule.
+//! The JSON library is built with arbitrary precision, so ids above 2^53 and long fractions are compared
+//! exactly.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -17,46 +17,41 @@ use jsonschema::Validator;
 use jsonschema::error::ValidationErrorKind;
 use serde_json::Value;
 
-/// A schema, ready to check payloads.
+/// A compiled JSON Schema.
 #[derive(Debug)]
 pub struct PayloadSchema {
     validator: Validator,
-    /// Every name that the schema itself spells: only these are shown of a payload.
+    /// The property names in the schema. Errors show no other names from a payload.
     names: BTreeSet<String>,
 }
 
-/// A declared consumer that refuses payloads which do not fit its schema.
+/// A configured consumer that rejects payloads which do not match its schema.
 #[derive(Clone, Debug)]
 pub struct Validated {
     pub consumer: Arc<DeclaredConsumer>,
-    /// Its schema; `None` takes every payload.
+    /// `None` accepts every payload.
     pub schema: Option<Arc<PayloadSchema>>,
-    /// A longer payload is refused unread: as a tree it takes many times its length.
+    /// Larger payloads are rejected before parsing, because parsed JSON takes many times the memory.
     pub bytes_max: Option<usize>,
 }
 
 impl PayloadSchema {
-    /// Reads a schema. Its draft is what `$schema` says, else 2020-12; `format` is checked; references lead to places
-    /// within the schema only, since nothing is fetched.
-    ///
-    /// # Errors
-    /// The text is not JSON, is no schema, or refers to something outside of it; says what is wrong.
+    /// Compiles a schema, using the draft in `$schema` or else 2020-12. The `format` keyword is enforced.
+    /// References to other documents are errors, because nothing is fetched.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let schema: Value = serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}"))?;
+        let schema: Value =
+            serde_json::from_str(text).map_err(|error| format!("is not valid JSON: {error}"))?;
         let validator =
             jsonschema::options().should_validate_formats(true).build(&schema).map_err(|error| {
-                format!("is not a usable JSON Schema: {error} (at {:?})", error.schema_path().as_str())
+                format!("is not a valid JSON Schema: {error} (at {:?})", error.schema_path().as_str())
             })?;
         let mut names = BTreeSet::new();
         collect_names(&schema, &mut names);
         Ok(Self { validator, names })
     }
 
-    /// Checks a payload.
-    ///
-    /// # Errors
-    /// It is not JSON or does not fit: the place and the keyword of the first rule that failed. Of the payload, only
-    /// names that the schema spells and positions in lists are shown.
+    /// Validates a payload. The error gives the location and keyword of the first rule that failed. It
+    /// reveals only array indexes and property names that also appear in the schema.
     pub fn check(&self, body: &[u8]) -> Result<(), String> {
         let payload: Value =
             serde_json::from_slice(unmarked(body)).map_err(|error| match Json::parse(body) {
@@ -86,7 +81,7 @@ impl PayloadSchema {
         Err(text)
     }
 
-    /// A JSON pointer with `*` for every name that only the payload spells.
+    /// Replaces each name in a JSON pointer that does not appear in the schema with `*`.
     fn shown(&self, pointer: &str) -> String {
         let known = |token: &str| {
             let name = token.replace("~1", "/").replace("~0", "~");
@@ -111,19 +106,18 @@ fn collect_names(schema: &Value, names: &mut BTreeSet<String>) {
 }
 
 impl Validated {
-    /// Reads a message: its length and its schema first, then the consumer's own demands.
-    ///
-    /// # Errors
-    /// The message can never be processed as it is; the text says why.
+    /// Checks a message's size and schema, then decodes it. An error is permanent, so retrying cannot help.
     pub fn operation(&self, message: &Message) -> Result<(Operation, DeclaredChange), String> {
         let bytes = message.body.len();
         if let Some(bytes_max) = self.bytes_max.filter(|bytes_max| bytes > *bytes_max) {
-            return Err(format!("the payload has {bytes} bytes, and message_bytes_max is {bytes_max}"));
+            return Err(format!(
+                "the payload has {bytes} bytes, which exceeds message_bytes_max ({bytes_max})"
+            ));
         }
         if let Some(schema) = self.schema.as_ref().filter(|_| message.undecodable.is_none()) {
             schema.check(&message.body)?;
         }
-        self.consumer.operation(message).map_err(|refusal| refusal.to_string())
+        self.consumer.operation(message).map_err(|rejection| rejection.to_string())
     }
 }
 
@@ -143,7 +137,7 @@ impl<Tx: InboxTransaction> Interpret<Tx> for Validated {
 mod tests {
     use super::*;
 
-    fn refusal(schema: &str, payload: &str) -> Option<String> {
+    fn rejection(schema: &str, payload: &str) -> Option<String> {
         PayloadSchema::parse(schema).unwrap().check(payload.as_bytes()).err()
     }
 
@@ -160,11 +154,11 @@ mod tests {
     }"#;
 
     #[test]
-    fn a_payload_that_fits_is_taken() {
+    fn a_matching_payload_is_accepted() {
         let whole = r#"{"orderId":1,"amount":10.50,"paidAt":"2026-01-31T23:59:59Z","lines":[{"sku":"a"}]}"#;
 
-        assert_eq!(refusal(PAID, whole), None);
-        assert_eq!(refusal(PAID, &format!("\u{feff}{whole}")), None, "a byte-order mark changes nothing");
+        assert_eq!(rejection(PAID, whole), None);
+        assert_eq!(rejection(PAID, &format!("\u{feff}{whole}")), None, "a byte-order mark changes nothing");
     }
 
     #[test]
@@ -192,11 +186,11 @@ mod tests {
             ),
             ("oops", "the payload is not valid JSON at byte 0: unexpected character"),
         ] {
-            assert_eq!(refusal(PAID, payload).as_deref(), Some(text));
+            assert_eq!(rejection(PAID, payload).as_deref(), Some(text));
         }
     }
 
-    /// Payloads hold what nobody may read in a log: neither values nor names that only the payload spells are shown.
+    /// Payloads may hold sensitive data, so errors show neither values nor names that are not in the schema.
     #[test]
     fn nothing_of_the_payload_is_shown() {
         let closed = PAID.replacen(
@@ -213,17 +207,17 @@ mod tests {
             (r#"{"enum":["a"]}"#, r#""s3cr3t""#),
             (r#"{"propertyNames":{"maxLength":1}}"#, r#"{"s3cr3t":1}"#),
         ] {
-            let text = refusal(schema, payload).unwrap();
+            let text = rejection(schema, payload).unwrap();
 
             assert!(!text.contains("s3cr3t"), "{text}");
         }
-        let hidden = refusal(PAID, r#"{"orderId":1,"amount":1,"notes":{"4111 1111":1}}"#).unwrap();
+        let hidden = rejection(PAID, r#"{"orderId":1,"amount":1,"notes":{"4111 1111":1}}"#).unwrap();
         assert!(hidden.starts_with("payload field /notes/* does not fit"), "{hidden}");
     }
 
-    /// serde-rs/json#1170: no number is rounded on its way to a rule.
+    /// serde-rs/json#1170: numbers must not be rounded before validation.
     #[test]
-    fn numbers_are_judged_exactly() {
+    fn numbers_are_compared_exactly() {
         for (schema, payload, fits) in [
             (r#"{"maximum":9007199254740992}"#, "9007199254740993", false),
             (r#"{"const":9007199254740993}"#, "9007199254740992", false),
@@ -241,32 +235,32 @@ mod tests {
             (r#"{"uniqueItems":true}"#, "[9007199254740992,9007199254740993]", true),
             (r#"{"uniqueItems":true}"#, "[1,1.0]", false),
         ] {
-            assert_eq!(refusal(schema, payload).is_none(), fits, "{payload} under {schema}");
+            assert_eq!(rejection(schema, payload).is_none(), fits, "{payload} under {schema}");
         }
     }
 
-    /// A number of a few bytes can stand for one of a billion digits.
+    /// A few bytes can encode a number with a billion digits.
     #[test]
     fn huge_exponents_and_deep_nesting_cost_nothing() {
         for schema in
             [r#"{"type":"integer"}"#, r#"{"multipleOf":0.01}"#, r#"{"minimum":1}"#, r#"{"const":1}"#]
         {
-            let _ = refusal(schema, "1e999999999");
-            let _ = refusal(schema, "1e-999999999");
+            let _ = rejection(schema, "1e999999999");
+            let _ = rejection(schema, "1e-999999999");
         }
         let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
-        assert!(refusal("true", &deep).is_some());
+        assert!(rejection("true", &deep).is_some());
     }
 
     #[test]
-    fn schemas_that_cannot_work_are_refused() {
+    fn invalid_schemas_are_rejected() {
         for (schema, problem) in [
-            ("{", "is not JSON: "),
-            (r#"{"type":"intger"}"#, "is not a usable JSON Schema: "),
-            (r#"{"pattern":"("}"#, "is not a usable JSON Schema: "),
-            (r#"{"$ref":"https://schemas.example/order.json"}"#, "is not a usable JSON Schema: "),
-            (r#"{"$ref":"other.json"}"#, "is not a usable JSON Schema: "),
-            (r##"{"$ref":"#/definitions/nowhere"}"##, "is not a usable JSON Schema: "),
+            ("{", "is not valid JSON: "),
+            (r#"{"type":"intger"}"#, "is not a valid JSON Schema: "),
+            (r#"{"pattern":"("}"#, "is not a valid JSON Schema: "),
+            (r#"{"$ref":"https://schemas.example/order.json"}"#, "is not a valid JSON Schema: "),
+            (r#"{"$ref":"other.json"}"#, "is not a valid JSON Schema: "),
+            (r##"{"$ref":"#/definitions/nowhere"}"##, "is not a valid JSON Schema: "),
         ] {
             let error = PayloadSchema::parse(schema).unwrap_err();
 

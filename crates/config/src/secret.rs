@@ -1,4 +1,4 @@
-//! Secrets: values that no message, log line or debug output shows.
+//! A string wrapper that keeps secrets out of messages, logs and debug output.
 
 use std::fmt;
 
@@ -7,12 +7,12 @@ use std::fmt;
 pub struct Secret(String);
 
 impl Secret {
-    /// Hides `text`.
+    /// Wraps `text` as a secret.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text itself, for the one place that sends it.
+    /// Returns the secret. Call this only where the secret is sent.
     pub fn expose(&self) -> &str {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! What has to exist before anything runs: the databases, the tables and the topology that a config asks for.
+//! Creates the databases, tables and broker topology that a config needs.
 
 use std::path::Path;
 
@@ -45,8 +45,8 @@ async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {
     let name = url.path.as_deref().unwrap_or_default();
     let server = ConnectionUrl { path: None, ..url.clone() };
     let text = server.expose().replacen("mariadb://", "mysql://", 1);
-    // The driver's own message may quote the url.
-    let mut connection = MySqlConnection::connect(&text).await.map_err(|error| unconnected(&error))?;
+    // The driver's error message may quote the URL and its password.
+    let mut connection = MySqlConnection::connect(&text).await.map_err(|error| connect_error(&error))?;
     let quoted = name.replace('`', "``");
     // Identifiers cannot be bound; the name is quoted above.
     sqlx::raw_sql(sqlx::AssertSqlSafe(format!("CREATE DATABASE IF NOT EXISTS `{quoted}`")))
@@ -56,9 +56,9 @@ async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn unconnected(error: &sqlx::Error) -> StoreError {
+fn connect_error(error: &sqlx::Error) -> StoreError {
     match error {
-        sqlx::Error::Configuration(_) => StoreError::Data("the url cannot be used".into()),
+        sqlx::Error::Configuration(_) => StoreError::Data("the database URL is invalid".into()),
         other => StoreError::Unavailable(other.to_string()),
     }
 }

@@ -1,4 +1,4 @@
-//! Which keys may stand where: the tree of tables, taken from the raw structs themselves.
+//! The tree of valid config keys, derived from the raw structs.
 
 use std::collections::BTreeSet;
 
@@ -12,22 +12,21 @@ use super::raw::{
     RawStatement, RawStore, RawToken, RawTopic, RawTransaction, RawWhen,
 };
 
-/// What may stand under a key.
+/// The structure expected under a key.
 pub enum Shape {
-    /// A value, or a table with free keys.
+    /// A value, or a table with arbitrary keys.
     Value,
     /// A table with known keys.
     Table(Vec<(String, Shape)>),
-    /// A table whose `type` says which keys it knows.
+    /// A table whose valid keys depend on its `type`.
     Typed(Vec<(&'static str, Shape)>),
-    /// A table of tables under free names.
+    /// A table of tables with user-chosen names.
     Named(Box<Shape>),
     /// An array of tables.
     List(Box<Shape>),
 }
 
 impl Shape {
-    /// The shape of the whole file.
     pub fn of_config() -> Self {
         let retry = || table::<RawRetryPart>([]);
         let rabbitmq = table::<RawRabbitMq>([
@@ -83,7 +82,7 @@ impl Shape {
         ])
     }
 
-    /// A table that knows the keys of both.
+    /// Merges the keys of two tables.
     fn with(self, further: Self) -> Self {
         let (Self::Table(mut keys), Self::Table(further)) = (self, further) else {
             unreachable!("both are tables")
@@ -92,7 +91,7 @@ impl Shape {
         Self::Table(keys)
     }
 
-    /// What may stand under `key`, or in a list; `None` when the table knows no such key.
+    /// Returns the shape under `key` or of a list's entries, or `None` if the key is unknown.
     pub fn under(&self, key: &str) -> Option<&Self> {
         match self {
             Self::Value => Some(self),
@@ -102,7 +101,7 @@ impl Shape {
         }
     }
 
-    /// The keys a table knows, of whatever type it is.
+    /// Returns a table's valid keys, across all of its types.
     pub fn keys(&self) -> BTreeSet<&str> {
         match self {
             Self::Table(keys) => keys.iter().map(|(key, _)| key.as_str()).collect(),
@@ -120,7 +119,7 @@ fn named(entry: Shape) -> Shape {
     Shape::Named(Box::new(entry))
 }
 
-/// The keys of a raw struct are the fields of its default; `inner` says which of them are tables.
+/// Derives a table's keys from the fields of `T`. `inner` gives the shapes of the nested tables.
 fn table<T: Default + Serialize>(inner: impl IntoIterator<Item = (&'static str, Shape)>) -> Shape {
     let mut inner: Vec<(&str, Shape)> = inner.into_iter().collect();
     let fields = defaults::<T>().into_iter().map(|(key, _)| {
@@ -132,7 +131,7 @@ fn table<T: Default + Serialize>(inner: impl IntoIterator<Item = (&'static str, 
     Shape::Table(fields)
 }
 
-/// The fields of a raw struct with their defaults; null for a key without one.
+/// Returns the fields of a raw struct with their defaults, using null where there is none.
 pub fn defaults<T: Default + Serialize>() -> Vec<(String, serde_json::Value)> {
     match serde_json::to_value(T::default()) {
         Ok(serde_json::Value::Object(fields)) => fields.into_iter().collect(),

@@ -1,4 +1,4 @@
-//! A config's text and environment, read into the raw form, with the place of every value.
+//! Parses the config text and environment overrides, and records the location of every value.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,10 +13,10 @@ use super::raw::{Raw, RawBroker};
 use super::shape::Shape;
 use super::unknown::{self, Unknown};
 
-/// Reads what a type of destinations has for itself.
+/// Deserializes the keys specific to one destination type.
 type Read = fn(&Source<'_>, Spanned<DeValue<'_>>, &mut Vec<Problem>) -> RawBroker;
 
-/// The types of destinations; what each of them knows is in its [`Shape`].
+/// The destination types. [`Shape`] lists the valid keys of each.
 pub const TYPES: [(&str, Read); 4] = [
     ("rabbitmq", |source, table, problems| RawBroker::RabbitMq(source.deserialize(table, problems))),
     ("rocketmq", |source, table, problems| RawBroker::RocketMq(source.deserialize(table, problems))),
@@ -24,7 +24,7 @@ pub const TYPES: [(&str, Read); 4] = [
     ("http", |source, table, problems| RawBroker::Http(source.deserialize(table, problems))),
 ];
 
-/// Where each value was written. Offsets at and beyond the text's length stand for environment variables.
+/// The locations of all config values. Offsets at or beyond the text's length refer to environment variables.
 #[derive(Debug)]
 pub struct Source<'a> {
     file: &'a str,
@@ -32,17 +32,14 @@ pub struct Source<'a> {
     /// The offset of every line feed in the text.
     line_ends: Vec<usize>,
     overrides: &'a [Override],
-    /// Key paths such as `route[0].key`, and where their values begin.
+    /// The offset of each value, by key path such as `route[0].key`.
     places: BTreeMap<String, usize>,
-    /// Keys that belong to another type than their table has.
+    /// Errors for keys that are valid only for another destination type.
     foreign: Vec<Problem>,
 }
 
 impl<'a> Source<'a> {
-    /// Reads the text and the overrides.
-    ///
-    /// # Errors
-    /// The text is not TOML, or keys are unknown or have values of the wrong type: all that were found.
+    /// Parses the text and applies the overrides. Fails on syntax errors, unknown keys and wrong types.
     pub fn read(file: &'a str, text: &'a str, overrides: &'a [Override]) -> Result<(Raw, Self), ConfigError> {
         let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
         let mut source =
@@ -73,17 +70,17 @@ impl<'a> Source<'a> {
         Err(ConfigError::new(problems))
     }
 
-    /// Keys that belong to another type than their table has. Everything else can be judged in spite of them.
+    /// Returns the errors for keys of another destination type. They do not prevent further validation.
     pub fn foreign(&self) -> &[Problem] {
         &self.foreign
     }
 
-    /// True when the key was written, in the file or in the environment.
+    /// Returns whether the key is set in the file or the environment.
     pub fn has(&self, key: &str) -> bool {
         self.places.contains_key(key)
     }
 
-    /// Where the key was written; where its table begins when it was not.
+    /// Returns the location of the key, or of its enclosing table if the key is not set.
     pub fn place(&self, key: &str) -> Place {
         let mut key = key;
         loop {
@@ -107,7 +104,7 @@ impl<'a> Source<'a> {
         Place::File { file: self.file.to_owned(), line }
     }
 
-    /// Reads the tree, and each destination by its type.
+    /// Deserializes the whole tree, then each destination according to its type.
     fn raw(&self, root: &Spanned<DeValue<'_>>, problems: &mut Vec<Problem>) -> Raw {
         let mut raw: Raw = self.deserialize(root.clone(), problems);
         for (name, destination) in &mut raw.destination {
@@ -120,7 +117,8 @@ impl<'a> Source<'a> {
         raw
     }
 
-    /// Reads a table; every value of the wrong type is reported, taken out, and the rest is read again.
+    /// Deserializes a table. Serde stops at the first wrong type, so this reports and removes that value and
+    /// retries.
     fn deserialize<T: Default + DeserializeOwned>(
         &self,
         mut root: Spanned<DeValue<'_>>,
@@ -132,7 +130,7 @@ impl<'a> Source<'a> {
                 Err(error) => error,
             };
             let span = error.span().unwrap_or(0..0);
-            // A variable's text was taken for a number, a truth value or a table where text was wanted.
+            // A variable may have been parsed as a number, boolean or table where a string is expected.
             let variable =
                 span.start.checked_sub(self.text.len()).and_then(|index| self.overrides.get(index));
             if let Some(variable) = variable
@@ -145,7 +143,7 @@ impl<'a> Source<'a> {
             let key = key.max_by_key(|key| key.len()).cloned().unwrap_or_default();
             let text = wrong_type(error.message());
             problems.push(Problem { place: self.place_at(span.start), key, text });
-            // Each round reads the whole tree again.
+            // Each retry reads the whole tree again, so limit their number.
             if problems.len() > SHOWN_MAX || !remove(&mut root, &span) {
                 return T::default();
             }
@@ -178,9 +176,9 @@ fn index(value: &Spanned<DeValue<'_>>, path: String, places: &mut BTreeMap<Strin
     places.insert(path, value.span().start);
 }
 
-/// Serde's message in TOML's terms, without the names of Rust types.
+/// Rewrites a serde error in TOML terms, without Rust type names.
 fn wrong_type(message: &str) -> String {
-    let message = discreet(message);
+    let message = redact(message);
     let Some((found, expected)) = message.rsplit_once(", expected ") else { return message };
     let found = match found {
         "invalid type: map" => "wrong type: a table".into(),
@@ -207,9 +205,9 @@ fn wrong_type(message: &str) -> String {
     format!("{found}, expected {expected}")
 }
 
-/// The message with a text that stood in the wrong place left out, unless it is a plain word: it may be a url with its
+/// Removes a quoted string from the message unless it is short and plain, because it may be a URL with a
 /// password.
-fn discreet(message: &str) -> String {
+fn redact(message: &str) -> String {
     const LONGEST: usize = 20;
     let Some((before, quoted)) = message.split_once(": string \"") else { return message.to_owned() };
     let Some((text, expected)) = quoted.rsplit_once("\", expected ") else { return message.to_owned() };
@@ -217,10 +215,10 @@ fn discreet(message: &str) -> String {
     if text.len() <= LONGEST && text.bytes().all(is_plain) {
         return message.to_owned();
     }
-    format!("{before}: a text, expected {expected}")
+    format!("{before}: a string, expected {expected}")
 }
 
-/// Puts the variable's plain text where its parsed value stood; false when it stands there already.
+/// Replaces a variable's parsed value with its text. Returns false if the value is already a string.
 fn replace_with_text(root: &mut Spanned<DeValue<'_>>, span: &Range<usize>, variable: &Override) -> bool {
     let Some(value) = find(root, span) else { return false };
     if matches!(value.get_ref(), DeValue::String(_)) {
@@ -230,7 +228,7 @@ fn replace_with_text(root: &mut Spanned<DeValue<'_>>, span: &Range<usize>, varia
     true
 }
 
-/// The value that has this span; every value has its own.
+/// Finds a value by its span, which is unique.
 fn find<'v, 'i>(
     value: &'v mut Spanned<DeValue<'i>>,
     span: &Range<usize>,
@@ -245,7 +243,7 @@ fn find<'v, 'i>(
     }
 }
 
-/// Takes the value that has this span out of its table or array.
+/// Removes the value with this span from its table or array.
 fn remove(value: &mut Spanned<DeValue<'_>>, span: &Range<usize>) -> bool {
     match value.get_mut() {
         DeValue::Table(table) => {

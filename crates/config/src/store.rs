@@ -1,15 +1,15 @@
-//! `[store]` and `[inbox]`: the database, and the names of the marker table and its columns.
+//! `[store]` and `[inbox]`: the database and the table of deduplication records.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use super::checker::{Checker, Named};
+use super::mysql::{self, Tls, mysql_url};
 use super::raw::{RawInbox, RawStore};
-use super::server::{self, Tls, mysql_url};
 use super::url::ConnectionUrl;
 
-/// The contract's columns of a marker table, the optional ones last.
+/// The standard column names of the inbox table, with the optional columns last.
 pub const INBOX_COLUMNS: [&str; 7] = [
     "consumer_name",
     "business_key",
@@ -20,64 +20,63 @@ pub const INBOX_COLUMNS: [&str; 7] = [
     "aggregate_version",
 ];
 
-/// Keys of `[store]` that are about a server.
+/// The `[store]` keys that do not apply to SQLite.
 const SERVER_KEYS: [&str; 6] =
     ["password_file", "time_zone", "tls", "tls_ca_file", "tls_client_cert_file", "tls_client_key_file"];
 
-/// A hundred years: longer spans are a misunderstanding.
+/// The upper bound for retention periods: 100 years.
 pub const DAYS_MAX: u64 = 36_500;
 
-/// The database.
+/// The database and its connection settings.
 #[derive(Clone, Debug)]
 pub struct StoreConfig {
     pub database: Database,
-    /// Who can read the connections, also those to outboxes elsewhere.
+    /// The TLS mode, which also applies to outboxes in other databases.
     pub tls: Tls,
-    /// How many connections the pool holds at most.
+    /// Maximum size of the connection pool.
     pub connections: u32,
 }
 
-/// Where the tables are.
+/// The location of a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Database {
     /// A MySQL or MariaDB server.
     MySql {
-        /// Its url; the path is the database's name. The query has what the keys about TLS say.
+        /// The server URL. Its path is the database name, and its query includes the TLS settings.
         url: ConnectionUrl,
-        /// The session's time zone; `None` for the server's global one.
+        /// The session time zone. `None` uses the server's global setting.
         time_zone: Option<String>,
     },
     /// A SQLite file.
     Sqlite { path: PathBuf },
 }
 
-/// The marker table.
+/// The table of deduplication records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InboxConfig {
-    /// The table, with or without its schema.
+    /// The table name, optionally qualified with its schema.
     pub table: String,
-    /// Contract columns that have other names here, and those names.
+    /// Maps standard column names to this table's names, where they differ.
     pub columns: BTreeMap<String, String>,
-    /// How long markers are kept; `None` keeps them for ever.
+    /// How long deduplication records are kept. `None` keeps them forever.
     pub retention: Option<Duration>,
-    /// How far back somebody may publish events again.
+    /// How far back operators may replay events.
     pub replay_horizon: Duration,
-    /// How long a message waits that no consumer of its queue takes.
+    /// How long a message that no consumer of its queue handles stays parked.
     pub stray_patience: Duration,
 }
 
 impl InboxConfig {
-    /// What a contract column is called in this table.
+    /// Returns this table's name for a standard column.
     pub fn actual<'a>(&'a self, column: &'a str) -> &'a str {
         self.columns.get(column).map_or(column, String::as_str)
     }
 }
 
-/// Checks `[store]`.
 pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreConfig> {
     const EXAMPLE: &str = "url = \"mysql://user@host:3306/database\" or \"sqlite:file.db\"";
     let Some(mut raw) = raw else {
-        checker.refuse("store", format!("the section is missing: write [store] with {EXAMPLE}"));
+        checker.reject("store", format!("the section is missing: write [store] with {EXAMPLE}"));
         return None;
     };
     let connections = checker.within("store.connections", raw.connections, 1..=1000);
@@ -85,7 +84,7 @@ pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreCo
     if let Some(path) = url.strip_prefix("sqlite:") {
         return Some(StoreConfig { database: sqlite(checker, path)?, tls: Tls::AsUrl, connections });
     }
-    let tls = server::tls(checker, &mut raw);
+    let tls = mysql::tls(checker, &mut raw);
     let database = mysql(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
     Some(StoreConfig { database, tls, connections })
 }
@@ -94,24 +93,24 @@ fn sqlite(checker: &mut Checker<'_>, path: &str) -> Option<Database> {
     for key in SERVER_KEYS {
         let key = format!("store.{key}");
         if checker.has(&key) {
-            checker.refuse(&key, "does not apply to sqlite: remove it");
+            checker.reject(&key, "does not apply to sqlite: remove it");
         }
     }
     sqlite_file(checker, "store.url", path)
 }
 
-/// The file behind `sqlite:` in the url at `key`.
+/// Resolves the path of a `sqlite:` URL.
 pub fn sqlite_file(checker: &mut Checker<'_>, key: &str, path: &str) -> Option<Database> {
     let path = path.strip_prefix("//").unwrap_or(path);
     if path.is_empty() || path.contains([':', '?']) {
-        // A memory database is private to one connection, and several connections share the work.
-        checker.refuse(key, "is not a file: write \"sqlite:file.db\"");
+        // An in-memory database is private to one connection, but consign uses several.
+        checker.reject(key, "the URL must name a file, without options: write \"sqlite:file.db\"");
         return None;
     }
     Some(Database::Sqlite { path: checker.path(path) })
 }
 
-/// The server that a section names.
+/// Validates the MySQL URL and time zone of `section`.
 pub fn mysql(
     checker: &mut Checker<'_>,
     section: &str,
@@ -123,7 +122,7 @@ pub fn mysql(
     if let Some(zone) = &time_zone
         && !is_time_zone(zone)
     {
-        checker.refuse(
+        checker.reject(
 &format!("{section}.time_zone"),
             format!("{zone:?} is not a time zone: write an offset such as \"+09:00\", or a name such as \"Asia/Tokyo\""),
         );
@@ -132,7 +131,7 @@ pub fn mysql(
     Some(Database::MySql { url, time_zone })
 }
 
-/// An offset within MySQL's range, or something that looks like the name of a zone.
+/// Accepts an offset in MySQL's range, or text that looks like a zone name.
 fn is_time_zone(text: &str) -> bool {
     let Some(offset) = text.strip_prefix(['+', '-']) else {
         let plain = |character: char| character.is_ascii_alphanumeric() || "_/+-".contains(character);
@@ -148,7 +147,6 @@ fn is_time_zone(text: &str) -> bool {
     minutes < 60 && (-(13 * 60 + 59)..=14 * 60).contains(&total)
 }
 
-/// Checks `[inbox]`.
 pub fn inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
     checker.identifier("inbox.table", &raw.table, Named::Table);
     columns(checker, "inbox", &raw.columns, &INBOX_COLUMNS);
@@ -169,25 +167,28 @@ pub fn days(days: u64) -> Duration {
     Duration::from_hours(days * 24)
 }
 
-/// Checks that renamed columns are the contract's, and that no two columns end up with one name.
-pub fn columns(checker: &mut Checker<'_>, key: &str, columns: &BTreeMap<String, String>, contract: &[&str]) {
+/// Validates a column mapping: each key must be a standard column, and the resulting names must be distinct.
+pub fn columns(checker: &mut Checker<'_>, key: &str, columns: &BTreeMap<String, String>, standard: &[&str]) {
     let actual = |column: &'_ str| columns.get(column).map_or(column.to_owned(), Clone::clone);
     for (column, name) in columns {
         let key = format!("{key}.columns.{column}");
         checker.identifier(&key, name, Named::Column);
-        if !contract.contains(&column.as_str()) {
+        if !standard.contains(&column.as_str()) {
             checker.known(
                 &key,
                 column,
-                contract,
-                &format!("the contract's columns are {}", contract.join(", ")),
+                standard,
+                &format!("the standard columns are {}", standard.join(", ")),
             );
             continue;
         }
         let other =
-            contract.iter().find(|other| **other != column && actual(other).eq_ignore_ascii_case(name));
+            standard.iter().find(|other| **other != column && actual(other).eq_ignore_ascii_case(name));
         if let Some(other) = other {
-            checker.refuse(&key, format!("{name:?} is the name of {other} too: every column needs its own"));
+            checker.reject(
+                &key,
+                format!("{name:?} is also the name of the {other} column: column names must be distinct"),
+            );
         }
     }
 }

@@ -7,28 +7,28 @@ use consign_core::route::DestinationName;
 
 use super::*;
 
-mod comparing;
-mod effects;
+mod dashboard;
 mod environment;
-mod forgetting;
-mod guarding;
+mod errors;
+mod event_ids;
+mod guards;
+mod http;
 mod limits;
-mod mistakes;
-mod naming;
 mod rabbitmq;
 mod reference;
-mod retrying;
+mod reload;
+mod retention;
+mod retry;
 mod rocketmq;
 mod security;
-mod sharing;
+mod shared_queues;
 mod transactions;
-mod watching;
 mod wrong_types;
 
-/// The smallest config that can be used.
+/// The smallest valid config.
 const LEAST: &str = "[store]\nurl = \"sqlite:points.db\"\n";
 
-/// A config with every section, on lines that the tests count on.
+/// A config with all main sections. Tests depend on its line numbers.
 const WHOLE: &str = r#"[store]
 url = "mysql://app:s3cr3t%40@db.example:3306/points"
 time_zone = "+09:00"
@@ -73,15 +73,15 @@ fn read(text: &str) -> Result<Config, ConfigError> {
     read_with(text, &[])
 }
 
-/// Every mistake of a text as it is shown.
-fn mistakes(text: &str) -> Vec<String> {
+/// Returns the error messages for a config.
+fn error_messages(text: &str) -> Vec<String> {
     match read(text) {
         Ok(_) => Vec::new(),
         Err(error) => error.problems.iter().map(ToString::to_string).collect(),
     }
 }
 
-/// `WHOLE` with one text in place of another.
+/// Returns `WHOLE` with the first `from` replaced by `to`.
 fn changed(from: &str, to: &str) -> String {
     assert!(WHOLE.contains(from), "{from:?} is not in the config");
     WHOLE.replacen(from, to, 1)
@@ -103,7 +103,7 @@ fn a_store_alone_is_a_config_with_every_default() {
 }
 
 #[test]
-fn every_section_reaches_the_checked_form() {
+fn every_section_is_loaded() {
     let config = read(WHOLE).unwrap();
 
     let Database::MySql { url, time_zone, .. } = &config.store.database else { panic!("not MySQL") };
@@ -157,7 +157,7 @@ fn the_forms_of_comparisons_and_statements_are_all_read() {
 }
 
 #[test]
-fn a_batch_that_is_not_written_follows_a_small_prefetch() {
+fn the_default_batch_is_capped_at_the_prefetch() {
     let batch = |keys: &str| {
         let text = changed("queue = \"points-award\"\n", &format!("queue = \"points-award\"\n{keys}\n"));
         read(&text).unwrap().consumers[0].batch
@@ -185,16 +185,16 @@ fn an_embedded_destination_takes_a_path_and_queues() {
     assert_eq!(file.queues[0].bindings, ["OrderPaid", "Sms*"]);
 }
 
-/// wagslane/go-rabbitmq#190: no form of output shows a password, whatever goes wrong.
+/// wagslane/go-rabbitmq#190: neither errors nor debug output may show a password.
 #[test]
 fn passwords_are_shown_nowhere() {
     let config = read(WHOLE).unwrap();
     let texts = [
         format!("{config:?}{config:#?}"),
-        mistakes(&changed("@db.example:3306/points", "@db.example:port/points")).concat(),
-        mistakes(&changed("mysql://", "mysqll://")).concat(),
-        mistakes(&changed("url = \"amqp://", "url = \"amqp:/")).concat(),
-        mistakes(&changed("url = \"amqp:", "password = \"s3cr3t\"\nurl = \"amqp:")).concat(),
+        error_messages(&changed("@db.example:3306/points", "@db.example:port/points")).concat(),
+        error_messages(&changed("mysql://", "mysqll://")).concat(),
+        error_messages(&changed("url = \"amqp://", "url = \"amqp:/")).concat(),
+        error_messages(&changed("url = \"amqp:", "password = \"s3cr3t\"\nurl = \"amqp:")).concat(),
     ];
 
     for text in texts {
@@ -216,19 +216,19 @@ fn the_points_example_can_be_used_on_both_databases() {
 }
 
 #[test]
-fn a_file_that_is_not_there_says_how_to_name_one() {
+fn the_error_for_a_missing_file_explains_how_to_set_the_path() {
     let error = Config::load(Path::new("nowhere/consign.toml"), &Environment::default()).unwrap_err();
 
     assert!(error.to_string().starts_with("nowhere/consign.toml:1: cannot be read: "), "{error}");
-    assert!(error.to_string().ends_with("name the config with --config or CONSIGN_CONFIG"), "{error}");
+    assert!(error.to_string().ends_with("set the config path with --config or CONSIGN_CONFIG"), "{error}");
 }
 
-mod strangers {
+mod encodings {
     use super::*;
 
-    /// T11: PowerShell's `>` writes UTF-16. A byte-order mark before UTF-8 is an ordinary way of saving text.
+    /// PowerShell's `>` writes UTF-16. UTF-8 with a byte-order mark is common and must be accepted.
     #[test]
-    fn a_file_in_another_encoding_is_called_by_its_name() {
+    fn the_error_for_a_file_that_is_not_utf8_names_the_encoding() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("consign.toml");
         let load = |bytes: &[u8]| {
@@ -240,7 +240,11 @@ mod strangers {
         let error = load(&wide).unwrap_err();
         assert!(error.contains("is UTF-16: save it as UTF-8"), "{error}");
         let error = load(b"[store]\nurl = \"sqlite:caf\xe9.db\"\n").unwrap_err();
-        assert!(error.contains("is not UTF-8, which shows in line 2: save it as UTF-8"), "{error}");
-        assert_eq!(load(format!("\u{feff}{WHOLE}").as_bytes()), Ok(()), "as the first one says");
+        assert!(error.contains("contains invalid UTF-8 on line 2: save it as UTF-8"), "{error}");
+        assert_eq!(
+            load(format!("\u{feff}{WHOLE}").as_bytes()),
+            Ok(()),
+            "a UTF-8 byte-order mark is accepted"
+        );
     }
 }

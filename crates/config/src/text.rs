@@ -1,14 +1,14 @@
-//! Text files, as editors and shells write them.
+//! Reads text files, with size limits and clear errors for wrong encodings.
 
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// The largest file of one kind. `docs/reference/config.md` lists them all.
+/// The size limit for one kind of file. `docs/reference/config.md` lists all limits.
 #[derive(Clone, Copy, Debug)]
 pub struct Limit {
     bytes: u64,
-    /// The size and the kind, for messages.
+    /// The limit as it is described in errors.
     stated: &'static str,
 }
 
@@ -19,14 +19,14 @@ impl Limit {
     pub const PEM: Self = Self { bytes: 4 << 20, stated: "4 MiB, the limit for a certificate or key file" };
     pub const SQL: Self = Self { bytes: 64 << 20, stated: "64 MiB, the limit for an SQL file" };
 
-    /// Reads at most one byte more than the limit, since a pipe or a device has no size to ask for.
+    /// Reads at most one byte past the limit, because pipes and devices report no size.
     fn read(self, path: &Path) -> std::io::Result<Result<Vec<u8>, String>> {
         let mut bytes = Vec::new();
         File::open(path)?.take(self.bytes + 1).read_to_end(&mut bytes)?;
         Ok(self.check(bytes.len() as u64).map(|()| bytes))
     }
 
-    /// Checks the size of a file that is read later. A file that is missing is reported then.
+    /// Checks the size of a file that is read later. A missing file is reported at that point.
     pub fn check_file(self, path: &Path) -> Result<(), String> {
         self.check(path.metadata().map_or(0, |metadata| metadata.len()))
     }
@@ -39,10 +39,8 @@ impl Limit {
     }
 }
 
-/// Reads a text file; a byte-order mark is no part of its text.
-///
-/// # Errors
-/// The file cannot be read, exceeds the limit, or is not UTF-8. UTF-16, which `>` in PowerShell writes, has its own message.
+/// Reads a UTF-8 file and strips its byte-order mark. UTF-16, which PowerShell's `>` writes, gets its own
+/// error.
 pub fn read(path: &Path, limit: Limit) -> Result<String, String> {
     let bytes = limit.read(path).map_err(|error| format!("cannot be read: {error}"))??;
     let wide =
@@ -53,7 +51,7 @@ pub fn read(path: &Path, limit: Limit) -> Result<String, String> {
     let text = String::from_utf8(bytes).map_err(|error| {
         let bytes = error.as_bytes();
         let line = bytes[..error.utf8_error().valid_up_to()].split(|byte| *byte == b'\n').count();
-        format!("is not UTF-8, which shows in line {line}: save it as UTF-8")
+        format!("contains invalid UTF-8 on line {line}: save it as UTF-8")
     })?;
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }

@@ -1,4 +1,4 @@
-//! What a config expects to find at its destinations, compared with what is there, or created.
+//! Compares the configured exchanges, queues, topics and groups with the brokers, or creates them.
 
 use anyhow::Context;
 use consign_broker::rocketmq::without_name_server;
@@ -12,7 +12,7 @@ use crate::{Config, DestinationConfig, parts};
 mod order;
 pub mod rabbitmq;
 
-/// What differs between every destination and the config.
+/// Compares every destination with the config.
 pub async fn check(config: &Config) -> anyhow::Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for name in config.destinations.keys() {
@@ -21,10 +21,7 @@ pub async fn check(config: &Config) -> anyhow::Result<Vec<Finding>> {
     Ok(findings)
 }
 
-/// What differs between one destination and the config.
-///
-/// # Errors
-/// A client for it could not be made.
+/// Compares one destination with the config.
 pub async fn check_destination(config: &Config, name: &DestinationName) -> anyhow::Result<Vec<Finding>> {
     let mut findings = Vec::new();
     match config.destinations.get(name) {
@@ -75,7 +72,7 @@ pub async fn check_destination(config: &Config, name: &DestinationName) -> anyho
     Ok(findings)
 }
 
-/// Why this process cannot connect to a broker or a provider; `None` when it can, or when there is nothing to connect to.
+/// Returns the reason why a broker or provider is unreachable. Returns `None` if it is reachable or local.
 pub async fn unreachable(config: &Config, name: &DestinationName) -> Option<String> {
     let findings = match config.destinations.get(name)? {
         DestinationConfig::RabbitMq(broker) => {
@@ -96,10 +93,7 @@ pub async fn unreachable(config: &Config, name: &DestinationName) -> Option<Stri
     findings.into_iter().find(|finding| finding.severity == Severity::Error).map(|finding| finding.text)
 }
 
-/// The errors that [`check`] would report about what [`apply`] creates. Changes nothing.
-///
-/// # Errors
-/// A broker cannot be asked.
+/// Returns the errors that [`check`] would report after [`apply`], without changing anything.
 pub async fn errors_if_applied(config: &Config) -> anyhow::Result<Vec<Finding>> {
     let mut errors = Vec::new();
     for (name, destination) in &config.destinations {
@@ -122,7 +116,7 @@ pub async fn errors_if_applied(config: &Config) -> anyhow::Result<Vec<Finding>> 
     Ok(errors)
 }
 
-/// Makes every destination fit the config, whatever [`errors_if_applied`] says about it.
+/// Creates the configured topology at every destination, even if [`errors_if_applied`] reports errors.
 pub async fn apply(config: &Config) -> anyhow::Result<()> {
     for (name, destination) in &config.destinations {
         match destination {
@@ -138,16 +132,19 @@ pub async fn apply(config: &Config) -> anyhow::Result<()> {
             }
             DestinationConfig::RocketMq(cluster) => {
                 let admin = parts::rocketmq::admin(cluster)?.with_context(|| {
-                    format!("destination {name} has no name_servers: add them, or make its topics and groups by hand")
+                    format!(
+                        "destination {name} has no name_servers: add them, or create its topics and groups \
+                         manually"
+                    )
                 })?;
                 let topology = parts::rocketmq::topology(config, name, cluster);
                 let applied = topology.apply(&admin).await.with_context(|| format!("destination {name}"))?;
                 eprintln!(
-                    "topology: {name}: {} and {} are as configured, {} and {} of them new on a broker",
+                    "topology: {name}: {} and {} are as configured (newly created: {} and {})",
                     counted(topology.topics.len(), "topic"),
                     counted(topology.groups.len(), "group"),
-                    applied.topics,
-                    applied.groups
+                    counted(applied.topics, "topic"),
+                    counted(applied.groups, "group")
                 );
             }
             DestinationConfig::Http(_) => {}

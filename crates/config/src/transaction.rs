@@ -1,4 +1,4 @@
-//! `[transaction]`: whose transaction messages this process answers for, and how long they are remembered.
+//! `[transaction]`: the RocketMQ transactional messages that this process resolves, and their retention.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,33 +13,34 @@ use super::checker::Checker;
 use super::destination::{DestinationConfig, kind_word};
 use super::raw::RawTransaction;
 
-/// The longest immunity that a proxy takes (`recoverOrphanedTransaction`).
+/// The longest delay before the first status check that a proxy accepts (`recoverOrphanedTransaction`), in
+/// seconds.
 const FIRST_CHECK_MAX: u64 = 3600;
-/// The longest local transaction: what takes longer is no transaction.
+/// The upper bound for `longest_local_seconds`: one day.
 const LOCAL_MAX: u64 = 86_400;
 /// Two years.
 const HOURS_MAX: u64 = 24 * 732;
 
-/// The service that answers check-backs and sends again what the broker gave up on.
+/// Settings for the service that answers the broker's transaction status checks and resends discarded
+/// messages.
 #[derive(Clone, Debug)]
 pub struct TransactionConfig {
-    /// The cluster.
+    /// The RocketMQ destination.
     pub destination: DestinationName,
-    /// The topics whose questions are answered here.
+    /// The topics whose status checks this process answers.
     pub topics: Vec<String>,
-    /// The marker store's name, which every half message carries.
+    /// The name of the database that records the transactions. Every half message carries it.
     pub store: StoreName,
-    /// How long transactions take and how long they are remembered.
+    /// The maximum duration of a transaction and the retention of its record.
     pub spans: Spans,
-    /// When half messages ask the broker to ask for the first time; `None` leaves it to the broker.
+    /// The delay before the broker's first status check. `None` uses the broker's default.
     pub first_check: Option<Duration>,
-    /// The pause between two looks for unconfirmed transactions.
+    /// The interval between scans for unconfirmed transactions.
     pub repair_every: Duration,
-    /// How long after its local transaction a missing message is sent again.
+    /// A missing message is resent only within this time after its local transaction.
     pub send_again: Duration,
 }
 
-/// Checks `[transaction]`.
 pub fn transaction(
     checker: &mut Checker<'_>,
     raw: Option<RawTransaction>,
@@ -55,25 +56,26 @@ pub fn transaction(
     let send_again = Duration::from_hours(send_again_hours);
     if !send_again.is_zero() && repair_every >= send_again {
         let text = format!(
-            "{} reaches send_again_hours, which is {send_again_hours}: a missing message may be looked for \
-             too late to be sent again; lower it, or write send_again_hours = 0 where none is to be",
+            "{} s is not shorter than send_again_hours ({send_again_hours}), so a missing message could be \
+             detected too late to resend it: lower repair_seconds, or set send_again_hours = 0 to disable \
+             resending",
             raw.repair_seconds
         );
-        checker.refuse("transaction.repair_seconds", text);
+        checker.reject("transaction.repair_seconds", text);
     }
     if let Some(keep) = spans.map(Spans::keep_unconfirmed).filter(|keep| send_again > *keep) {
         let text = format!(
-            "{send_again_hours} is more than keep_unconfirmed_hours, which is {}: a message cannot be sent again whose marker is \
-             forgotten; lower it, or raise keep_unconfirmed_hours",
+            "{send_again_hours} exceeds keep_unconfirmed_hours ({}), and a message cannot be resent after \
+             its record is purged: lower send_again_hours or raise keep_unconfirmed_hours",
             keep.as_secs() / 3600
         );
-        checker.refuse("transaction.send_again_hours", text);
+        checker.reject("transaction.send_again_hours", text);
     }
     let store = checker.required("transaction.store", raw.store, "store = \"orders-db\"");
     let store = store.and_then(|name| match StoreName::new(name) {
         Ok(name) => Some(name),
         Err(problem) => {
-            checker.refuse("transaction.store", problem);
+            checker.reject("transaction.store", problem);
             None
         }
     });
@@ -95,8 +97,9 @@ pub fn transaction(
 }
 
 impl TransactionConfig {
-    /// How long after a local transaction another copy of its message may come: it is sent again at the last moment, its
-    /// commit gets lost, and the broker asks about it for as long as it asks about anything.
+    /// Returns how long after a local transaction a duplicate of its message can arrive. In the worst case,
+    /// the message is resent at the last moment, its commit is lost, and the broker checks it for the whole
+    /// horizon.
     pub fn publishing(&self) -> Duration {
         self.send_again.saturating_add(self.spans.horizon())
     }
@@ -115,11 +118,11 @@ fn spans(checker: &mut Checker<'_>, raw: &RawTransaction) -> Option<Spans> {
     match Spans::new(longest, horizon, keep, keep_unconfirmed) {
         Ok(spans) => Some(spans),
         Err(InvalidSpans::LongestReachesHorizon { .. }) => {
-            checker.refuse(
+            checker.reject(
                 local_key,
                 format!(
-                    "{} reaches horizon_hours, which is {}: a transaction must be over before the broker stops asking; \
-                     lower it, or raise horizon_hours",
+                    "{} s is not shorter than horizon_hours ({}), and a transaction must end before the \
+                     broker stops checking its status: lower longest_local_seconds or raise horizon_hours",
                     raw.longest_local_seconds, raw.horizon_hours
                 ),
             );
@@ -127,11 +130,11 @@ fn spans(checker: &mut Checker<'_>, raw: &RawTransaction) -> Option<Spans> {
         }
         Err(InvalidSpans::ForgetsTooEarly { field, span, .. }) => {
             let key = if field == "keep" { "keep_hours" } else { "keep_unconfirmed_hours" };
-            checker.refuse(
+            checker.reject(
                 &format!("transaction.{key}"),
                 format!(
-                    "{} is less than horizon_hours and one, which is {}: the broker may still ask about what is forgotten; \
-                     raise it, or lower horizon_hours",
+                    "{} is less than horizon_hours + 1 ({}), so the broker could check a transaction whose \
+                     record was purged: raise this value or lower horizon_hours",
                     span.as_secs() / 3600,
                     raw.horizon_hours + 1
                 ),
@@ -145,11 +148,11 @@ fn first_check(checker: &mut Checker<'_>, seconds: Option<u64>, longest_local: u
     let key = "transaction.first_check_seconds";
     let seconds = seconds?;
     if seconds < longest_local {
-        checker.refuse(
+        checker.reject(
             key,
             format!(
-                "{seconds} is less than longest_local_seconds, which is {longest_local}: the broker would ask about \
-                 transactions that are still running, and take no commit of theirs after that; raise it, or remove it"
+                "{seconds} is less than longest_local_seconds ({longest_local}), so the broker would check \
+                 running transactions and then reject their commits: raise first_check_seconds or remove it"
             ),
         );
     }
@@ -163,26 +166,27 @@ fn check_topics(
     topics: &[String],
 ) {
     let DestinationConfig::RocketMq(cluster) = destination else {
-        checker.refuse(
+        checker.reject(
             "transaction.destination",
-            format!("\"{name}\" is not of type rocketmq: only RocketMQ has transaction messages"),
+            format!("\"{name}\" is not of type rocketmq: only RocketMQ has transactional messages"),
         );
         return;
     };
     if cluster.name_servers.is_empty() {
-        checker.tolerate(Finding::error(
+        checker.add_finding(Finding::error(
             "transactions-unwatched",
             "transaction.destination",
             format!(
-                "{name:?} has no name_servers: nobody looks for committed messages that the broker gave up on, and they are lost"
+                "destination \"{name}\" has no name_servers, so committed messages that the broker discards \
+                 cannot be detected and are lost"
             ),
-            format!("set name_servers of [destination.{name}] to host:9876 of the cluster's name servers"),
+            format!("set name_servers in [destination.{name}] to the cluster's name servers (host:9876)"),
         ));
     }
     if topics.is_empty() {
-        checker.refuse(
+        checker.reject(
             "transaction.topics",
-            "names no topic: list the topics of type transaction to answer for",
+            "no topic is listed: add the transaction topics whose status checks this process should answer",
         );
     }
     let known: Vec<&str> = cluster.topics.iter().map(|topic| topic.name.as_str()).collect();
@@ -194,18 +198,18 @@ fn check_topics(
         }
         match cluster.topic(topic).map(|declared| &declared.kind) {
             None | Some(TopicKind::Transaction) => {}
-            Some(TopicKind::Mixed) => checker.refuse(
+            Some(TopicKind::Mixed) => checker.reject(
                 &key,
                 format!(
-                    "{topic:?} is a topic of type mixed, for which a proxy asks nobody about half messages: use a topic of \
-                     type transaction"
+                    "topic {topic:?} has type mixed, for which proxies send no transaction status checks: \
+                     use a topic of type transaction"
                 ),
             ),
-            Some(kind) => checker.refuse(
+            Some(kind) => checker.reject(
                 &key,
                 format!(
-                    "{topic:?} is a topic of type {}, which takes no transaction messages: RocketMQ's types exclude each \
-                     other; use a topic of type transaction",
+                    "topic {topic:?} has type {} and does not accept transactional messages: use a topic of \
+                     type transaction",
                     kind_word(kind)
                 ),
             ),

@@ -1,4 +1,4 @@
-//! Keys that nothing reads, taken out of the tree so that the rest can be judged.
+//! Finds unknown keys and removes them from the TOML tree, so that the remaining keys can be validated.
 
 use consign_core::declared::nearest_name;
 use toml::Spanned;
@@ -10,27 +10,26 @@ use super::shape::Shape;
 /// A longer key is not a misspelling of a known one.
 const MISSPELLED_BYTES_MAX: usize = 100;
 
-/// A key that nothing reads.
 pub struct Unknown {
-    /// Where its value was written.
+    /// The key's offset in the config text.
     pub at: usize,
     pub key: String,
-    /// What to do about it.
+    /// The error message.
     pub text: String,
-    /// Another type of the same table has it, so that no mistake follows from its absence.
+    /// Whether the key is valid for another destination type. Removing such a key causes no follow-up errors.
     pub is_foreign: bool,
 }
 
-/// What is known at a place of the tree.
+/// The valid keys at one position in the tree.
 struct Known<'s> {
     shape: &'s Shape,
-    /// The type of the table around it; empty where there are no types.
+    /// The type of the enclosing destination, or empty outside destinations.
     kind: &'s str,
-    /// What the other types know at the same place.
+    /// The shapes that the other destination types have at this position.
     others: Vec<(&'s str, &'s Shape)>,
 }
 
-/// Takes out every key that `shape` does not know.
+/// Removes and returns every key that is not in `shape`.
 pub fn take(root: &mut Spanned<DeValue<'_>>, shape: &Shape) -> Vec<Unknown> {
     let mut taken = Vec::new();
     Known { shape, kind: "", others: Vec::new() }.take(root, "", &mut taken);
@@ -50,7 +49,7 @@ impl Known<'_> {
                         let at = key.span().start;
                         // Suggestions are too slow to compute for any number of keys.
                         taken.push(if taken.len() < SHOWN_MAX && name.len() <= MISSPELLED_BYTES_MAX {
-                            known.refused(name, at, path)
+                            known.describe(name, at, path)
                         } else {
                             Unknown { at, key: path, text: "unknown key".into(), is_foreign: false }
                         });
@@ -67,13 +66,13 @@ impl Known<'_> {
                     self.under(&path).into_iter().for_each(|entry| entry.take(item, &path, taken));
                 }
             }
-            // A value of another type is reported when it is read.
+            // A value of the wrong type is reported during deserialization.
             _ => {}
         }
     }
 
-    /// What the type of a table knows. A type that is missing or unknown is reported when the table is checked; until then
-    /// the table may have the keys of every type.
+    /// Narrows the valid keys to those of the table's `type`. If the type is missing or unknown, which is
+    /// reported later, the keys of all types are accepted.
     fn of_type(&self, table: &DeTable<'_>) -> Option<Self> {
         let Shape::Typed(types) = self.shape else { return None };
         let written = table.get("type")?.get_ref().as_str()?;
@@ -87,7 +86,7 @@ impl Known<'_> {
         Some(Self { shape: self.shape.under(key)?, kind: self.kind, others: others.collect() })
     }
 
-    fn refused(&self, key: &str, at: usize, path: String) -> Unknown {
+    fn describe(&self, key: &str, at: usize, path: String) -> Unknown {
         let owners = self.others.iter().filter(|(_, shape)| shape.keys().contains(key));
         let owners: Vec<&str> = owners.map(|(kind, _)| *kind).collect();
         let known = self.shape.keys();
@@ -96,7 +95,7 @@ impl Known<'_> {
         } else if let Some(near) = nearest_name(key, known.iter().copied()) {
             format!("unknown key, did you mean {near:?}?")
         } else {
-            format!("unknown key: known here are {}", known.into_iter().collect::<Vec<_>>().join(", "))
+            format!("unknown key: expected one of {}", known.into_iter().collect::<Vec<_>>().join(", "))
         };
         Unknown { at, key: path, text, is_foreign: !owners.is_empty() }
     }

@@ -1,4 +1,4 @@
-//! What was written, key by key, so that two configs can be compared.
+//! Compares two configs key by key, to decide whether a reload needs a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,16 +11,16 @@ use super::raw::Raw;
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Written(BTreeMap<String, String>);
 
-/// What becomes of a config while a relay runs with another one.
+/// The result of comparing a running relay's config with a new one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Difference {
-    /// Everything that differs can be changed at once: each key with its old and new value.
+    /// All changes can be applied live. Lists each changed key with its old and new value.
     Changeable(Vec<String>),
     /// These keys need a restart.
     NeedsRestart(Vec<String>),
 }
 
-/// Keys of `[relay]` that a running relay keeps.
+/// The `[relay]` keys that cannot change without a restart.
 const FIXED: [&str; 8] = [
     "relay.name",
     "relay.mode",
@@ -32,11 +32,12 @@ const FIXED: [&str; 8] = [
     "relay.attempt_days",
 ];
 
-/// Who takes an outbox over counts by these keys what its owner may have held.
-const FIXED_FOR_OWNERS: [&str; 2] = ["relay.batch_rows", "relay.held_rows"];
+/// Also fixed in exclusive mode: a new leader uses these keys to bound the rows that the previous leader
+/// held.
+const FIXED_IN_EXCLUSIVE_MODE: [&str; 2] = ["relay.batch_rows", "relay.held_rows"];
 
 impl Written {
-    /// The keys of `raw`.
+    /// Flattens `raw` into key paths and values.
     pub fn of(raw: &Raw) -> Self {
         let mut keys = BTreeMap::new();
         let value = serde_json::to_value(raw).expect("a config is made of plain values and text keys");
@@ -44,20 +45,20 @@ impl Written {
         Self(keys)
     }
 
-    /// The `content_type` of a destination, or its default. It is read from here because a further field in the public
-    /// `RocketMqConfig` would break struct literals.
+    /// Returns a destination's `content_type` or the default. It is read from here because a new field in the
+    /// public `RocketMqConfig` would break struct literals.
     pub(crate) fn content_type(&self, destination: &str) -> String {
-        let written = self.0.get(&format!("destination.{}.content_type", step(destination)));
+        let written = self.0.get(&format!("destination.{}.content_type", path_segment(destination)));
         written
             .and_then(|json| serde_json::from_str(json).ok())
             .unwrap_or_else(|| consign_broker::envelope::JSON.into())
     }
 
-    /// What `new` has that differs. Only changeable values are shown; the others may be secret.
+    /// Compares this config with `new`. Only reloadable values are shown, because the others may be secret.
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
         let (mut changed, mut fixed) = (Vec::new(), Vec::new());
-        let owns = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"");
+        let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"");
         for key in keys {
             let shown = |written: &Self| written.0.get(key).map_or("none", String::as_str).to_owned();
             let (before, after) = (shown(self), shown(new));
@@ -66,7 +67,7 @@ impl Written {
             }
             if is_credential(key) {
                 changed.push(key.clone());
-            } else if changeable(key) && !(owns && FIXED_FOR_OWNERS.contains(&key.as_str())) {
+            } else if changeable(key) && !(is_exclusive && FIXED_IN_EXCLUSIVE_MODE.contains(&key.as_str())) {
                 changed.push(format!("{key} {before} -> {after}"));
             } else {
                 fixed.push(key.clone());
@@ -82,7 +83,7 @@ impl fmt::Debug for Written {
     }
 }
 
-/// What a provider is told with every request: it may change at once, and is not shown.
+/// Returns whether the key holds an HTTP provider's credentials, which can be reloaded but must not be shown.
 fn is_credential(key: &str) -> bool {
     let Some(named) = key.strip_prefix("destination.") else { return false };
     let own = if named.starts_with('"') { named.split_once("\".") } else { named.split_once('.') };
@@ -100,17 +101,17 @@ fn changeable(key: &str) -> bool {
     (within("relay") && !FIXED.contains(&key)) || within("retry") || within("route") || of_destination
 }
 
-/// A name as part of a key.
-fn step(name: &str) -> String {
+/// Quotes a name that contains a dot, for use in a key path.
+fn path_segment(name: &str) -> String {
     if name.contains('.') { format!("{name:?}") } else { name.to_owned() }
 }
 
-/// Values that are not there have no key, so that a missing table and one without entries are the same.
+/// Omits null values and empty containers, so that a missing table equals an empty one.
 fn flatten(key: String, value: &Value, keys: &mut BTreeMap<String, String>) {
     match value {
         Value::Object(entries) => {
             for (name, value) in entries {
-                let name = step(name);
+                let name = path_segment(name);
                 let inner = if key.is_empty() { name } else { format!("{key}.{name}") };
                 flatten(inner, value, keys);
             }

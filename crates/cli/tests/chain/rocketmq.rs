@@ -165,7 +165,9 @@ async fn the_topology_is_checked_made_and_found_as_configured() {
     assert_eq!(found.iter().filter(|code| *code == "group-missing").count(), 2, "{found:?}");
     assert_eq!((first.code, second.code), (0, 0), "{} {}", first.stderr, second.stderr);
     assert!(
-        first.stderr.contains("3 topics and 2 groups are as configured, 3 and 2 of them new"),
+        first
+            .stderr
+            .contains("3 topics and 2 groups are as configured (newly created: 3 topics and 2 groups)"),
         "{}",
         first.stderr
     );
@@ -209,7 +211,7 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
 
     assert_eq!(ended.code(), Some(1), "{}", second.log());
     let log = second.log();
-    for part in ["does not join group", "OrderPaid", "give this consumer a group of its own"] {
+    for part in ["cannot join group", "OrderPaid", "give this consumer a group of its own"] {
         assert!(log.contains(part), "{part:?} is missing in {log}");
     }
     assert!(!run(&["topology", "check", "--json"], &site.config).stdout.contains(CODE));

@@ -97,7 +97,7 @@ async fn a_database_that_is_away_holds_up_its_own_events_only() {
         let mut relay = Child::start("relay", &config, &[]);
         world.insert("order-1", "OrderPaid", "{}").await;
         world.eventually(SOON, "the order is SENT", async || world.count("SENT").await == 1).await;
-        let missed = async || relay.log().contains("the outbox's database is away");
+        let missed = async || relay.log().contains("the outbox's database is unavailable");
         world.eventually(SOON, "the relay says that the other database is away", missed).await;
         let status = run(&["status", "--json"], &config);
         let told: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);

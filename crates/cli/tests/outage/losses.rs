@@ -50,7 +50,7 @@ async fn a_member_with_other_tags_does_not_join_a_group_behind_a_proxy_in_cluste
     let ended = second.wait(DEADLINE).await;
 
     assert_eq!(ended.code(), Some(1), "{}", second.log());
-    assert!(second.log().contains("does not join group"), "{}", second.log());
+    assert!(second.log().contains("cannot join group"), "{}", second.log());
     let (same, unasked) = (checked(&first), checked(&blind));
     assert!(!same.contains(DIFFERS) && !same.contains(HIDDEN), "{same}");
     assert!(!unasked.contains(DIFFERS) && unasked.contains(HIDDEN), "{unasked}");

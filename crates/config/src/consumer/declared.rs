@@ -1,4 +1,4 @@
-//! What a declared consumer does with a message: bindings, key, comparison, statements.
+//! The message-handling keys of `[[consumer]]`: bindings, business key, comparison and statements.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,9 @@ use crate::checker::{Checker, Named};
 use crate::raw::{RawBinding, RawCompare, RawConsumer, RawHistory, RawStatement};
 use crate::store::{INBOX_COLUMNS, InboxConfig};
 
-/// More versions than anybody will deploy; they are kept in a column of 32 bits.
+/// A generous limit that fits the 32-bit column in which versions are stored.
 const VERSION_MAX: u32 = 1_000_000;
 
-/// Checks what the consumer does with a message, and puts it together.
 pub fn declared(
     checker: &mut Checker<'_>,
     key: &str,
@@ -43,8 +42,8 @@ pub fn declared(
         Err(problems) => {
             for problem in problems {
                 match problem {
-                    InvalidConsumer::Key(problem) => checker.refuse(&template_key, problem),
-                    InvalidConsumer::Comparison(problem) => checker.refuse(&comparison_key, problem),
+                    InvalidConsumer::Key(problem) => checker.reject(&template_key, problem),
+                    InvalidConsumer::Comparison(problem) => checker.reject(&comparison_key, problem),
                 }
             }
             None
@@ -52,7 +51,7 @@ pub fn declared(
     }
 }
 
-/// A key template that must be there.
+/// Parses a required key template.
 pub fn template(
     checker: &mut Checker<'_>,
     key: &str,
@@ -62,13 +61,13 @@ pub fn template(
     match KeyTemplate::parse(&checker.required(key, text, example)?) {
         Ok(template) => Some(template),
         Err(problem) => {
-            checker.refuse(key, problem);
+            checker.reject(key, problem);
             None
         }
     }
 }
 
-/// The comparison's version and what the versions before it compared.
+/// The current comparison version and the comparisons of earlier versions.
 type History = (u32, Vec<EarlierDeclared>);
 
 fn history(
@@ -85,7 +84,10 @@ fn history(
         let key = format!("{key}.compare_history[{index}]");
         let version_key = format!("{key}.version");
         if raw.version.is_none() {
-            checker.refuse(&version_key, "is missing: write the version whose comparison this was");
+            checker.reject(
+                &version_key,
+                "required key is missing: write the compare_version that used this comparison",
+            );
         }
         let version = raw.version.map(|version| checker.within(&version_key, version, 0..=VERSION_MAX));
         let comparison = comparison(checker, &key, raw.compare, raw.fingerprint, inbox);
@@ -114,7 +116,7 @@ fn versioned(
                     "version"
                 }
             };
-            checker.refuse(&format!("{key}.{part}"), problem);
+            checker.reject(&format!("{key}.{part}"), problem);
             return None;
         }
     };
@@ -127,13 +129,13 @@ fn versioned(
         Ok(consumer) => Some(consumer),
         Err(problem) => {
             let part = if matches!(problem, InvalidGuard::Aggregate(_)) { "aggregate" } else { binding_key };
-            checker.refuse(&format!("{key}.guard.{part}"), problem);
+            checker.reject(&format!("{key}.guard.{part}"), problem);
             None
         }
     }
 }
 
-/// The bindings; `None` when one was refused, so that the names it would have given cause no further reports.
+/// Returns `None` if any binding is invalid, which avoids follow-up errors wherever its name is used.
 fn bindings(checker: &mut Checker<'_>, key: &str, raw: BTreeMap<String, RawBinding>) -> Option<Bindings> {
     let types = [
         ("integer", ValueType::Integer),
@@ -157,19 +159,21 @@ fn bindings(checker: &mut Checker<'_>, key: &str, raw: BTreeMap<String, RawBindi
         let source = match (raw.pointer, raw.header) {
             (Some(pointer), None) => Some(BindingSource::Pointer(pointer)),
             (None, Some(_)) if !raw.skip.is_empty() => {
-                checker.refuse(
+                checker.reject(
                     &format!("{key}.skip"),
-                    "a header may differ between copies of one event: skip by a payload field",
+                    "cannot skip by a header, because headers may differ between duplicates of an event: \
+                     bind a payload field",
                 );
                 None
             }
             (None, Some(header)) => Some(BindingSource::Header(header)),
             (Some(_), Some(_)) => {
-                checker.refuse(&key, "has a pointer and a header: keep one of them");
+                checker.reject(&key, "both pointer and header are set: remove one of them");
                 None
             }
             (None, None) => {
-                checker.refuse(&key, "has no source: add pointer = \"/field\", or header = \"name\"");
+                checker
+                    .reject(&key, "the binding has no source: add pointer = \"/field\" or header = \"name\"");
                 None
             }
         };
@@ -179,7 +183,7 @@ fn bindings(checker: &mut Checker<'_>, key: &str, raw: BTreeMap<String, RawBindi
             Ok(()) => {
                 bindings.insert(name, binding);
             }
-            Err(problem) => checker.refuse(&key, problem),
+            Err(problem) => checker.reject(&key, problem),
         }
     }
     if bindings.len() < count { None } else { Bindings::new(bindings).ok() }
@@ -195,14 +199,17 @@ fn comparison(
     let compare_key = format!("{key}.compare");
     match (compare, fingerprint) {
         (Some(_), Some(_)) => {
-            checker.refuse(&format!("{key}.fingerprint"), "stands beside compare: keep one of them");
+            checker.reject(
+                &format!("{key}.fingerprint"),
+                "both compare and fingerprint are set: remove one of them",
+            );
             None
         }
         (None, None) => {
-            checker.refuse(
+            checker.reject(
                 &compare_key,
-                "is missing: list the fields that must be equal for a repeat, compare = [] when the key says it all, \
-                 or use fingerprint",
+                "required key is missing: list the bindings that must be equal in a duplicate, write \
+                 compare = [] to deduplicate by key alone, or use fingerprint",
             );
             None
         }
@@ -231,10 +238,10 @@ fn check_column(checker: &mut Checker<'_>, key: &str, column: &str, inbox: &Inbo
     let taken = INBOX_COLUMNS.iter().any(|own| inbox.actual(own).eq_ignore_ascii_case(column));
     if taken {
         let text = format!(
-            "{column:?} is a column of {} that consign writes itself: compare another one",
+            "column {column:?} of {} is written by consign itself: compare a different column",
             inbox.table
         );
-        checker.refuse(key, text);
+        checker.reject(key, text);
     }
 }
 
@@ -247,16 +254,19 @@ fn statements(
 ) -> Vec<Statement> {
     let word_key = format!("{key}.statements");
     match word {
-        None if raw.is_empty() => checker.refuse(
+        None if raw.is_empty() => checker.reject(
             &word_key,
-            "the consumer would do nothing: add [[consumer.statement]], or write statements = \"none\" when the marker \
-             alone is the effect",
+            "the consumer has no statements: add [[consumer.statement]], or write statements = \"none\" to \
+             only record the business key",
         ),
         Some("none") if !raw.is_empty() => {
-            checker.refuse(&word_key, "says \"none\" although there are statements: remove one of them");
+            checker.reject(&word_key, "\"none\" conflicts with [[consumer.statement]]: remove one of them");
         }
         Some(word) if word != "none" => {
-            checker.refuse(&word_key, format!("{word:?} is not known: use \"none\", or [[consumer.statement]]"));
+            checker.reject(
+                &word_key,
+                format!("unknown value {word:?}: use \"none\", or write the SQL in [[consumer.statement]]"),
+            );
         }
         Some(_) | None => {}
     }
@@ -266,7 +276,7 @@ fn statements(
         let rows = match raw.expect_rows.0.parse() {
             Ok(rows) => rows,
             Err(problem) => {
-                checker.refuse(&format!("{key}.expect_rows"), problem);
+                checker.reject(&format!("{key}.expect_rows"), problem);
                 continue;
             }
         };
@@ -274,7 +284,7 @@ fn statements(
         let Some(sql) = checker.required(&sql_key, raw.sql, "sql = \"UPDATE …\"") else { continue };
         match Statement::parse(&sql, bindings.known_names(), rows) {
             Ok(statement) => statements.push(statement),
-            Err(problem) => checker.refuse(&sql_key, problem),
+            Err(problem) => checker.reject(&sql_key, problem),
         }
     }
     statements

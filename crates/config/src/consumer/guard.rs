@@ -1,4 +1,4 @@
-//! `[consumer.guard]`: what keeps an old version from overwriting a new one.
+//! `[consumer.guard]`: prevents an old version of an aggregate from overwriting a newer one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use super::declared::template;
 use crate::checker::Checker;
 use crate::raw::RawGuard;
 
-/// The longest a delivery may wait for the step before it: a week.
+/// Maximum value of `gap_seconds`: one week.
 const GAP_MAX: u64 = 7 * 86_400;
 
-/// How many characters a state may have: the contract's `state VARCHAR(64)`.
+/// The width of the `state VARCHAR(64)` column.
 const STATE_CHARACTERS_MAX: usize = 64;
 
 #[derive(Clone, Copy)]
@@ -23,7 +23,7 @@ enum Rule {
     Transition,
 }
 
-/// Checks the guard. A sequential one comes with the time that a gap waits.
+/// Validates the guard. For a sequential guard, also returns how long to wait for a missing version.
 pub fn guard(
     checker: &mut Checker<'_>,
     key: &str,
@@ -41,15 +41,15 @@ pub fn guard(
     let aggregate =
         template(checker, &format!("{key}.aggregate"), raw.aggregate, "aggregate = \"order:{order_id}\"");
     let (rule, word) = (rule?, word?);
-    let foreign: &[&str] = match rule {
+    let inapplicable: &[&str] = match rule {
         Rule::ApplyIfNewer => &["first", "gap_seconds", "state", "allowed"],
         Rule::Sequential => &["state", "allowed"],
         Rule::Transition => &["version", "first", "gap_seconds"],
     };
-    for part in foreign {
+    for part in inapplicable {
         let key = format!("{key}.{part}");
         if checker.has(&key) {
-            checker.refuse(&key, format!("does not apply to rule {word}: remove it"));
+            checker.reject(&key, format!("does not apply to rule {word}: remove it"));
         }
     }
     let version = raw.version.map_or(VersionSource::Header, VersionSource::Binding);
@@ -74,15 +74,14 @@ fn transition(
     let allowed_key = format!("{key}.allowed");
     let states = allowed.iter().flat_map(|text| text.split("->"));
     if let Some(long) = states.map(str::trim).find(|state| state.chars().count() > STATE_CHARACTERS_MAX) {
-        let text = format!(
-            "{long:?} is longer than the {STATE_CHARACTERS_MAX} characters that fit: use shorter states"
-        );
-        checker.refuse(&allowed_key, text);
+        let text =
+            format!("state {long:?} is longer than {STATE_CHARACTERS_MAX} characters: use a shorter name");
+        checker.reject(&allowed_key, text);
     }
     match Transitions::parse(allowed.iter().map(String::as_str)) {
         Ok(allowed) => Some(DeclaredRule::Transition { state: state?, allowed: Arc::new(allowed) }),
         Err(problem) => {
-            checker.refuse(&allowed_key, problem);
+            checker.reject(&allowed_key, problem);
             None
         }
     }

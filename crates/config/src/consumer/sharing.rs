@@ -1,28 +1,30 @@
-//! Consumers that share a queue: each must say which events it takes, since the broker gives every message to one of them.
+//! Consumers that share a queue. The broker delivers each message only once, so each consumer must list the
+//! event types that it handles.
 
 use consign_core::route::DestinationName;
 
-use super::Surroundings;
+use super::Context;
 use crate::checker::Checker;
 use crate::destination::DestinationConfig;
 use crate::raw::RawConsumer;
 
-/// The longest name that deliveries are parked under, in characters.
-const STRAYS_MAX: usize = 128;
+/// Maximum length of the name that unhandled messages are parked under, in characters.
+const PARKING_NAME_MAX: usize = 128;
 
-/// The name under which messages of a queue wait that no consumer takes. No consumer's name has a slash.
+/// Returns the name under which a queue's unhandled messages are parked. It contains a slash, so it cannot
+/// collide with a consumer name.
 pub fn strays(source: &DestinationName, queue: &str) -> String {
     format!("{source}/{queue}")
 }
 
-/// Checks `events` of every consumer, and refuses two that would take each other's messages.
-pub fn check(checker: &mut Checker<'_>, raw: &[RawConsumer], around: &Surroundings<'_>) {
+/// Validates each consumer's `events` and rejects consumers that would receive each other's messages.
+pub fn check(checker: &mut Checker<'_>, raw: &[RawConsumer], context: &Context<'_>) {
     for (index, consumer) in raw.iter().enumerate() {
         check_events(checker, &format!("consumer[{index}].events"), consumer);
-        let Some(place) = place(consumer, around) else { continue };
+        let Some(place) = place(consumer, context) else { continue };
         for earlier in &raw[..index] {
-            // Two of one name are refused for that.
-            if earlier.name != consumer.name && self::place(earlier, around).as_ref() == Some(&place) {
+            // Duplicate names are reported separately.
+            if earlier.name != consumer.name && self::place(earlier, context).as_ref() == Some(&place) {
                 check_pair(checker, &format!("consumer[{index}]"), consumer, earlier);
             }
         }
@@ -32,58 +34,63 @@ pub fn check(checker: &mut Checker<'_>, raw: &[RawConsumer], around: &Surroundin
 fn check_events(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer) {
     for event_type in &consumer.events {
         if event_type.is_empty() || event_type.contains('*') {
-            checker.refuse(
+            checker.reject(
                 key,
-                format!("{event_type:?} is not an event type: write whole types, events = [\"OrderPaid\"]"),
+                format!(
+                    "{event_type:?} is not an event type: list exact types without wildcards, such as \
+                     events = [\"OrderPaid\"]"
+                ),
             );
         }
     }
     let queue = consumer.queue.as_ref().or(consumer.group.as_ref());
     if let (Some(source), Some(queue), false) = (&consumer.source, queue, consumer.events.is_empty()) {
         let length = strays(&DestinationName::new(source.as_str()), queue).chars().count();
-        if length > STRAYS_MAX {
+        if length > PARKING_NAME_MAX {
             let text = format!(
-                "need a source and a queue whose names have {} characters at most, and these have {}",
-                STRAYS_MAX - 1,
+                "when events is set, the source and queue names together may have at most {} characters, \
+                 but they have {}: shorten them",
+                PARKING_NAME_MAX - 1,
                 length - 1
             );
-            checker.refuse(key, text);
+            checker.reject(key, text);
         }
     }
 }
 
-/// `consumer` and the one before it read one queue.
+/// Validates two consumers that read the same queue.
 fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earlier: &RawConsumer) {
     let name = |consumer: &RawConsumer| consumer.name.clone().unwrap_or_default();
     let (this, other) = (name(consumer), name(earlier));
     let queue = consumer.queue.as_deref().unwrap_or_default();
     if consumer.source != earlier.source {
         let text = format!(
-            "{queue:?} is the queue that consumer {other:?} reads from [destination.{}]: name the same source in both",
+            "consumer {other:?} reads the same queue {queue:?} through [destination.{}]: use the same \
+             source in both consumers",
             earlier.source.as_deref().unwrap_or_default()
         );
-        checker.refuse(&format!("{key}.source"), text);
+        checker.reject(&format!("{key}.source"), text);
     }
     if consumer.events.is_empty() || earlier.events.is_empty() {
         let text = format!(
-            "{queue:?} is read by the consumers {other:?} and {this:?}, and would give each message to either of them: say in \
-             both which event types they take, events = [\"OrderPaid\"], or give each a queue of its own"
+            "consumers {other:?} and {this:?} both read queue {queue:?}, so each would miss messages: list \
+             their event types in both, such as events = [\"OrderPaid\"], or give each its own queue"
         );
-        checker.refuse(&format!("{key}.queue"), text);
+        checker.reject(&format!("{key}.queue"), text);
     }
     for event_type in consumer.events.iter().filter(|&event_type| earlier.events.contains(event_type)) {
         let text = format!(
-            "{event_type:?} is taken by the consumers {other:?} and {this:?}, and the queue {queue:?} delivers it once: give \
-             each a queue of its own"
+            "consumers {other:?} and {this:?} both handle {event_type:?}, but queue {queue:?} delivers each \
+             message only once: give each consumer its own queue"
         );
-        checker.refuse(&format!("{key}.events"), text);
+        checker.reject(&format!("{key}.events"), text);
     }
 }
 
-/// Where a consumer's queue is: two destinations may lead to one broker.
-fn place(consumer: &RawConsumer, around: &Surroundings<'_>) -> Option<(String, String)> {
+/// Identifies a consumer's queue by broker address and name, because two destinations may share a broker.
+fn place(consumer: &RawConsumer, context: &Context<'_>) -> Option<(String, String)> {
     let (source, queue) = (consumer.source.as_ref()?, consumer.queue.clone()?);
-    let broker = match around.destinations.get(&DestinationName::new(source.as_str())) {
+    let broker = match context.destinations.get(&DestinationName::new(source.as_str())) {
         Some(DestinationConfig::RabbitMq(broker)) => {
             let path = broker.url.path.as_deref().unwrap_or("/");
             let port = broker.url.port.unwrap_or(if broker.url.scheme == "amqps" { 5671 } else { 5672 });

@@ -2,40 +2,42 @@
 
 use std::path::PathBuf;
 
-use super::{DestinationConfig, short};
+use super::{DestinationConfig, check_short_string};
 use crate::checker::Checker;
 use crate::raw::RawEmbedded;
 
-/// A queue file on this machine.
+/// The settings of an embedded destination, which keeps its queues in a local file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EmbeddedConfig {
     pub path: PathBuf,
-    /// Its queues and the topics bound to them.
+    /// The queues in the file.
     pub queues: Vec<EmbeddedQueueConfig>,
 }
 
-/// A queue of a queue file.
+/// One queue of an embedded destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EmbeddedQueueConfig {
     pub name: String,
-    /// Topics: route keys, or prefixes followed by `*`.
+    /// The route keys that this queue receives. A trailing `*` matches a prefix.
     pub bindings: Vec<String>,
 }
 
-/// Checks a destination of type embedded.
 pub fn embedded(checker: &mut Checker<'_>, key: &str, raw: RawEmbedded) -> Option<DestinationConfig> {
     let mut queues = Vec::new();
     for (index, queue) in raw.queue.into_iter().enumerate() {
         let key = format!("{key}.queue[{index}]");
         for (index, topic) in queue.bindings.iter().enumerate() {
             let key = format!("{key}.bindings[{index}]");
-            short(checker, &key, topic);
+            check_short_string(checker, &key, topic);
             if topic.find('*').is_some_and(|at| at + 1 < topic.len()) {
-                checker.refuse(&key, format!("{topic:?} has a * that is not at its end: write prefix*"));
+                checker.reject(
+                    &key,
+                    format!("{topic:?} has a misplaced wildcard: * is allowed only at the end"),
+                );
             }
         }
         if let Some(name) = checker.required(&format!("{key}.name"), queue.name, "name = \"orders\"") {
-            short(checker, &format!("{key}.name"), &name);
+            check_short_string(checker, &format!("{key}.name"), &name);
             queues.push(EmbeddedQueueConfig { name, bindings: queue.bindings });
         }
     }

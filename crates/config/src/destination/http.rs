@@ -1,4 +1,4 @@
-//! `type = "http"`: a provider of effects.
+//! `type = "http"`: a provider that events are delivered to as HTTP calls.
 
 mod answers;
 
@@ -16,11 +16,10 @@ use crate::secret::Secret;
 
 pub use answers::check_routes;
 
-/// Headers that frame a request, or that consign writes itself.
-const OWN_HEADERS: [&str; 7] =
+/// Headers that users cannot set, because they frame the request or consign sets them.
+const RESERVED_HEADERS: [&str; 7] =
     ["host", "content-length", "transfer-encoding", "connection", "upgrade", "expect", "accept-encoding"];
 
-/// Checks a destination of type http.
 pub fn http(
     checker: &mut Checker<'_>,
     section: &str,
@@ -30,7 +29,7 @@ pub fn http(
     let key = |key: &str| format!("{section}.{key}");
     let url = url(checker, &key("url"), raw.url.take());
     let deadline = deadline(checker, &key("deadline_seconds"), raw.deadline_seconds, relay);
-    // Stand-ins, so that the other mistakes come at once.
+    // Stand-in values let validation continue and report the remaining errors.
     let second_copy = second_copy(checker, section, &raw, deadline).unwrap_or(SecondCopy::Harmful);
     let mut options = Options::new(url.or_else(|| "https://unknown.invalid".parse().ok())?, second_copy);
     options.limits.deadline = deadline;
@@ -53,7 +52,7 @@ pub fn http(
     for network in &raw.allow_networks {
         options
             .allowed
-            .extend(network.parse::<Network>().map_err(|why| checker.refuse(&key("allow_networks"), why)));
+            .extend(network.parse::<Network>().map_err(|why| checker.reject(&key("allow_networks"), why)));
     }
     for (index, rule) in raw.answer.into_iter().enumerate() {
         options.answers.push(answers::rule(checker, &key(&format!("answer[{index}]")), rule));
@@ -62,13 +61,17 @@ pub fn http(
     let tls = tls_files(checker, section, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     check_client(checker, section, &tls);
     if !options.url.is_encrypted() && tls != TlsFiles::default() {
-        checker.refuse(&key("url"), "is not encrypted although tls files are given: write https://");
+        checker.reject(&key("url"), "TLS files are set, but the URL does not use TLS: write https://");
     }
     for (name, url) in
         [("url", Some(&options.url)), ("lookup.url", options.lookup.as_ref().map(|lookup| &lookup.url))]
     {
         if url.is_some_and(|url| !url.is_encrypted()) && raw.allow_networks.is_empty() {
-            checker.refuse(&key(name), "is not encrypted: write https://, or name its network, as in allow_networks = [\"127.0.0.0/8\"]");
+            checker.reject(
+                &key(name),
+                "the URL is not encrypted: write https://, or allow its network explicitly, such as \
+                 allow_networks = [\"127.0.0.0/8\"]",
+            );
         }
     }
     options.tls = TlsOptions {
@@ -85,9 +88,9 @@ fn url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url
     match checker.expanded(key, &text)?.expose().parse() {
         Ok(url) => Some(url),
         Err(why) => {
-            // A neighbour's variables are not here.
+            // Another service's URL may depend on variables that are not set here.
             if checker.is_own() {
-                checker.refuse(key, why);
+                checker.reject(key, why);
             }
             None
         }
@@ -99,7 +102,13 @@ fn deadline(checker: &mut Checker<'_>, key: &str, seconds: Option<u64>, relay: &
     let deadline = checker.seconds(key, seconds, 1..=3600);
     let (lease, needed) = (relay.lease.as_secs(), (deadline + relay.publish.margin).as_secs());
     if needed > lease {
-        checker.refuse(key, format!("{seconds} and the margin do not fit a lease of {lease} s: raise lease_seconds of [relay] to {needed} or more"));
+        checker.reject(
+            key,
+            format!(
+                "a deadline of {seconds} s plus relay.margin_seconds exceeds the lease of {lease} s: raise \
+             relay.lease_seconds to at least {needed}"
+            ),
+        );
     }
     deadline
 }
@@ -111,8 +120,8 @@ fn second_copy(
     deadline: Duration,
 ) -> Option<SecondCopy> {
     let (key, hours_key) = (format!("{section}.second_copy"), format!("{section}.key_hours"));
-    let example =
-        "what a second copy does at the provider: \"recognised\" by its key, \"harmful\" or \"harmless\"";
+    let example = "how the provider treats a duplicate request: \"recognised\" (deduplicated by idempotency key), \
+         \"harmful\" or \"harmless\"";
     let word = checker.required(&key, raw.second_copy.clone(), example)?;
     let words = [
         ("recognised", None),
@@ -121,19 +130,21 @@ fn second_copy(
     ];
     let why = match (checker.choice(&key, &word, &words)?, raw.key_hours) {
         (Some(plain), None) => return Some(plain),
-        (Some(_), Some(_)) => format!("means nothing where a second copy is {word}: remove it"),
+        (Some(_), Some(_)) => format!("does not apply to second_copy = \"{word}\": remove it"),
         (None, None) => {
-            "is missing: write how long the provider promises to remember a key, such as key_hours = 24"
+            "required key is missing: write how long the provider keeps idempotency keys, such as key_hours \
+             = 24"
                 .into()
         }
         (None, Some(hours)) => match Duration::try_from_secs_f64(hours * 3600.0) {
             Ok(kept) if kept > deadline => return Some(SecondCopy::Recognised(kept)),
             _ => format!(
-                "{hours} is no span longer than one request: write the provider's promise, or second_copy = \"harmful\""
+                "{hours} is not a duration longer than the request deadline: write how many hours the \
+                 provider keeps idempotency keys, or set second_copy = \"harmful\""
             ),
         },
     };
-    checker.refuse(&hours_key, why);
+    checker.reject(&hours_key, why);
     None
 }
 
@@ -145,7 +156,11 @@ fn credentials(checker: &mut Checker<'_>, section: &str, raw: &RawHttp) -> Crede
         match HeaderValue::from_str(value.expose()) {
             Ok(value) => drop(credentials.headers.insert(name, value)),
             Err(_) => {
-                checker.refuse(key, "has a character that no header has, such as a line break: remove it");
+                checker.reject(
+                    key,
+                    "the value contains a character that is not allowed in a header, such as a line break: \
+                     remove it",
+                );
             }
         }
     };
@@ -155,12 +170,12 @@ fn credentials(checker: &mut Checker<'_>, section: &str, raw: &RawHttp) -> Crede
         add(checker, &key, name, value);
     }
     if raw.auth.is_some() && raw.auth_file.is_some() {
-        checker.refuse(&key("auth_file"), "stands beside auth: keep one of them");
+        checker.reject(&key("auth_file"), "both auth and auth_file are set: remove one of them");
     }
     let name = raw.auth_header.as_deref().unwrap_or("authorization");
     if let Some(text) = &raw.auth {
         if !text.contains("${") {
-            checker.reveals(&key("auth"));
+            checker.note_inline_secret(&key("auth"));
         }
         let value = checker.expanded(&key("auth"), text);
         add(checker, &key("auth"), name, value);
@@ -172,7 +187,7 @@ fn credentials(checker: &mut Checker<'_>, section: &str, raw: &RawHttp) -> Crede
         let key = key(&format!("signing_files[{index}]"));
         match checker.secret(&key, file).filter(|_| checker.is_own()).map(|secret| secret.expose().parse()) {
             Some(Ok(signing)) => credentials.signing.push(signing),
-            Some(Err(why)) => checker.refuse(&key, format!("{file} {why}")),
+            Some(Err(why)) => checker.reject(&key, format!("{file} {why}")),
             None => {}
         }
     }
@@ -180,13 +195,14 @@ fn credentials(checker: &mut Checker<'_>, section: &str, raw: &RawHttp) -> Crede
 }
 
 fn header_name(checker: &mut Checker<'_>, key: &str, name: &str) -> Option<HeaderName> {
-    let usable = HeaderName::try_from(name).ok().filter(|name| !OWN_HEADERS.contains(&name.as_str()));
+    let usable = HeaderName::try_from(name).ok().filter(|name| !RESERVED_HEADERS.contains(&name.as_str()));
     if usable.is_none() {
-        checker.refuse(
+        checker.reject(
             key,
             format!(
-                "{name:?} is no header that can be set: use letters, digits and -, and none of {}",
-                OWN_HEADERS.join(", ")
+                "cannot set header {name:?}: use letters, digits and hyphens, and none of the reserved \
+                 headers {}",
+                RESERVED_HEADERS.join(", ")
             ),
         );
     }

@@ -1,4 +1,4 @@
-//! `type = "rabbitmq"`: a broker, the exchange to publish to, and queues.
+//! `type = "rabbitmq"`: a broker with its exchanges and queues.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use consign_broker::rabbitmq::{
 };
 use toml::Value;
 
-use super::{DestinationConfig, TlsFiles, check_tls, short, tls_files};
+use super::{DestinationConfig, TlsFiles, check_short_string, check_tls, tls_files};
 use crate::checker::Checker;
 use crate::parts::connect_options;
 use crate::raw::{RawExchange, RawQueue, RawRabbitMq};
@@ -19,28 +19,27 @@ mod binding;
 /// A RabbitMQ broker and the topology it must have.
 #[derive(Clone, Debug)]
 pub struct RabbitMqConfig {
-    /// Its url; the path is the virtual host, `None` for `/`.
+    /// The broker URL. Its path is the virtual host, or `None` for `/`.
     pub url: ConnectionUrl,
-    /// The files for TLS; all absent without TLS.
+    /// TLS files, all unset if TLS is not used.
     pub tls: TlsFiles,
-    /// How many channels publish side by side.
+    /// Number of channels that publish concurrently.
     pub channels: u8,
-    /// Longer payloads are rejected before they reach the broker; `None` leaves it to the broker.
+    /// Larger payloads are rejected before publishing. `None` leaves the limit to the broker.
     pub message_bytes_max: Option<usize>,
-    /// The queues, and the exchanges: the one to publish to, and others that queues name.
+    /// The queues and exchanges to declare.
     pub topology: Topology,
-    /// Whether the first exchange is the one to publish to.
+    /// Whether the relay publishes to the first exchange in `topology`.
     publishes_to_exchange: bool,
 }
 
 impl RabbitMqConfig {
-    /// The exchange to publish to; `None` is the default exchange, where the route key is a queue's name.
+    /// Returns the exchange to publish to. `None` means the default exchange, which routes by queue name.
     pub fn exchange(&self) -> Option<&Exchange> {
         self.topology.exchanges.first().filter(|_| self.publishes_to_exchange)
     }
 }
 
-/// Checks a destination of type rabbitmq.
 pub fn rabbitmq(checker: &mut Checker<'_>, key: &str, raw: RawRabbitMq) -> Option<DestinationConfig> {
     let exchange =
         raw.exchange.and_then(|exchange| exchange_of(checker, &format!("{key}.exchange"), exchange));
@@ -52,14 +51,14 @@ pub fn rabbitmq(checker: &mut Checker<'_>, key: &str, raw: RawRabbitMq) -> Optio
     let names: Vec<&str> = exchanges.iter().map(|exchange| exchange.name.as_str()).collect();
     let first_other = usize::from(publishes_to_exchange);
     checker.unique(&names, |index| format!("{key}.other_exchange[{}].name", index - first_other));
-    let around = binding::Exchanges {
+    let context = binding::Exchanges {
         published: exchanges.first().filter(|_| publishes_to_exchange),
         is_written: checker.has(&format!("{key}.exchange")),
         all: &exchanges,
     };
     let mut queues = Vec::new();
     for (index, queue) in raw.queue.into_iter().enumerate() {
-        queues.extend(queue_of(checker, &format!("{key}.queue[{index}]"), queue, &around));
+        queues.extend(queue_of(checker, &format!("{key}.queue[{index}]"), queue, &context));
     }
     let names: Vec<&str> = queues.iter().map(|queue| queue.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));
@@ -74,7 +73,7 @@ pub fn rabbitmq(checker: &mut Checker<'_>, key: &str, raw: RawRabbitMq) -> Optio
     let url = checker.url(&url_key, &url, &["amqp", "amqps"], (&password_key, raw.password_file))?;
     check_tls(checker, key, &url, "amqps", &tls);
     if let Err(problem) = connect_options(&url, &tls) {
-        checker.refuse(&url_key, problem);
+        checker.reject(&url_key, problem);
     }
     Some(DestinationConfig::RabbitMq(Box::new(RabbitMqConfig {
         url,
@@ -95,15 +94,19 @@ fn exchange_of(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Option
         ("x-consistent-hash", ExchangeKind::ConsistentHash),
     ];
     let kind = match raw.kind.as_str() {
-        // Plugins bring further ones, and only the broker knows which it has.
+        // Plugins add exchange types, and only the broker knows which are installed.
         plugin if plugin.starts_with("x-") && plugin != "x-consistent-hash" => {
             Some(ExchangeKind::Other(raw.kind))
         }
         word => checker.choice(&format!("{key}.type"), word, &kinds),
     };
     let name_key = format!("{key}.name");
-    let name = checker.required(&name_key, raw.name, "a name, or remove exchange for the default one")?;
-    short(checker, &name_key, &name);
+    let name = checker.required(
+        &name_key,
+        raw.name,
+        "name = \"orders\", or remove exchange to use the default exchange",
+    )?;
+    check_short_string(checker, &name_key, &name);
     let arguments = arguments(checker, &format!("{key}.arguments"), raw.arguments);
     Some(Exchange {
         durable: raw.durable,
@@ -124,7 +127,7 @@ fn queue_of(
     let name_key = format!("{key}.name");
     let name = checker.required(&name_key, raw.name, "name = \"orders\"");
     if let Some(name) = &name {
-        short(checker, &name_key, name);
+        check_short_string(checker, &name_key, name);
     }
     let kind = checker.choice(&format!("{key}.type"), &raw.kind, &kinds);
     let mut queue = Queue {
@@ -145,7 +148,7 @@ fn queue_of(
     queue.overflow = overflow.and_then(|word| checker.choice(&format!("{key}.overflow"), word, &overflows));
     if let Some(limit) = raw.delivery_limit.filter(|limit| *limit < -1) {
         let text = format!("{limit} is out of range: use 0 or more, or -1 for no limit");
-        checker.refuse(&format!("{key}.delivery_limit"), text);
+        checker.reject(&format!("{key}.delivery_limit"), text);
     }
     queue.delivery_limit = raw.delivery_limit;
     queue.max_length =
@@ -154,20 +157,20 @@ fn queue_of(
     for (argument, value) in arguments(checker, &arguments_key, raw.arguments) {
         let same = queue_key(&argument).filter(|same| checker.has(&format!("{key}.{same}")));
         let taken = match same {
-            Some(same) => Err(format!("{argument} is what {same} says: keep one of them")),
+            Some(same) => Err(format!("both {argument} and {same} are set: remove one of them")),
             None => queue.set_argument(&argument, value),
         };
         if let Err(problem) = taken {
-            checker.refuse(&arguments_key, problem);
+            checker.reject(&arguments_key, problem);
         }
     }
-    for mistake in queue.mistakes() {
-        checker.refuse(&format!("{key}.{}", mistake.key), format!("{}: {}", mistake.text, mistake.fix));
+    for error in queue.mistakes() {
+        checker.reject(&format!("{key}.{}", error.key), format!("{}: {}", error.text, error.fix));
     }
     Some(queue).filter(|queue| !queue.name.is_empty())
 }
 
-/// Arguments with the types that the broker tells apart.
+/// Converts TOML values to typed AMQP arguments.
 fn arguments(
     checker: &mut Checker<'_>,
     key: &str,
@@ -177,8 +180,10 @@ fn arguments(
     for (name, value) in raw {
         match field(value) {
             Some(value) => arguments.push((name, value)),
-            None => checker
-                .refuse(key, format!("{name} is a date, which no argument is: write a text or a number")),
+            None => checker.reject(
+                key,
+                format!("{name} is a date, which is not a valid argument type: write a string or a number"),
+            ),
         }
     }
     arguments

@@ -1,7 +1,7 @@
-//! `type = "rocketmq"`: proxies, the kind of messages, topics and consumer groups.
+//! `type = "rocketmq"`: proxies, message type, topics and consumer groups.
 //!
-//! RocketMQ's kinds of messages exclude each other, and a topic takes one kind. What does not fit together is refused
-//! here: a client that drops a message group or a delay in silence breaks an order or a promise.
+//! RocketMQ's message types are mutually exclusive, and a topic accepts only one. Invalid combinations are
+//! rejected here, because silently dropping a message group or a delay would break ordering or timing.
 
 use std::time::Duration;
 
@@ -21,90 +21,88 @@ mod names;
 
 pub use cluster::{Target, check_relay};
 
-/// The port of a proxy.
 const PROXY_PORT: u16 = 8081;
-/// The port where a proxy speaks the remoting protocol.
+/// The default port of a proxy's remoting listener.
 const REMOTING_PORT: u16 = 8080;
-/// The port of a name server.
 const NAME_SERVER_PORT: u16 = 9876;
-/// The longest timeout in a url, in seconds. Clients of other languages write milliseconds.
+/// Maximum timeout in a URL, in seconds. Other clients use milliseconds, so larger values suggest a mix-up.
 pub const TIMEOUT_MAX: u16 = 300;
-/// The longest delay that a proxy takes unless it is told otherwise (`maxDelayTimeMills`).
+/// A proxy's default limit on delays (`maxDelayTimeMills`), in seconds.
 const DELAY_MAX: u64 = 86_400;
-/// The spans that a proxy takes for the invisible time of a receive.
+/// The invisible durations that a proxy accepts, in seconds.
 const INVISIBLE: std::ops::RangeInclusive<u64> = 10..=43_200;
 
-/// A RocketMQ cluster and what must exist in it.
+/// A RocketMQ cluster and the topics and groups that it must have.
 #[derive(Clone, Debug)]
 pub struct RocketMqConfig {
-    /// The first proxy; the user is the access key, the password the secret key.
+    /// The URL of the first proxy. Its user is the access key and its password is the secret key.
     pub url: ConnectionUrl,
-    /// Every proxy, the first one included.
+    /// All proxies, including the first.
     pub proxies: Vec<Address>,
-    /// The remoting listener of every proxy, which tells who consumes; empty when it is not at hand.
+    /// The proxies' remoting listeners, used to list group members. May be empty.
     pub remoting_proxies: Vec<Address>,
-    /// The name servers, for topology and findings; empty when administration is not at hand.
+    /// The name servers, used to create and check the topology. Empty disables administration.
     pub name_servers: Vec<Address>,
-    /// The files for TLS; all absent without TLS.
+    /// TLS files, all unset if TLS is not used.
     pub tls: TlsFiles,
-    /// Name servers, brokers and remoting listeners are spoken to over TLS, too.
+    /// Whether connections to name servers, brokers and remoting listeners also use TLS.
     pub secure_administration: bool,
-    /// What kind of messages the relay sends.
+    /// The type of message that the relay sends.
     pub message_type: MessageType,
-    /// Answers that count as proof although the message is not yet safe.
+    /// Send statuses that count as success even though the message is not yet durable.
     pub accepted: Vec<StoredStatus>,
-    /// What becomes of an event without a payload.
+    /// How to handle an event with an empty payload.
     pub empty_body: EmptyBody,
-    /// Longer payloads are rejected before they reach the proxy; `None` takes the broker's own default.
+    /// Larger payloads are rejected before sending. `None` uses the broker's default limit.
     pub message_bytes_max: Option<usize>,
     pub topics: Vec<Topic>,
     /// The consumer groups.
     pub groups: Vec<GroupConfig>,
 }
 
-/// A consumer group as it must be, with its one subscription: what differs between members of a group is lost.
+/// A consumer group with its single subscription. Members with differing subscriptions would lose messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupConfig {
     pub name: String,
-    /// The topic it reads, and the messages it wants of it.
+    /// The topic and the tag filter.
     pub subscription: Subscription,
-    /// Messages of one message group are delivered one after another.
+    /// Whether the messages of a message group are delivered one at a time, in order.
     pub ordered: bool,
-    /// How often the broker delivers a message again before it moves it to the group's dead-letter topic.
+    /// Number of redeliveries before the broker moves a message to the group's dead-letter topic.
     pub retries: u32,
-    /// Refused deliveries go back to the broker instead of waiting in the database.
+    /// Whether failed deliveries return to the broker instead of being parked in the database.
     pub broker_retries: bool,
-    /// What is put aside goes to the group's dead-letter topic too, once it is recorded.
+    /// Whether recorded dead letters are also forwarded to the group's dead-letter topic.
     pub dead_letter_topic: bool,
-    /// How long a delivery stays hidden from others.
+    /// How long a delivered message stays hidden from other consumers.
     pub invisible: Duration,
 }
 
 impl GroupConfig {
-    /// What the brokers know of it.
+    /// Returns the part of the group's settings that brokers store.
     pub fn group(&self) -> Group {
         let Self { name, ordered, retries, subscription, .. } = self.clone();
         Group { name, ordered, retries, subscriptions: vec![subscription] }
     }
 
-    /// True when a refused delivery goes back to the broker, which counts its attempts.
+    /// Returns whether failed deliveries return to the broker, which then counts their attempts.
     pub const fn keeps_refused(&self) -> bool {
         self.ordered || self.broker_retries
     }
 }
 
 impl RocketMqConfig {
-    /// The declared topic of this name.
+    /// Returns the configured topic with this name.
     pub fn topic(&self, name: &str) -> Option<&Topic> {
         self.topics.iter().find(|topic| topic.name == name)
     }
 
-    /// The declared group of this name.
+    /// Returns the configured group with this name.
     pub fn group(&self, name: &str) -> Option<&GroupConfig> {
         self.groups.iter().find(|group| group.name == name)
     }
 
-    /// The word in the config for what the relay sends.
+    /// Returns `message_type` as it is spelled in the config.
     pub const fn message_word(&self) -> &'static str {
         match self.message_type {
             MessageType::Normal => "normal",
@@ -113,7 +111,7 @@ impl RocketMqConfig {
         }
     }
 
-    /// Whether a topic takes what the relay sends.
+    /// Returns whether `topic` accepts the message type that the relay sends.
     pub const fn may_send_to(&self, topic: &Topic) -> bool {
         matches!(
             (&topic.kind, self.message_type),
@@ -124,13 +122,12 @@ impl RocketMqConfig {
         )
     }
 
-    /// True when both name a proxy of the same cluster.
+    /// Two destinations count as one cluster if they share a proxy.
     fn is_same_cluster(&self, other: &Self) -> bool {
         self.proxies.iter().any(|proxy| other.proxies.contains(proxy))
     }
 }
 
-/// Checks a destination of type rocketmq.
 pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Option<DestinationConfig> {
     let message_type = message_type(checker, key, raw.message_type.as_deref(), raw.delay_seconds);
     let statuses_key = format!("{key}.accept_statuses");
@@ -156,7 +153,7 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     for (index, group) in groups.iter().enumerate() {
         if groups[..index].iter().any(|earlier| earlier.name == group.name) {
             let text = format!("{:?} is used twice: {}", group.name, ONE_SUBSCRIPTION);
-            checker.refuse(&format!("{key}.group[{index}].name"), text);
+            checker.reject(&format!("{key}.group[{index}].name"), text);
         }
     }
     let bodies = [("reject", EmptyBody::Reject), ("placeholder", EmptyBody::Placeholder)];
@@ -174,11 +171,11 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     let url = url(checker, key, raw.url, raw.password_file)?;
     check_tls(checker, key, &url, "rocketmqs", &tls);
     if name_servers.is_empty() {
-        check_unadministrated(checker, key);
+        check_without_name_servers(checker, key);
     }
-    let administrated = !name_servers.is_empty();
+    let has_name_servers = !name_servers.is_empty();
     let secure_administration =
-        secure_administration(checker, key, raw.remoting_tls.as_deref(), &url, administrated);
+        secure_administration(checker, key, raw.remoting_tls.as_deref(), &url, has_name_servers);
     proxies.insert(0, Address { host: url.host.clone(), port: url.port.unwrap_or(PROXY_PORT) });
     Some(DestinationConfig::RocketMq(Box::new(RocketMqConfig {
         url,
@@ -196,47 +193,49 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     })))
 }
 
-/// What is only done with a name server at hand.
-fn check_unadministrated(checker: &mut Checker<'_>, key: &str) {
+/// Rejects keys that have no effect without name servers.
+fn check_without_name_servers(checker: &mut Checker<'_>, key: &str) {
     for key in ["remoting_endpoints", "remoting_tls"].map(|name| format!("{key}.{name}")) {
         if checker.has(&key) {
-            checker.refuse(&key, "does nothing without name_servers: add them, or remove it");
+            checker.reject(&key, "has no effect without name_servers: add name_servers or remove this key");
         }
     }
 }
 
-/// Whether the remoting protocol is spoken over TLS. Without a word it is not, as ever; behind `rocketmqs://` that is a surprise.
+/// Returns whether the remoting protocol uses TLS. It is off by default for compatibility, which is reported
+/// if the URL is `rocketmqs://`.
 fn secure_administration(
     checker: &mut Checker<'_>,
     key: &str,
     word: Option<&str>,
     url: &ConnectionUrl,
-    administrated: bool,
+    has_name_servers: bool,
 ) -> bool {
     let (url_key, tls_key) = (format!("{key}.url"), format!("{key}.remoting_tls"));
     let behind_tls = url.scheme == "rocketmqs";
     let Some(word) = word else {
-        if behind_tls && administrated {
-            checker.tolerate(Finding::error(
+        if behind_tls && has_name_servers {
+            checker.add_finding(Finding::error(
                 "administration-in-plain-text",
                 url_key,
-                "rocketmqs:// keeps connections to proxies secret, and those to name servers, brokers and remoting_endpoints are \
-                 in plain text: they show the access key, every command, and messages that are looked for",
-                "write remoting_tls = \"verified\" where those servers have certificates, or remoting_tls = \"off\" where \
-                 nobody else can listen",
+                "rocketmqs:// encrypts only connections to proxies; connections to name servers, brokers \
+                 and remoting_endpoints expose the access key, all commands and looked-up messages in plain \
+                 text",
+                "set remoting_tls = \"verified\" if those servers have certificates, or remoting_tls = \
+                 \"off\" if the network is trusted",
             ));
         }
         return false;
     };
     let secure = checker.choice(&tls_key, word, &[("verified", true), ("off", false)]).unwrap_or_default();
     if secure && !behind_tls {
-        checker.refuse(&tls_key, "\"verified\" goes with proxies over TLS: write rocketmqs:// in url");
+        checker.reject(&tls_key, "\"verified\" requires TLS to the proxies too: write rocketmqs:// in url");
     }
     secure
 }
 
-const ONE_SUBSCRIPTION: &str = "members of a group need one and the same subscription, because the proxy acknowledges \
-                                what a member did not ask for; give every subscription a group of its own";
+const ONE_SUBSCRIPTION: &str = "all members of a group must have the same subscription, because the proxy discards messages that a \
+     member did not subscribe to; give each subscription its own group";
 
 fn url(
     checker: &mut Checker<'_>,
@@ -249,16 +248,20 @@ fn url(
     let password_key = format!("{key}.password_file");
     let url = checker.url(&url_key, &url, &["rocketmq", "rocketmqs"], (&password_key, password_file))?;
     if url.host.contains(',') {
-        checker.refuse(&url_key, "names several proxies: keep the first and move the others to endpoints");
+        checker.reject(
+            &url_key,
+            "the URL lists several proxies: keep the first and move the others to endpoints",
+        );
     }
     if url.path.is_some() {
-        checker.refuse(&url_key, "has a path, and RocketMQ has none: remove it");
+        checker.reject(&url_key, "a RocketMQ URL cannot have a path: remove the path");
     }
     if url.user.is_some() != url.password.is_some() {
-        let text = "has an access key or a secret key alone: write both, or neither, or add password_file";
-        checker.refuse(&url_key, text);
+        let text =
+            "the URL has only one of access key and secret key: write both or neither, or add password_file";
+        checker.reject(&url_key, text);
     }
-    // Neither keys nor values are shown: they may be the rest of a password that has a raw question mark.
+    // Errors must not quote the query: it may be the rest of a password with an unescaped `?`.
     let known = |name: &str| matches!(name, "connection_timeout" | "request_timeout" | "access_points_only");
     let fits = |(name, value): &(String, String)| match name.as_str() {
         "connection_timeout" | "request_timeout" => value.parse::<u16>().is_ok_and(|seconds| seconds > 0),
@@ -266,17 +269,17 @@ fn url(
         _ => true,
     };
     if url.query.iter().any(|(name, _)| name == "namespace") {
-        let text = "has a namespace, which the proxies of RocketMQ 5 ignore: two environments would share their topics; \
-                    remove it, and give the topics and groups of each environment names of their own";
-        checker.refuse(&url_key, text);
+        let text = "RocketMQ 5 proxies ignore the namespace parameter, so environments would share topics: remove \
+             it and use distinct topic and group names in each environment";
+        checker.reject(&url_key, text);
     } else if !url.query.iter().all(|(name, _)| known(name)) {
-        let text = "has an unknown key after its question mark: use connection_timeout, request_timeout or \
-                    access_points_only";
-        checker.refuse(&url_key, text);
+        let text = "the URL has an unknown query parameter: use connection_timeout, request_timeout or \
+             access_points_only";
+        checker.reject(&url_key, text);
     } else if !url.query.iter().all(fits) {
-        let text = "has a value after its question mark that does not fit: timeouts are whole seconds from 1 to 65535, \
-                    access_points_only is true or false";
-        checker.refuse(&url_key, text);
+        let text = "the URL has an invalid query value: timeouts are whole seconds from 1 to 65535, and \
+             access_points_only is true or false";
+        checker.reject(&url_key, text);
     } else {
         check_timeouts(checker, &url_key, &url);
     }
@@ -288,13 +291,14 @@ fn check_timeouts(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl) {
         let Some(seconds) = value.parse().ok().filter(|seconds: &u16| *seconds > TIMEOUT_MAX) else {
             continue;
         };
-        checker.tolerate(Finding::error(
+        checker.add_finding(Finding::error(
             "timeout-in-milliseconds",
             key,
+            format!("{name}={seconds} is read as seconds and capped at {TIMEOUT_MAX}"),
             format!(
-                "{name}={seconds} is a number of seconds, and more than {TIMEOUT_MAX}, which count instead"
+                "write {name}={} if you meant milliseconds, or else at most {TIMEOUT_MAX}",
+                (seconds / 1000).max(1)
             ),
-            format!("write {name}={} if milliseconds were meant, or {TIMEOUT_MAX}", (seconds / 1000).max(1)),
         ));
     }
 }
@@ -305,14 +309,14 @@ fn addresses(checker: &mut Checker<'_>, key: &str, written: &[String], port: u16
         let key = format!("{key}[{index}]");
         let example = format!("write host:{port}");
         if text.contains("://") {
-            checker.refuse(&key, format!("is a url where an address is wanted: {example}"));
+            checker.reject(&key, format!("expected an address, not a URL: {example}"));
             continue;
         }
         let Some(url) = checker.url(&key, &format!("rocketmq://{text}"), &["rocketmq"], ("", None)) else {
             continue;
         };
         if url.user.is_some() || url.path.is_some() || !url.query.is_empty() || url.host.contains(',') {
-            checker.refuse(&key, format!("has more than a host and a port: {example}"));
+            checker.reject(&key, format!("expected only a host and a port: {example}"));
         }
         addresses.push(Address { host: url.host, port: url.port.unwrap_or(port) });
     }
@@ -335,10 +339,10 @@ fn message_type(
     let word = word.unwrap_or("normal");
     let chosen = checker.choice(&type_key, word, &words)?;
     if chosen.is_none() {
-        checker.refuse(
+        checker.reject(
             &type_key,
-            "\"transaction\" is not what a relay sends: transaction messages are sent by a TransactionProducer in the \
-             service, see [transaction]; use normal, fifo or delay",
+            "a relay cannot send transactional messages: use normal, fifo or delay here, and send them from \
+             your service with a TransactionProducer (see [transaction])",
         );
     }
     match (chosen, delay) {
@@ -346,15 +350,18 @@ fn message_type(
             Some(MessageType::Delay(checker.seconds(&delay_key, seconds, 1..=DELAY_MAX)))
         }
         (Some(MessageType::Delay(_)), None) => {
-            checker.refuse(&delay_key, "is missing: write delay_seconds = 60, or use another message_type");
+            checker.reject(
+                &delay_key,
+                "required key is missing: write delay_seconds = 60, or use another message_type",
+            );
             None
         }
         (_, Some(seconds)) => {
-            checker.refuse(
+            checker.reject(
                 &delay_key,
                 format!(
-                    "{seconds} does not go with message_type = {word:?}: RocketMQ's types exclude each other; remove \
-                     it and let rows wait by available_at, or write message_type = \"delay\""
+                    "a delay of {seconds} s cannot be combined with message_type = {word:?}: set \
+                     message_type = \"delay\", or remove delay_seconds and schedule events with available_at"
                 ),
             );
             None
@@ -391,29 +398,31 @@ fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Topic]) 
     let mut kind = None;
     if let Some(topic) = &topic {
         let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
-        checker.known(&topic_key, topic, &names, "add it to the topics of the destination");
+        checker.known(&topic_key, topic, &names, "add the topic to this destination");
         kind = topics.iter().find(|known| known.name == *topic).map(|known| &known.kind);
     }
     for (index, tag) in raw.tags.iter().enumerate() {
         if tag.trim().is_empty() || tag.contains(['|', ' ', '*']) || tag.chars().any(char::is_control) {
-            let text = format!("{tag:?} is not a tag: write one event type, or tags = [] for all of them");
-            checker.refuse(&format!("{key}.tags[{index}]"), text);
+            let text = format!(
+                "{tag:?} is not a valid tag: write one event type per entry, or tags = [] for all types"
+            );
+            checker.reject(&format!("{key}.tags[{index}]"), text);
         }
     }
     if let (Some(true), Some(kind)) = (raw.ordered, kind)
         && !matches!(kind, TopicKind::Fifo | TopicKind::Mixed)
     {
         let text = format!(
-            "true has no effect on a topic of type {}: make the topic fifo, or remove it",
+            "has no effect on a topic of type {}: change the topic's type to fifo, or remove this key",
             kind_word(kind)
         );
-        checker.refuse(&format!("{key}.ordered"), text);
+        checker.reject(&format!("{key}.ordered"), text);
     }
     let retries_key = format!("{key}.retries");
     if raw.retries == 0 {
-        let text = "0 leaves a message one delivery: what a consumer held when it was killed goes to the dead-letter topic \
-                    untried; write 16, or 1 at least";
-        checker.refuse(&retries_key, text);
+        let text = "must be at least 1 (the default is 16): with 0, messages held by a crashed consumer go to the \
+             dead-letter topic unprocessed";
+        checker.reject(&retries_key, text);
     }
     let retries = checker.within(&retries_key, raw.retries, 0..=1000);
     let invisible = checker.seconds(&format!("{key}.invisible_seconds"), raw.invisible_seconds, INVISIBLE);
@@ -430,7 +439,7 @@ fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Topic]) 
     })
 }
 
-/// The word in the config for what a topic takes.
+/// Returns a topic type as it is spelled in the config.
 pub fn kind_word(kind: &TopicKind) -> String {
     kind.as_str().to_lowercase()
 }

@@ -1,4 +1,4 @@
-//! The filter of repeats that a config names.
+//! Opens the configured duplicate filter.
 
 use consign_core::filter::{Hint, NoFilter, RepeatFilter};
 use consign_core::operation::Operation;
@@ -6,15 +6,14 @@ use consign_filter::{FilterOptions, RedisFilter};
 
 use crate::Config;
 
-/// A filter of any kind.
+/// The configured duplicate filter, if any.
 pub enum AnyFilter {
-    /// None is configured.
     None(NoFilter),
     Redis(Box<RedisFilter>),
 }
 
 impl AnyFilter {
-    /// The configured filter. It connects when it is first asked, and a filter that is away costs nothing but speed.
+    /// Creates the filter. It connects on first use, and an unavailable filter only slows consumers down.
     pub fn open(config: &Config) -> anyhow::Result<Self> {
         let Some(filter) = &config.filter else { return Ok(Self::None(NoFilter)) };
         let mut options = FilterOptions::new(filter.url.expose(), filter.ttl);
@@ -24,11 +23,11 @@ impl AnyFilter {
         Ok(Self::Redis(Box::new(RedisFilter::new(options)?)))
     }
 
-    /// Says what it was good for.
+    /// Logs the filter's statistics.
     pub fn report(&self) {
         if let Self::Redis(filter) = self {
             let totals = filter.totals();
-            tracing::info!(?totals, "filter of repeats");
+            tracing::info!(?totals, "duplicate filter statistics");
         }
     }
 }

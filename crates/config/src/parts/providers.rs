@@ -1,4 +1,4 @@
-//! The providers of effects that a config names.
+//! Clients for the configured HTTP providers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use consign_store::Outbox;
 
 use crate::Config;
 
-/// Cloning it shares the connections.
+/// The HTTP providers by name. Clones share their connections.
 #[derive(Clone, Debug)]
 pub struct Providers(BTreeMap<DestinationName, Arc<Provider>>);
 
@@ -40,18 +40,19 @@ impl Providers {
         self.0.iter().map(move |(name, provider)| (name.clone(), effects(provider)))
     }
 
-    /// Later requests go with the credentials of a config that was read again.
+    /// Switches subsequent requests to the credentials of a reloaded config.
     pub fn rotate(&self, config: &Config) {
         for (name, options) in config.providers() {
             if let Some(provider) = self.0.get(name) {
                 provider.rotate(options.credentials.clone());
-                tracing::info!(destination = %name, "credentials were read again");
+                tracing::info!(destination = %name, "reloaded credentials");
             }
         }
     }
 }
 
-/// Connects, and sends nothing: any request could be an effect.
+/// Checks that the provider accepts connections. Sends no request, because any request could have side
+/// effects.
 pub async fn finding(name: &DestinationName, options: &Options) -> Finding {
     const PATIENCE: Duration = Duration::from_secs(5);
     let reaching = async {
@@ -62,12 +63,13 @@ pub async fn finding(name: &DestinationName, options: &Options) -> Finding {
             .await
     };
     match reaching.await {
-        Ok(()) => Finding::fine("provider", name.as_str(), format!("{} takes connections", options.url)),
+        Ok(()) => Finding::fine("provider", name.as_str(), format!("{} accepts connections", options.url)),
         Err(why) => Finding::error(
             "provider-unavailable",
             name.as_str(),
             why,
-            "correct its url, allow_networks or tls files, or wait for the provider",
+            "check the destination's url, allow_networks and TLS files, or wait until the provider is \
+             available",
         ),
     }
 }
@@ -80,7 +82,8 @@ pub fn outlasts_drain(name: &DestinationName, options: &Options, drain: Duration
             "provider-deadline",
             name.as_str(),
             format!(
-                "a request may take {deadline} s, but a stopping relay waits only {drain} s for it: a shutdown can leave calls in doubt"
+                "a request may take {deadline} s, but a stopping relay waits only {drain} s, so a shutdown \
+                 can leave calls with an unknown outcome"
             ),
             format!(
                 "write drain_seconds = {deadline} under [relay] and let the supervisor wait longer than that (TimeoutStopSec in \

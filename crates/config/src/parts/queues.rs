@@ -1,4 +1,4 @@
-//! How much waits in the queues that consumers read.
+//! Reads the depth of the queues that consumers read.
 
 use consign_broker::embedded;
 use consign_broker::rabbitmq::QueueCounter;
@@ -7,23 +7,24 @@ use consign_core::route::DestinationName;
 use super::{Broker, connect_options};
 use crate::{Config, DestinationConfig};
 
-/// Asks a broker about its queues.
+/// A client that queries a broker for queue statistics.
 pub enum AnyQueueCounter {
     RabbitMq(Box<QueueCounter>),
     Embedded(embedded::Queue),
 }
 
-/// One queue in numbers.
+/// Statistics for one queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QueueNumbers {
-    /// Messages that wait to be delivered.
+    /// Number of messages waiting for delivery.
     pub messages: u64,
-    /// Who reads it; `None` where nobody knows.
+    /// Number of consumers, if the broker reports it.
     pub consumers: Option<u64>,
 }
 
 impl Broker {
-    /// Who counts at a destination; `None` for RocketMQ, whose messages stay in their topics.
+    /// Returns a counter for the destination. Returns `None` for HTTP, and for RocketMQ, whose topics keep
+    /// consumed messages.
     pub fn queue_counter(
         &self,
         config: &Config,
@@ -44,10 +45,7 @@ impl Broker {
 }
 
 impl AnyQueueCounter {
-    /// The numbers of a queue; `None` when there is no such queue.
-    ///
-    /// # Errors
-    /// The broker cannot be reached.
+    /// Returns the queue's statistics, or `None` if the queue does not exist.
     pub async fn count(&mut self, queue: &str) -> anyhow::Result<Option<QueueNumbers>> {
         Ok(match self {
             Self::RabbitMq(counter) => counter.count(queue).await?.map(|status| QueueNumbers {

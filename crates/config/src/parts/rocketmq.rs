@@ -1,4 +1,4 @@
-//! The config's RocketMQ clusters in the adapters' terms.
+//! Builds RocketMQ clients from the config.
 
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use consign_rocketmq::{Credentials, Options, TlsOptions};
 use crate::destination::TIMEOUT_MAX;
 use crate::{Config, ConsumerConfig, GroupConfig, RocketMqConfig, TransactionConfig};
 
-/// The client's options for a cluster.
+/// Returns the client options for a cluster.
 pub fn connect_options(config: &RocketMqConfig) -> anyhow::Result<Options> {
     let mut options = Options { addresses: config.proxies.clone(), ..Options::default() };
     options.credentials = credentials(config);
@@ -31,8 +31,8 @@ pub fn connect_options(config: &RocketMqConfig) -> anyhow::Result<Options> {
             "access_points_only" => options.access_points_only = value == "true",
             "connection_timeout" => options.connection_timeout = seconds()?,
             "request_timeout" => options.request_timeout = seconds()?,
-            // The config knows no others. The name is not shown: it may be the rest of a secret.
-            _ => anyhow::bail!("the cluster's url has an unknown key"),
+            // Validation rejects other parameters. Do not quote the name: it may be the rest of a secret.
+            _ => anyhow::bail!("the RocketMQ URL has an unknown query parameter"),
         }
     }
     Ok(options)
@@ -52,7 +52,7 @@ fn credentials(config: &RocketMqConfig) -> Option<Credentials> {
     Some(Credentials { access_key: user.clone(), secret_key: secret.expose().to_owned() })
 }
 
-/// Starts a producer for the relay; a proxy that is away is no failure.
+/// Starts a producer for the relay. An unavailable proxy is not an error.
 pub async fn destination(
     source: String,
     config: &RocketMqConfig,
@@ -61,7 +61,7 @@ pub async fn destination(
     typed_destination(source, config, consign_broker::envelope::JSON.into(), clock).await
 }
 
-/// The same with another default content type.
+/// Like [`destination`], with a custom default content type.
 pub(super) async fn typed_destination(
     source: String,
     config: &RocketMqConfig,
@@ -82,7 +82,7 @@ pub(super) async fn typed_destination(
     Ok(RocketMqDestination::start(options, clock.origin()).await?)
 }
 
-/// Joins a consumer's group, unless members with another subscription are in it.
+/// Joins the consumer's group. Fails if the group has members with a different subscription.
 pub async fn source(config: &RocketMqConfig, consumer: &ConsumerConfig) -> anyhow::Result<RocketMqSource> {
     let place = || format!("consumer {:?}", consumer.consumer.name());
     let group = config
@@ -107,30 +107,31 @@ pub async fn source(config: &RocketMqConfig, consumer: &ConsumerConfig) -> anyho
     Ok(RocketMqSource::start(options).await?)
 }
 
-/// A cluster that cannot be asked keeps nobody from consuming.
+/// Fails if existing members have a different subscription. If the cluster cannot be queried, only logs a
+/// warning.
 async fn check_members(admin: &Admin, place: &str, group: &GroupConfig) -> anyhow::Result<()> {
     match group.group().check_members(admin).await {
         Ok(findings) => {
             for Finding { severity, subject, text, fix, .. } in findings {
                 if severity == Severity::Error {
-                    anyhow::bail!("{place} does not join {subject}: {text}; {fix}");
+                    anyhow::bail!("{place} cannot join {subject}: {text}; {fix}");
                 }
                 tracing::warn!(
                     group = group.name,
                     reason = text,
                     fix,
-                    "not every member of the group may be visible"
+                    "some members of the consumer group may not be visible"
                 );
             }
         }
         Err(error) => {
-            tracing::warn!(group = group.name, %error, "whether the group has members with another subscription is not known");
+            tracing::warn!(group = group.name, %error, "cannot check whether the consumer group has members with a different subscription");
         }
     }
     Ok(())
 }
 
-/// Declares the topics of transaction messages that this process answers for.
+/// Starts the client that receives the broker's status checks for the configured transaction topics.
 pub async fn halves(
     config: &RocketMqConfig,
     transaction: &TransactionConfig,
@@ -139,7 +140,7 @@ pub async fn halves(
     Ok(RocketMqHalves::start(&connect_options(config)?, topics, transaction.first_check).await?)
 }
 
-/// Who administrates the cluster; `None` when no name server is configured.
+/// Returns an admin client, or `None` if no name server is configured.
 pub fn admin(config: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
     if config.name_servers.is_empty() {
         return Ok(None);
@@ -152,11 +153,12 @@ pub fn admin(config: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
     Ok(Some(Admin::new(options)))
 }
 
-/// What a relay in ordered mode loses at a cluster: it hands events over in order, and only messages of type fifo stay in it.
+/// Warns if an ordered relay publishes to a cluster with a message type other than fifo, which loses the
+/// order.
 pub fn order_lost(config: &Config, name: &DestinationName, cluster: &RocketMqConfig) -> Option<Finding> {
     let loses = match cluster.message_type {
-        MessageType::Normal => "spread over the queues of their topic",
-        MessageType::Delay(_) => "delivered by their time",
+        MessageType::Normal => "spread over their topic's queues",
+        MessageType::Delay(_) => "delivered in order of their due time",
         MessageType::Fifo => return None,
     };
     let ordered = config.relay.settings.order != Order::Competing;
@@ -165,13 +167,16 @@ pub fn order_lost(config: &Config, name: &DestinationName, cluster: &RocketMqCon
         Finding::warning(
             "order-lost",
             format!("destination {name}"),
-            format!("relay.mode is \"ordered\", and messages of type {word} are {loses}: consumers see no order"),
-            "write message_type = \"fifo\" and send to topics of type fifo, or keep a version guard in the consumers",
+            format!(
+                "relay.mode is \"ordered\", but messages of type {word} are {loses}, so consumers may \
+                 receive them out of order"
+            ),
+            "set message_type = \"fifo\" and use fifo topics, or give the consumers a version guard",
         )
     })
 }
 
-/// What a cluster must look like.
+/// Returns the topics, groups and transaction settings that the cluster must have.
 pub fn topology(config: &Config, name: &DestinationName, cluster: &RocketMqConfig) -> Topology {
     let transactions =
         config.transaction.as_ref().filter(|it| it.destination == *name).map(|it| Transactions {

@@ -1,7 +1,7 @@
-//! The engines on the parts of a config.
+//! Runs the relay and consumers as boxed futures.
 //!
-//! A future is compiled in the crate that polls it, with all that it awaits. Behind these boxes that happens here, once, and
-//! what only starts them needs no optimiser (`[profile.release]`).
+//! A future is compiled in the crate that polls it. Boxing compiles these large futures once, here, so the
+//! crates that start them can be built without optimisation (see `[profile.release]`).
 
 use std::pin::Pin;
 
@@ -18,7 +18,7 @@ use crate::schema::Validated;
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// A relay at work, see [`RelayRuntime::run`].
+/// Runs a relay. See [`RelayRuntime::run`].
 pub fn relay(
     runtime: RelayRuntime<MeasuredStore<RelayOutbox>, MeasuredDestination<AnyDestination>>,
     shutdown: Shutdown,
@@ -26,7 +26,7 @@ pub fn relay(
     Box::pin(runtime.run(shutdown))
 }
 
-/// A consumer at work, see [`ConsumerRuntime::run`].
+/// Runs a consumer. See [`ConsumerRuntime::run`].
 pub fn consumer(
     runtime: ConsumerRuntime<Inbox, Validated, AnyDestination, AnyFilter>,
     source: AnySource,
@@ -35,7 +35,7 @@ pub fn consumer(
     Box::pin(runtime.run(source, shutdown))
 }
 
-/// A queue that several consumers read together, see [`SharedQueue::run`].
+/// Reads a queue that several consumers share. See [`SharedQueue::run`].
 pub fn shared(queue: SharedQueue<AnySource, Inbox>, shutdown: Shutdown) -> Work<()> {
     Box::pin(queue.run(shutdown))
 }

@@ -1,4 +1,4 @@
-//! The store a config names.
+//! The configured databases, and the outboxes and inbox in them.
 
 use std::collections::BTreeMap;
 
@@ -24,46 +24,46 @@ mod transactions;
 
 pub use connect::{Reach, open_store, open_store_to, open_to_look};
 
-/// The name this process has as a relay, which it never is when an operator looks and decides.
+/// The relay name used for operator commands, which never act as a relay.
 const OPERATOR: &str = "operator";
 
 /// The databases of a config.
 #[derive(Clone, Debug)]
 pub struct Store {
-    /// That of `[store]`.
+    /// The database in `[store]`.
     pub home: Database,
-    /// Those of outboxes that are elsewhere, by the outboxes' names.
+    /// The databases of outboxes that have their own `url`, by outbox name.
     elsewhere: BTreeMap<String, Database>,
 }
 
-/// One outbox, to look at and never to change: nobody else's database has to answer.
+/// Opens one outbox read-only, without connecting to any other database.
 pub async fn outbox_to_look(config: &Config, outbox: &OutboxConfig) -> anyhow::Result<Outbox> {
     let database = open_to_look(&config.store, Some(outbox)).await?;
     Ok(Outbox::new(database, outbox_mapping(outbox)?, OPERATOR))
 }
 
-/// The inbox, to look at and never to change.
+/// Opens the inbox read-only.
 pub async fn inbox_to_look(config: &Config) -> anyhow::Result<Inbox> {
     let database = open_to_look(&config.store, None).await?;
     Ok(Inbox::new(database, marker_mapping(&config.inbox)?))
 }
 
 impl Store {
-    /// The markers of transaction messages.
+    /// Returns the records of RocketMQ transactional messages.
     pub fn transaction_markers(&self, transaction: &TransactionConfig) -> TransactionMarkers {
-        // Who writes markers says how they are kept; here they are only read.
+        // These settings matter only to the service that writes the records.
         let keeping = MarkerKeeping::default();
         TransactionMarkers::new(self.home.clone(), transaction.store.clone(), keeping)
     }
 
-    /// One outbox, to look at and to decide about.
+    /// Returns an outbox for operator commands.
     pub fn outbox(&self, outbox: &OutboxConfig) -> anyhow::Result<Outbox> {
         let keeping = Keeping { on_sent: outbox.on_sent, ..Keeping::default() };
         Ok(Outbox::with_keeping(self.holding(outbox), outbox_mapping(outbox)?, OPERATOR, keeping))
     }
 
-    /// The inbox. It looks for the payloads that conflicts are compared with in the first outbox of its own database, whose
-    /// events it need not get.
+    /// Returns the inbox. To show conflicts, it looks up payloads in the first outbox of the same database,
+    /// although the consumed events may come from elsewhere.
     pub fn inbox(&self, config: &Config) -> anyhow::Result<Inbox> {
         let inbox = Inbox::new(self.home.clone(), marker_mapping(&config.inbox)?);
         match config.outboxes.iter().find(|outbox| outbox.database.is_none()) {
@@ -72,14 +72,13 @@ impl Store {
         }
     }
 
-    /// What the relay works on: one outbox per configured table, by name, each looked at once so that a wrong schema
-    /// fails at start. As long as one of them is there, those whose database is away are worked on once it is back.
+    /// Opens every outbox for the relay and queries each once, so that a wrong schema fails at startup.
     ///
-    /// # Errors
-    /// A table does not fit, or every database is away.
+    /// Fails if all outbox databases are unavailable. Otherwise the unavailable ones are relayed once they
+    /// recover.
     pub async fn outboxes(&self, config: &Config) -> anyhow::Result<Vec<(String, RelayOutbox)>> {
         let mut outboxes = Vec::new();
-        let mut away = Vec::new();
+        let mut unavailable = Vec::new();
         for outbox in &config.outboxes {
             let (mapping, keeping) = (outbox_mapping(outbox)?, keeping(config, outbox));
             let store = Outbox::with_keeping(self.holding(outbox), mapping, &config.relay.name, keeping);
@@ -90,37 +89,38 @@ impl Store {
             } else {
                 RelayOutbox::new(store, settings.order, *partitions, name)
             };
-            let looking = async {
+            let checking = async {
                 effects::open(config, opened.table()).await?;
                 opened.clone().looked_at().await
             };
-            let opened = match looking.await {
+            let opened = match checking.await {
                 Ok(opened) => opened,
                 Err(error @ (StoreError::Unavailable(_) | StoreError::Contended(_))) => {
-                    away.push((&outbox.name, error));
+                    unavailable.push((&outbox.name, error));
                     opened
                 }
                 Err(error) => return Err(error).with_context(|| format!("outbox {:?}", outbox.name)),
             };
             outboxes.push((outbox.name.clone(), opened));
         }
-        if away.len() == outboxes.len()
-            && let Some((outbox, error)) = away.pop()
+        if unavailable.len() == outboxes.len()
+            && let Some((outbox, error)) = unavailable.pop()
         {
             return Err(error).with_context(|| format!("outbox {outbox:?}"));
         }
-        for (outbox, error) in away {
-            tracing::warn!(outbox, %error, "the outbox's database is away: its events wait, the others' flow");
+        for (outbox, error) in unavailable {
+            tracing::warn!(outbox, %error, "the outbox's database is unavailable; its events will wait while the other outboxes are \
+                 relayed");
         }
         Ok(outboxes)
     }
 
-    /// Warns in the log when somebody on the way to one of the databases can read or change what is said there.
+    /// Logs a warning for each database whose connections could be read or modified in transit.
     pub fn warn_of_exposure(&self) {
         std::iter::once(&self.home).chain(self.elsewhere.values()).for_each(Database::warn_of_exposure);
     }
 
-    /// What `doctor` has to say about the databases and the tables.
+    /// Returns the `doctor` findings for the databases and tables.
     pub async fn findings(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
         let mut findings = self.home.findings(process_micros()).await?;
         if config.produces() && !config.destinations.is_empty() {
@@ -145,7 +145,7 @@ impl Store {
         Ok(findings)
     }
 
-    /// One outbox of the config in numbers.
+    /// Returns the statistics of one outbox.
     pub async fn outbox_status(
         &self,
         config: &Config,
@@ -156,7 +156,8 @@ impl Store {
         Ok(if alone { outbox.status().await? } else { outbox.status_among_several().await? })
     }
 
-    /// Who holds which share of an ordered outbox, and which aggregates are held up; `None` in competing mode.
+    /// Returns the partition assignments and blocked aggregates of an ordered outbox, or `None` in competing
+    /// mode.
     pub async fn order_status(
         &self,
         config: &Config,
@@ -166,7 +167,6 @@ impl Store {
         Ok(Some(self.outbox(outbox)?.ordered(settings).as_shared().await?.order_status().await?))
     }
 
-    /// The database an outbox is in.
     fn holding(&self, outbox: &OutboxConfig) -> Database {
         self.elsewhere.get(&outbox.name).unwrap_or(&self.home).clone()
     }
@@ -179,15 +179,15 @@ impl Store {
         let store = self.outbox(outbox)?;
         findings.extend(store.findings().await?);
         if let Ok(Some(owner)) = store.owner().await {
-            let text = format!("{owner} owns it in exclusive mode");
+            let text = format!("{owner} is the leader of this outbox in exclusive mode");
             findings.push(if config.relay.exclusive {
                 Finding::fine("owner", &outbox.table, text)
             } else {
                 Finding::warning(
                     "mode-differs",
                     &outbox.table,
-                    format!("{text}, so relays of this config stand by"),
-                    "give all its relays one mode",
+                    format!("{text}, so relays with this config stay on standby"),
+                    "set the same relay.mode for all relays of this outbox",
                 )
             });
         }
@@ -196,7 +196,7 @@ impl Store {
             findings.extend(store.ordered(settings).ordered_findings().await?);
         }
         if outbox.database.is_some() {
-            // Tables of several databases have the same names.
+            // Table names may repeat across databases.
             for finding in &mut findings {
                 finding.subject = format!("outbox {:?}: {}", outbox.name, finding.subject);
             }
@@ -205,7 +205,7 @@ impl Store {
     }
 }
 
-/// The text of a schema that does not fit, when that is what failed: a table that nobody migrated yet.
+/// Returns the error's message if it was caused by a missing or outdated table.
 pub fn missing_schema(error: &anyhow::Error) -> Option<String> {
     error.chain().find_map(|cause| match cause.downcast_ref::<StoreError>() {
         Some(failure @ StoreError::Schema(_)) => Some(failure.to_string()),
@@ -213,8 +213,8 @@ pub fn missing_schema(error: &anyhow::Error) -> Option<String> {
     })
 }
 
-/// What one half of the product answers. Without tables it has nothing to say, when this config does not use it: no migration
-/// would make them.
+/// Replaces a missing-table error with the default value if the config does not use that side (outbox or
+/// inbox), because `consign migrate` would not create its tables.
 pub fn of_half<T: Default>(used: bool, answer: anyhow::Result<T>) -> anyhow::Result<T> {
     match answer {
         Err(error) if !used && missing_schema(&error).is_some() => Ok(T::default()),
@@ -222,7 +222,7 @@ pub fn of_half<T: Default>(used: bool, answer: anyhow::Result<T>) -> anyhow::Res
     }
 }
 
-/// How an ordered relay claims; `None` in competing mode.
+/// Returns `None` in competing mode.
 fn order_settings(config: &Config) -> Option<OrderSettings> {
     match config.relay.settings.order {
         Order::Competing => None,
@@ -230,9 +230,8 @@ fn order_settings(config: &Config) -> Option<OrderSettings> {
     }
 }
 
-/// What a relay keeps of an outbox.
 fn keeping(config: &Config, outbox: &OutboxConfig) -> Keeping {
-    // A success that its row records would be purged with it, before its time.
+    // A success logged inline would be purged early with its row, so log it in the attempt table instead.
     let is_brief = outbox.retention.is_some_and(|rows| rows < config.attempts.retention);
     let attempts = if is_brief && config.attempts.log == AttemptLog::Inline {
         AttemptLog::All
@@ -258,20 +257,20 @@ fn marker_mapping(inbox: &InboxConfig) -> anyhow::Result<MarkerMapping> {
     Ok(mapping)
 }
 
-/// What `doctor` says about an outbox elsewhere that cannot be looked at.
+/// Returns the finding for an outbox whose separate database cannot be read.
 fn unreadable(outbox: &OutboxConfig, error: &anyhow::Error) -> Finding {
     Finding::error(
         "store-unavailable",
         format!("outbox {:?}", outbox.name),
         format!("{error:#}"),
-        "start its database, or correct its url and its secret",
+        "start the outbox's database, or correct its url and password",
     )
 }
 
-/// The process's wall clock, for the one finding that compares it with the database's.
+/// Returns the wall-clock time, used only by the finding about clock skew.
 #[expect(
     clippy::disallowed_methods,
-    reason = "doctor reports how far the two clocks are apart; nothing is decided by it"
+    reason = "doctor only reports the skew between this clock and the database's"
 )]
 fn process_micros() -> i64 {
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();

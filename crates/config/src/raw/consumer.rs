@@ -1,4 +1,4 @@
-//! `[[consumer]]` as written.
+//! The unvalidated `[[consumer]]` section.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -91,7 +91,7 @@ pub struct RawStatement {
     pub expect_rows: RawRows,
 }
 
-/// `compare`: binding names, or marker columns and the bindings they hold.
+/// `compare`: a list of binding names, or a table that maps inbox columns to bindings.
 #[derive(Serialize)]
 #[serde(untagged)]
 pub enum RawCompare {
@@ -104,7 +104,7 @@ pub enum RawCompare {
 pub struct RawRows(pub String);
 
 impl Default for RawConsumer {
-    /// The library's own defaults, so that they are written down once.
+    /// Uses the library's defaults, so that they are defined in one place.
     fn default() -> Self {
         let settings = ConsumerSettings::default();
         Self {

@@ -1,11 +1,10 @@
-//! `[dashboard]` as written.
+//! The unvalidated `[dashboard]` section.
 
 use serde::{Deserialize, Serialize};
 
-/// Where a dashboard listens unless it is told otherwise.
+/// The dashboard's default listen address.
 pub const LISTEN: &str = "127.0.0.1:9185";
 
-/// `[dashboard]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawDashboard {
@@ -18,7 +17,6 @@ pub struct RawDashboard {
     pub redact: Vec<String>,
 }
 
-/// An entry of `token`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawToken {
@@ -27,7 +25,6 @@ pub struct RawToken {
     pub role: Option<String>,
 }
 
-/// `proxy`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawProxy {

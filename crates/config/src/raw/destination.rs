@@ -1,22 +1,22 @@
-//! `[destination.NAME]` as written: what every type has, and what a type has for itself.
+//! The unvalidated `[destination.NAME]` section.
 
 use serde::{Deserialize, Serialize};
 
 use super::{RawHttp, RawRabbitMq, RawRetryPart, RawRocketMq};
 
-/// `[destination.NAME]`
+/// The keys common to all destination types.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawDestination {
     #[serde(rename = "type")]
     pub kind: Option<String>,
     pub retry: Option<RawRetryPart>,
-    /// `None` when there is no such type.
+    /// `None` if `type` is missing or unknown.
     #[serde(flatten, skip_deserializing)]
     pub broker: Option<RawBroker>,
 }
 
-/// The keys of one type.
+/// The keys specific to one destination type.
 #[derive(Serialize)]
 #[serde(untagged)]
 pub enum RawBroker {

@@ -1,4 +1,4 @@
-//! Providers of effects and the idempotent API, as written.
+//! The unvalidated sections for HTTP destinations and the idempotent API.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ pub struct RawAnswer {
     pub reference: Option<String>,
 }
 
-/// `when` of an answer.
+/// `when` in `[[destination.NAME.answer]]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawWhen {
@@ -63,7 +63,7 @@ pub struct RawLookup {
     pub settled_seconds: Option<u64>,
 }
 
-/// `found` of a look-up.
+/// `found` in `[destination.NAME.lookup]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawFound {
@@ -73,7 +73,7 @@ pub struct RawFound {
     pub event: Option<String>,
 }
 
-/// `absent` of a look-up.
+/// `absent` in `[destination.NAME.lookup]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawAbsent {

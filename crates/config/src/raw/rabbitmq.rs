@@ -1,4 +1,4 @@
-//! What only RabbitMQ has, as written.
+//! The unvalidated sections for RabbitMQ.
 
 use std::collections::BTreeMap;
 use std::fmt;

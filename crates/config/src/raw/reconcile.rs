@@ -1,4 +1,4 @@
-//! `[reconcile]` and `[database.NAME]` as written.
+//! The unvalidated `[reconcile]` and `[database.NAME]` sections.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub struct RawCheck {
     pub repair: Option<String>,
 }
 
-/// `left` or `right`
+/// `left` or `right` in `[[reconcile.check]]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawSide {

@@ -1,4 +1,4 @@
-//! What only RocketMQ has, as written.
+//! The unvalidated sections for RocketMQ.
 
 use consign::transaction::service::ServiceSettings;
 use consign_core::transaction::Spans;
@@ -89,7 +89,7 @@ impl Default for RawGroup {
 }
 
 impl Default for RawTransaction {
-    /// The engine's own spans, so that they are written down once.
+    /// Uses the engine's defaults, so that they are defined in one place.
     fn default() -> Self {
         let spans = Spans::default();
         Self {

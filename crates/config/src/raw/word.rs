@@ -1,11 +1,10 @@
-//! A word of a status column: a text, or a number.
+//! A value that may be written as a string or an integer, such as a status.
 
 use std::fmt;
 
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use serde::{Serialize, Serializer};
 
-/// As it is written in SQL.
 pub struct Word(pub String);
 
 impl Serialize for Word {
@@ -26,7 +25,7 @@ impl Visitor<'_> for WordVisitor {
     type Value = Word;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a text or a whole number")
+        formatter.write_str("a string or a whole number")
     }
 
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<Word, E> {

@@ -46,8 +46,8 @@ fn every_kind_of_value_can_be_overridden() {
 }
 
 #[test]
-fn mistakes_in_variables_name_the_variable() {
-    for (variable, value, mistake) in [
+fn errors_in_overrides_name_the_variable() {
+    for (variable, value, expected) in [
         (
             "CONSIGN__RELAY__BATCH_ROW",
             "5",
@@ -62,7 +62,8 @@ fn mistakes_in_variables_name_the_variable() {
         (
             "CONSIGN__STORE",
             "mysql://app:s3cr3t@db/points",
-            "variable CONSIGN__STORE: store: wrong type: a text, expected a table such as { key = \"value\" }",
+            "variable CONSIGN__STORE: store: wrong type: a string, expected a table such as { key = \
+             \"value\" }",
         ),
         (
             "CONSIGN__RELAY__BATCH_ROWS",
@@ -72,31 +73,34 @@ fn mistakes_in_variables_name_the_variable() {
         (
             "CONSIGN__CONSUMER__POINTS__WORKERS",
             "1",
-            "variable CONSIGN__CONSUMER__POINTS__WORKERS: no entry of the list is called POINTS: use its index from \
-             0, or its name",
+            "variable CONSIGN__CONSUMER__POINTS__WORKERS: no list entry is named POINTS: use an entry's \
+             name or its index, counted from 0",
         ),
         (
             "CONSIGN__ROUTE__5__KEY",
             "x",
-            "variable CONSIGN__ROUTE__5__KEY: there is no entry 5: the list has 1 entries, counted from 0",
+            "variable CONSIGN__ROUTE__5__KEY: index 5 is out of range: use 0 to 1, where the last \
+             index adds an entry",
         ),
         (
             "CONSIGN__STORE____URL",
             "x",
-            "variable CONSIGN__STORE____URL: the name has an empty part: write CONSIGN__SECTION__KEY",
+            "variable CONSIGN__STORE____URL: the variable name has an empty segment: write \
+             CONSIGN__SECTION__KEY",
         ),
         (
             "CONSIGN__STORE__URL__HOST",
             "x",
-            "variable CONSIGN__STORE__URL__HOST: HOST goes deeper than the value it overrides: shorten the name",
+            "variable CONSIGN__STORE__URL__HOST: cannot set HOST, because its parent is not a table: \
+             shorten the variable name",
         ),
     ] {
-        assert_eq!(read_with(WHOLE, &[(variable, value)]).unwrap_err().to_string(), mistake);
+        assert_eq!(read_with(WHOLE, &[(variable, value)]).unwrap_err().to_string(), expected);
     }
 }
 
 #[test]
-fn names_with_hyphens_are_found_and_ambiguous_ones_refused() {
+fn names_with_hyphens_are_found_and_ambiguous_ones_rejected() {
     let two = format!(
         "{LEAST}[destination.a-b]\ntype = \"embedded\"\npath = \"1\"\n[destination.a_b]\ntype = \"embedded\"\npath = \
          \"2\"\n"
@@ -104,7 +108,7 @@ fn names_with_hyphens_are_found_and_ambiguous_ones_refused() {
 
     let error = read_with(&two, &[("CONSIGN__DESTINATION__A_B__PATH", "3")]).unwrap_err();
 
-    assert!(error.to_string().contains("A_B may mean a-b or a_b"), "{error}");
+    assert!(error.to_string().contains("A_B could mean a-b or a_b"), "{error}");
 }
 
 #[test]
@@ -134,15 +138,15 @@ fn password_files_are_read_from_the_config_s_folder_without_mark_and_line_break(
     let config = read("mysql://app@db/points", "password").unwrap();
 
     assert_eq!(database_url(&config), "mysql://app:s3%20cr3t@db/points");
-    for (url, file, mistake) in [
-        ("mysql://app:x@db/points", "password", "the url holds a password too: keep one of them"),
-        ("mysql://app@db/points", "empty", "is empty: put the secret into it"),
+    for (url, file, expected) in [
+        ("mysql://app:x@db/points", "password", "the URL also contains a password: remove one of the two"),
+        ("mysql://app@db/points", "empty", "is empty: write the secret to this file"),
         ("mysql://app@db/points", "nowhere", "cannot be read"),
     ] {
         let error = read(url, file).unwrap_err().to_string();
 
         assert!(
-            error.starts_with("consign.toml:3: store.password_file: ") && error.contains(mistake),
+            error.starts_with("consign.toml:3: store.password_file: ") && error.contains(expected),
             "{error}"
         );
     }

@@ -1,4 +1,4 @@
-//! Files that are too large, and configs with too many mistakes.
+//! Oversized files, and configs with very many errors.
 
 use super::*;
 
@@ -40,9 +40,9 @@ fn every_file_has_a_limit_that_its_error_names() {
     assert!(error.contains("is larger than 4 MiB, the limit for a config file"), "{error}");
 }
 
-/// Work that is quadratic in the number of mistakes would take many minutes here.
+/// An algorithm that is quadratic in the number of errors would take many minutes here.
 #[test]
-fn any_number_of_mistakes_gives_a_short_error() {
+fn at_most_100_errors_are_printed() {
     for (head, line, count) in
         [("", "k# = 1\n", 200_000), ("", "k# 1\n", 20_000), ("[reconcile.since]\n", "k# = 1\n", 1000)]
     {

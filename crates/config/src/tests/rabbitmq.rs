@@ -1,10 +1,9 @@
-//! Exchanges and queues of RabbitMQ: what docs and findings advise can be declared.
+//! RabbitMQ exchanges and queues. Every topology that the docs or findings recommend must be configurable.
 
 use consign_broker::rabbitmq::{DeadLetterStrategy, Overflow, Topology};
 
 use super::*;
 
-/// The topology of a destination with these keys.
 fn topology(keys: &str) -> Topology {
     let text =
         format!("{LEAST}[destination.points]\ntype = \"rabbitmq\"\nurl = \"amqp://mq.example\"\n{keys}");
@@ -28,7 +27,7 @@ fn a_topology_that_keeps_the_order_can_be_declared() {
     assert!(topology.queues[0].single_active_consumer);
 }
 
-/// The config takes what the findings of a quorum queue advise.
+/// The config accepts the settings that the findings for quorum queues recommend.
 #[test]
 fn a_queue_without_a_limit_and_one_with_safe_dead_letters_can_be_declared() {
     let topology = topology(
@@ -45,22 +44,23 @@ fn a_queue_without_a_limit_and_one_with_safe_dead_letters_can_be_declared() {
     assert_eq!(topology.queues[1].overflow, Some(Overflow::RejectPublish));
 }
 
-mod strangers {
+mod declarations {
     use consign_broker::rabbitmq::{FieldTable, FieldValue, QueueKind};
 
     use super::*;
     use crate::topology::rabbitmq::errors;
 
-    /// What is wrong with a destination with these keys, one line each.
-    fn refused(keys: &str) -> Vec<String> {
+    /// Returns the errors for a RabbitMQ destination with the given keys.
+    fn rejections(keys: &str) -> Vec<String> {
         let text = format!("{LEAST}[destination.points]\ntype = \"rabbitmq\"\n{keys}");
         let problems = read(&text).unwrap_err().problems.into_iter();
         problems.map(|problem| format!("{}: {}", problem.key, problem.text)).collect()
     }
 
-    /// T08, celery/kombu#824, MassTransit/MassTransit#3464: queues with arguments that other programs declared.
+    /// celery/kombu#824, MassTransit/MassTransit#3464: other programs declare queues with their own
+    /// arguments.
     #[test]
-    fn queues_and_exchanges_of_others_can_be_written_down() {
+    fn queues_and_exchanges_of_other_programs_can_be_configured() {
         let topology = topology(
             r##"
             exchange = { name = "orders", arguments = { "alternate-exchange" = "unrouted" } }
@@ -106,9 +106,9 @@ mod strangers {
         assert_eq!(bound.headers_bindings[0].arguments, by_headers);
     }
 
-    /// What a broker would refuse, or silently do otherwise, with what to write.
+    /// The broker would reject these settings or silently behave differently.
     #[test]
-    fn what_no_broker_does_is_refused_with_the_way_that_works() {
+    fn unsupported_queue_settings_are_rejected_with_a_fix() {
         const URL: &str = "url = \"amqp://mq.example\"\nexchange = { name = \"x\" }\n";
         let cases = [
             ("{ name = \"q\", max_length = 9 }", "max_length", "overflow = \"reject-publish\""),
@@ -145,23 +145,23 @@ mod strangers {
             (
                 "{ name = \"q\", delivery_limit = 9, arguments = { \"x-delivery-limit\" = 8 } }",
                 "arguments",
-                "is what delivery_limit says",
+                "both x-delivery-limit and delivery_limit are set",
             ),
             ("{ name = \"q\", arguments = { since = 2026-01-01 } }", "arguments", "since is a date"),
             (
                 "{ name = \"q\", bindings = [{ arguments = { a = 1 } }] }",
                 "bindings[0]",
-                "a topic exchange routes by keys",
+                "a topic exchange routes by key,",
             ),
             ("{ name = \"q\", bindings = [{ exchange = \"h\" }] }", "bindings[0]", "add key, or arguments"),
             (
                 "{ name = \"q\", bindings = [{ exchange = \"h\", key = \"a\", arguments = { a = 1 } }] }",
                 "bindings[0]",
-                "has a key and arguments",
+                "both key and arguments are set",
             ),
         ];
         for (queue, key, text) in cases {
-            let problems = refused(&format!("{URL}queue = [{queue}]\n"));
+            let problems = rejections(&format!("{URL}queue = [{queue}]\n"));
 
             assert_eq!(problems.len(), 1, "{problems:?}");
             assert!(problems[0].starts_with(&format!("destination.points.queue[0].{key}: ")), "{problems:?}");
@@ -169,9 +169,9 @@ mod strangers {
         }
     }
 
-    /// M7: `connection_timeout=10000` is ten seconds in a url of `RabbitMQ`'s own tools.
+    /// `connection_timeout=10000` means ten seconds to `RabbitMQ`'s own tools.
     #[test]
-    fn milliseconds_in_a_url_are_named_with_the_seconds_to_write() {
+    fn a_timeout_in_milliseconds_is_reported_with_its_value_in_seconds() {
         let found = |query: &str| {
             let text = format!(
                 "{LEAST}[destination.points]\ntype = \"rabbitmq\"\nurl = \"amqp://mq.example{query}\"\n"
@@ -188,13 +188,13 @@ mod strangers {
         for seconds in ["", "?connection_timeout=10", "?connection_timeout=300&heartbeat=600"] {
             assert_eq!(found(seconds), Vec::<String>::new());
         }
-        let zero = refused("url = \"amqp://mq.example?connection_timeout=0\"\n");
+        let zero = rejections("url = \"amqp://mq.example?connection_timeout=0\"\n");
         assert!(zero[0].contains("not a whole number of seconds"), "{zero:?}");
     }
 
-    /// What started before this was known starts, and says what is wrong.
+    /// Earlier releases accepted these settings, so they produce findings instead of startup errors.
     #[test]
-    fn a_config_that_started_starts_and_its_errors_are_known_without_a_broker() {
+    fn previously_accepted_topologies_load_and_report_findings_offline() {
         let topology = topology(
             r#"
             exchange = { name = "orders", type = "headers" }
@@ -232,5 +232,5 @@ fn a_destination_has_its_own_content_type_or_json() {
         (with("application/avro").unwrap(), with("").unwrap()),
         ("application/avro".into(), String::new())
     );
-    assert!(with("avro").unwrap_err().to_string().contains("content_type: is not a media type"));
+    assert!(with("avro").unwrap_err().to_string().contains("content_type: invalid media type"));
 }

@@ -1,4 +1,4 @@
-//! The reference page and the code say the same.
+//! Checks the config reference page against the code.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use super::super::raw::{
 };
 use super::super::shape::defaults;
 
-/// Keys of a section with their defaults, as the page shows them.
+/// A section's keys and their defaults, formatted as on the page.
 type Keys = BTreeMap<String, String>;
 
-/// spring-projects/spring-modulith#818: the documentation states one default and the code has another.
+/// spring-projects/spring-modulith#818: documented defaults can drift from the code.
 #[test]
 fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     let page = include_str!("../../../../docs/reference/config.md");
@@ -74,10 +74,10 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     ] {
         assert_eq!(keys(section), expected, "section {section}");
     }
-    assert_eq!(documented.len(), 33, "a section of the page is unknown: {:?}", documented.keys());
+    assert_eq!(documented.len(), 33, "the page has an unexpected section: {:?}", documented.keys());
 }
 
-/// Tables of the page by heading: `## ` or `### ` with the section in backticks; rows `| `key` | default | meaning |`.
+/// Parses the page's key tables, indexed by the text in backticks in the preceding heading.
 fn tables(page: &str) -> BTreeMap<&str, Keys> {
     let mut tables: BTreeMap<&str, Keys> = BTreeMap::new();
     let mut section = "";
@@ -88,25 +88,26 @@ fn tables(page: &str) -> BTreeMap<&str, Keys> {
             let mut cells = line.trim_matches('|').split(" | ").map(str::trim);
             let key = cells.next().unwrap_or_default().trim_matches('`');
             let default = cells.next().unwrap_or_default();
-            assert!(cells.next().is_some_and(|meaning| !meaning.is_empty()), "{key} has no meaning");
+            assert!(cells.next().is_some_and(|meaning| !meaning.is_empty()), "{key} has no description");
             tables.entry(section).or_default().insert(key.to_owned(), default.trim_matches('`').to_owned());
         }
     }
     tables
 }
 
-/// Defaults as the page writes them; a key without one is `required` or `none`, which only people can tell.
+/// Formats defaults as on the page. The raw structs do not show which keys are required, so `default_text`
+/// lists them.
 fn shown(defaults: Vec<(String, Value)>) -> Keys {
     defaults.into_iter().map(|(key, value)| (key.clone(), default_text(&key, &value))).collect()
 }
 
-/// `keys`, with one that must be written here and not in other sections.
+/// Marks a key as required in this section only.
 fn required(key: &str, mut keys: Keys) -> Keys {
     keys.insert(key.to_owned(), "required".to_owned());
     keys
 }
 
-/// `keys`, with one that must be written in other sections and not here.
+/// Marks a normally required key as optional in this section.
 fn optional(key: &str, mut keys: Keys) -> Keys {
     keys.insert(key.to_owned(), "none".to_owned());
     keys

@@ -1,12 +1,12 @@
-//! Destinations and groups of RocketMQ: what is read, and what is refused with its fix.
+//! Validation of RocketMQ destinations and groups.
 
 use consign_broker::rocketmq::{Filter, MessageType, StoredStatus, TopicKind};
 
 use super::*;
 
-mod strangers;
+mod broker_rules;
 
-/// A config of RocketMQ on lines that the tests count on.
+/// A valid RocketMQ config. Tests depend on its line numbers.
 const CLUSTER: &str = r#"[store]
 url = "mysql://app@db.example/points"
 
@@ -39,7 +39,7 @@ statements = "none"
 bind.order_id = { pointer = "/orderId", type = "integer" }
 "#;
 
-/// The relay keeps an order that the topic then loses.
+/// Only fifo topics preserve the order in which the relay publishes.
 #[test]
 fn an_ordered_relay_over_messages_without_order_is_reported() {
     let reported = |written: &str| {
@@ -71,7 +71,7 @@ fn cluster(text: &str) -> RocketMqConfig {
 }
 
 #[test]
-fn a_cluster_with_topics_and_groups_reaches_the_checked_form() {
+fn a_cluster_with_topics_and_groups_is_loaded() {
     let remoting = "remoting_endpoints = [\"mq.example\", \"mq-2.example:8083\"]\nname_servers = [";
     let cluster = cluster(&altered("name_servers = [", remoting));
 
@@ -110,41 +110,49 @@ fn statuses_are_accepted_by_their_names_only() {
 
     assert_eq!(cluster(&named).accepted, [StoredStatus::HaNotAvailable]);
     assert_eq!(
-        mistakes(&unsafe_name),
-        [
-            "consign.toml:7: destination.points.accept_statuses[0]: \"HA_NOT_AVAILBLE\" is not known: did you mean \"HA_NOT_AVAILABLE\"?"
-        ]
+        error_messages(&unsafe_name),
+        ["consign.toml:7: destination.points.accept_statuses[0]: unknown value \"HA_NOT_AVAILBLE\": did \
+             you mean \"HA_NOT_AVAILABLE\"?"]
     );
 }
 
-/// Research §1.3: clients drop a message group or a delay in silence; here the combination is refused.
+/// Other clients silently drop the message group or the delay.
 #[test]
-fn kinds_of_messages_that_exclude_each_other_are_refused() {
-    for (from, to, mistake) in [
+fn incompatible_message_types_are_rejected() {
+    for (from, to, expected) in [
         (
             "endpoints",
             "message_type = \"fifo\"\ndelay_seconds = 60\nendpoints",
-            "8: destination.points.delay_seconds: 60 does not go with message_type = \"fifo\": RocketMQ's types exclude each other; remove it and let rows wait by available_at, or write message_type = \"delay\"",
+            "8: destination.points.delay_seconds: a delay of 60 s cannot be combined with message_type = \
+             \"fifo\": set message_type = \"delay\", or remove delay_seconds and schedule events with \
+             available_at",
         ),
         (
             "endpoints",
             "message_type = \"transaction\"\ndelay_seconds = 60\nendpoints",
-            "8: destination.points.delay_seconds: 60 does not go with message_type = \"transaction\": RocketMQ's types exclude each other; remove it and let rows wait by available_at, or write message_type = \"delay\"",
+            "8: destination.points.delay_seconds: a delay of 60 s cannot be combined with message_type = \
+             \"transaction\": set message_type = \"delay\", or remove delay_seconds and schedule events \
+             with available_at",
         ),
         (
             "endpoints",
             "message_type = \"transaction\"\nendpoints",
-            "7: destination.points.message_type: \"transaction\" is not what a relay sends: transaction messages are sent by a TransactionProducer in the service, see [transaction]; use normal, fifo or delay",
+            "7: destination.points.message_type: a relay cannot send transactional messages: use normal, \
+             fifo or delay here, and send them from your service with a TransactionProducer (see \
+             [transaction])",
         ),
         (
             "endpoints",
             "delay_seconds = 60\nendpoints",
-            "7: destination.points.delay_seconds: 60 does not go with message_type = \"normal\": RocketMQ's types exclude each other; remove it and let rows wait by available_at, or write message_type = \"delay\"",
+            "7: destination.points.delay_seconds: a delay of 60 s cannot be combined with message_type = \
+             \"normal\": set message_type = \"delay\", or remove delay_seconds and schedule events with \
+             available_at",
         ),
         (
             "endpoints",
             "message_type = \"delay\"\nendpoints",
-            "4: destination.points.delay_seconds: is missing: write delay_seconds = 60, or use another message_type",
+            "4: destination.points.delay_seconds: required key is missing: write delay_seconds = 60, or use \
+             another message_type",
         ),
         (
             "endpoints",
@@ -154,36 +162,41 @@ fn kinds_of_messages_that_exclude_each_other_are_refused() {
         (
             "endpoints",
             "message_type = \"fifo\"\nendpoints",
-            "7: destination.points.message_type: \"fifo\" keeps no order while relay.mode is \"competing\", which sends events of one aggregate side by side: write relay.mode = \"ordered\", or use normal",
+            "7: destination.points.message_type: \"fifo\" cannot preserve order while relay.mode is \
+             \"competing\", which publishes an aggregate's events concurrently: set relay.mode = \
+             \"ordered\", or use \"normal\"",
         ),
         (
             "name = \"points\"\n",
             "name = \"points\"\ntype = \"fifo\"\n",
-            "22: route[0].key: \"points\" is a topic of type fifo, which takes no messages of type normal: use another topic, or change message_type of [destination.points]",
+            "22: route[0].key: topic \"points\" has type fifo and does not accept normal messages: use \
+             another topic, or change message_type in [destination.points]",
         ),
         (
             "name = \"points\"\n",
             "name = \"points\"\ntype = \"transaction\"\n",
-            "22: route[0].key: \"points\" is a topic of type transaction, which takes no messages of type normal: use another topic, or change message_type of [destination.points]",
+            "22: route[0].key: topic \"points\" has type transaction and does not accept normal messages: \
+             use another topic, or change message_type in [destination.points]",
         ),
         (
             "statements = \"none\"",
             "statements = \"none\"\ndead_letter = { destination = \"points\", key = \"point\" }",
-            "30: consumer[0].dead_letter.key: \"point\" is unknown: did you mean \"points\"?",
+            "30: consumer[0].dead_letter.key: unknown name \"point\": did you mean \"points\"?",
         ),
         (
             "tags =",
             "ordered = true\ntags =",
-            "16: destination.points.group[0].ordered: true has no effect on a topic of type normal: make the topic fifo, or remove it",
+            "16: destination.points.group[0].ordered: has no effect on a topic of type normal: change the \
+             topic's type to fifo, or remove this key",
         ),
     ] {
-        let found = mistakes(&altered(from, to));
+        let found = error_messages(&altered(from, to));
 
-        assert!(found.contains(&format!("consign.toml:{mistake}")), "{mistake}\n{found:#?}");
+        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
     }
 }
 
-/// Research §1.5: a member of a group acknowledges what it did not ask for.
+/// The proxy acknowledges, for the whole group, messages that the receiving member did not subscribe to.
 #[test]
 fn a_group_has_one_subscription_and_one_reader() {
     let second = "[[destination.points.group]]\nname = \"points-award\"\ntopic = \"points\"\n\n[[route]]";
@@ -195,12 +208,12 @@ fn a_group_has_one_subscription_and_one_reader() {
          compare = []\nstatements = \"none\"\nbind.order_id = {{ pointer = \"/orderId\", type = \"integer\" }}\n"
     );
 
-    let twice = mistakes(&altered("[[route]]", second));
-    let by_two_names = mistakes(&altered("[[route]]", elsewhere));
-    let shared = mistakes(&reader);
+    let twice = error_messages(&altered("[[route]]", second));
+    let by_two_names = error_messages(&altered("[[route]]", elsewhere));
+    let shared = error_messages(&reader);
 
-    let rule = "members of a group need one and the same subscription, because the proxy acknowledges what a member did \
-                not ask for; give every subscription a group of its own";
+    let rule = "all members of a group must have the same subscription, because the proxy discards messages that a \
+         member did not subscribe to; give each subscription its own group";
     assert_eq!(
         twice,
         [format!(
@@ -210,29 +223,34 @@ fn a_group_has_one_subscription_and_one_reader() {
     assert_eq!(
         by_two_names,
         [format!(
-            "consign.toml:14: destination.points.group[0].name: \"points-award\" is a group of another destination at the same proxy: {rule}"
+            "consign.toml:14: destination.points.group[0].name: group \"points-award\" is also defined by \
+             another destination with the same proxy: {rule}"
         )]
     );
     assert_eq!(
         shared,
-        [
-            "consign.toml:35: consumer[1].group: \"points-award\" is read by consumer \"points-award\" too, and a group delivers each message to one of its members: give every consumer a group of its own"
-        ]
+        ["consign.toml:35: consumer[1].group: consumer \"points-award\" also reads group \
+             \"points-award\", and a group delivers each message to only one member: give each consumer its \
+             own group"]
     );
 }
 
 #[test]
-fn a_group_that_takes_deliveries_back_too_early_is_refused() {
-    for (from, to, mistake) in [
+fn a_group_that_redelivers_too_early_is_rejected() {
+    for (from, to, expected) in [
         (
             "tags =",
             "invisible_seconds = 15\ntags =",
-            "27: consumer[0].group: \"points-award\" hides a delivery for 15 s, and the last of 200 deliveries may be at work for 15.005 s: raise invisible_seconds of the group to 16 or more, or lower prefetch",
+            "27: consumer[0].group: group \"points-award\" redelivers a message after 15 s, but with a \
+             prefetch of 200 processing may take 15.005 s: raise the group's invisible_seconds to at least \
+             16, or lower prefetch",
         ),
         (
             "compare = []",
             "compare = []\nprefetch = 1000\nworkers = 1\nbatch = 20",
-            "26: consumer[0].group: \"points-award\" hides a delivery for 300 s, and the last of 1000 deliveries may be at work for 750.005 s: raise invisible_seconds of the group to 751 or more, or lower prefetch",
+            "26: consumer[0].group: group \"points-award\" redelivers a message after 300 s, but with a \
+             prefetch of 1000 processing may take 750.005 s: raise the group's invisible_seconds to at \
+             least 751, or lower prefetch",
         ),
         (
             "tags =",
@@ -242,52 +260,56 @@ fn a_group_that_takes_deliveries_back_too_early_is_refused() {
         (
             "tags =",
             "broker_retries = true\nretries = 3\ntags =",
-            "25: consumer[0].attempts_max: 5 tries are more than the 4 deliveries of group \"points-award\", after which the broker moves a message to its dead-letter topic: lower it, or raise retries of the group",
+            "25: consumer[0].attempts_max: 5 attempts are more than group \"points-award\" allows: the \
+             broker dead-letters a message after delivery 4; lower attempts_max or raise the group's retries",
         ),
     ] {
-        let found = mistakes(&altered(from, to));
+        let found = error_messages(&altered(from, to));
 
-        assert!(found.contains(&format!("consign.toml:{mistake}")), "{mistake}\n{found:#?}");
+        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
     }
     assert!(read(&altered("tags =", "invisible_seconds = 16\ntags =")).is_ok());
     assert!(
         read(&altered("tags =", "retries = 3\ntags =")).is_ok(),
-        "refused deliveries wait in the database"
+        "failed deliveries are parked in the database"
     );
 }
 
 #[test]
-fn names_addresses_and_keys_that_cannot_work_are_refused() {
-    for (from, to, mistake) in [
+fn invalid_names_addresses_and_keys_are_rejected() {
+    for (from, to, expected) in [
         (
             "name = \"points\"\n",
             "name = \"points.v1\"\n",
-            "11: destination.points.topic[0].name: \"points.v1\" is not a name for RocketMQ: use 1 to 127 letters, digits, _ and -",
+            "11: destination.points.topic[0].name: \"points.v1\" is not a valid RocketMQ name: use 1 to 127 \
+             letters, digits, underscores and hyphens",
         ),
         (
             "name = \"points\"\n",
             "name = \"points\"\ntype = \"fifi\"\n",
-            "12: destination.points.topic[0].type: \"fifi\" is not known: did you mean \"fifo\"?",
+            "12: destination.points.topic[0].type: unknown value \"fifi\": did you mean \"fifo\"?",
         ),
         (
             "topic = \"points\"",
             "topic = \"point\"",
-            "15: destination.points.group[0].topic: \"point\" is unknown: did you mean \"points\"?",
+            "15: destination.points.group[0].topic: unknown name \"point\": did you mean \"points\"?",
         ),
         (
             "[\"OrderPaid\"]",
             "[\"A || B\"]",
-            "16: destination.points.group[0].tags[0]: \"A || B\" is not a tag: write one event type, or tags = [] for all of them",
+            "16: destination.points.group[0].tags[0]: \"A || B\" is not a valid tag: write one event type \
+             per entry, or tags = [] for all types",
         ),
         (
             "key = \"points\"",
             "key = \"orders\"",
-            "21: route[0].key: \"orders\" is unknown: the route key is the topic, add it to the topics of [destination.points]",
+            "21: route[0].key: unknown name \"orders\": the route key is the topic name, so add this topic \
+             to [destination.points]",
         ),
         (
             "group = \"points-award\"",
             "group = \"points-awards\"",
-            "26: consumer[0].group: \"points-awards\" is unknown: did you mean \"points-award\"?",
+            "26: consumer[0].group: unknown name \"points-awards\": did you mean \"points-award\"?",
         ),
         (
             "group = \"points-award\"",
@@ -297,47 +319,52 @@ fn names_addresses_and_keys_that_cannot_work_are_refused() {
         (
             "mq.example\"",
             "mq.example,mq-2.example\"",
-            "6: destination.points.url: names several proxies: keep the first and move the others to endpoints",
+            "6: destination.points.url: the URL lists several proxies: keep the first and move the others \
+             to endpoints",
         ),
         (
             "mq.example\"",
             "mq.example/x\"",
-            "6: destination.points.url: has a path, and RocketMQ has none: remove it",
+            "6: destination.points.url: a RocketMQ URL cannot have a path: remove the path",
         ),
         (
             "access:s3cr3t@",
             "access@",
-            "6: destination.points.url: has an access key or a secret key alone: write both, or neither, or add password_file",
+            "6: destination.points.url: the URL has only one of access key and secret key: write both or \
+             neither, or add password_file",
         ),
         (
             "mq.example\"",
             "mq.example?namespce=a\"",
-            "6: destination.points.url: has an unknown key after its question mark: use connection_timeout, request_timeout or access_points_only",
+            "6: destination.points.url: the URL has an unknown query parameter: use connection_timeout, \
+             request_timeout or access_points_only",
         ),
         (
             "mq.example\"",
             "mq.example?namespace=staging\"",
-            "6: destination.points.url: has a namespace, which the proxies of RocketMQ 5 ignore: two environments would share their topics; remove it, and give the topics and groups of each environment names of their own",
+            "6: destination.points.url: RocketMQ 5 proxies ignore the namespace parameter, so environments \
+             would share topics: remove it and use distinct topic and group names in each environment",
         ),
         (
             "mq.example\"",
             "mq.example?request_timeout=0\"",
-            "6: destination.points.url: has a value after its question mark that does not fit: timeouts are whole seconds from 1 to 65535, access_points_only is true or false",
+            "6: destination.points.url: the URL has an invalid query value: timeouts are whole seconds from \
+             1 to 65535, and access_points_only is true or false",
         ),
         (
             "[\"ns.example\"]",
             "[\"http://ns.example\"]",
-            "8: destination.points.name_servers[0]: is a url where an address is wanted: write host:9876",
+            "8: destination.points.name_servers[0]: expected an address, not a URL: write host:9876",
         ),
         (
             "[\"mq-2.example:8082\"]",
             "[\"access:s3cr3t@mq-2.example\"]",
-            "7: destination.points.endpoints[0]: has more than a host and a port: write host:8081",
+            "7: destination.points.endpoints[0]: expected only a host and a port: write host:8081",
         ),
         (
             "endpoints",
             "tls_ca_file = \"/etc/hostname\"\nendpoints",
-            "6: destination.points.url: is not encrypted although tls files are given: write rocketmqs://",
+            "6: destination.points.url: TLS files are set, but the URL does not use TLS: write rocketmqs://",
         ),
         (
             "endpoints",
@@ -346,28 +373,28 @@ fn names_addresses_and_keys_that_cannot_work_are_refused() {
         ),
         ("endpoints", "endpoint", "7: destination.points.endpoint: unknown key, did you mean \"endpoints\"?"),
     ] {
-        let found = mistakes(&altered(from, to));
+        let found = error_messages(&altered(from, to));
 
-        assert!(found.contains(&format!("consign.toml:{mistake}")), "{mistake}\n{found:#?}");
+        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
         assert!(!found.concat().contains("s3cr3t"), "{found:?}");
     }
 }
 
 #[test]
-fn keys_of_one_broker_are_refused_for_another() {
+fn keys_of_another_broker_type_are_rejected() {
     let elsewhere = changed("url = \"amqp:", "message_type = \"fifo\"\nurl = \"amqp:");
     assert_eq!(
-        mistakes(&elsewhere),
+        error_messages(&elsewhere),
         [
             "consign.toml:7: destination.points.message_type: does not apply to type rabbitmq, only to rocketmq: remove it"
         ]
     );
     let group = changed("queue = \"points-award\"", "group = \"points-award\"");
     assert!(
-        mistakes(&group).contains(
+        error_messages(&group).contains(
             &"consign.toml:21: consumer[0].group: applies to a source of type rocketmq only: write queue = \"NAME\"".to_owned()
         ),
         "{:?}",
-        mistakes(&group)
+        error_messages(&group)
     );
 }

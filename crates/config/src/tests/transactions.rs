@@ -1,8 +1,8 @@
-//! `[transaction]`: what is read, and what is refused with its fix.
+//! Validation of `[transaction]`.
 
 use super::*;
 
-/// A config that answers for transaction messages, on lines that the tests count on.
+/// A valid config with `[transaction]`. Tests depend on its line numbers.
 const ANSWERING: &str = r#"[store]
 url = "mysql://app@db.example/points"
 
@@ -36,52 +36,56 @@ fn the_section_is_read_with_the_defaults_of_the_engine() {
     assert!(read(LEAST).unwrap().transaction.is_none());
 }
 
-/// A message that is sent again at the last moment may lose its commit, and is asked about for the whole horizon.
+/// A message resent at the last moment may lose its commit and then be checked for the whole horizon.
 #[test]
-fn markers_of_consumers_outlive_the_last_copy_of_a_transactions_message() {
+fn markers_outlive_the_last_duplicate_of_a_transactional_message() {
     let horizon = |written: &str| read(written).unwrap().horizon.publishing;
 
     assert_eq!(horizon(ANSWERING), Duration::from_hours(36 + 72));
     assert_eq!(horizon(&altered("= 30", "= 30\nsend_again_hours = 100")), Duration::from_hours(100 + 72));
-    let forgetful = format!("{ANSWERING}\n[inbox]\nretention_days = 11\n");
-    let found = mistakes(&forgetful);
-    assert!(found.iter().any(|mistake| mistake.contains("inbox.retention_days")), "{found:#?}");
-    assert!(read(&forgetful.replace("= 11", "= 12")).is_ok());
+    let short_retention = format!("{ANSWERING}\n[inbox]\nretention_days = 11\n");
+    let found = error_messages(&short_retention);
+    assert!(found.iter().any(|expected| expected.contains("inbox.retention_days")), "{found:#?}");
+    assert!(read(&short_retention.replace("= 11", "= 12")).is_ok());
 }
 
-/// Research §1.3 and §1.4: other types take no half messages, and for MIXED no proxy asks anybody.
+/// Other topic types reject half messages, and proxies send no status checks for mixed topics.
 #[test]
-fn sections_that_cannot_work_are_refused() {
-    for (from, to, mistake) in [
+fn invalid_transaction_sections_are_rejected() {
+    for (from, to, expected) in [
         (
             "[\"orders\"]",
             "[\"order\"]",
-            "11: transaction.topics[0]: \"order\" is unknown: did you mean \"orders\"?",
+            "11: transaction.topics[0]: unknown name \"order\": did you mean \"orders\"?",
         ),
         (
             "[\"orders\"]",
             "[]",
-            "11: transaction.topics: names no topic: list the topics of type transaction to answer for",
+            "11: transaction.topics: no topic is listed: add the transaction topics whose status checks \
+             this process should answer",
         ),
         (
             "[\"orders\"]",
             "[\"orders\", \"orders\"]",
-            "11: transaction.topics[1]: \"orders\" is used twice: give every entry its own",
+            "11: transaction.topics[1]: \"orders\" is used twice: entries must be unique",
         ),
         (
             "[\"orders\"]",
             "[\"chain\"]",
-            "11: transaction.topics[0]: \"chain\" is a topic of type fifo, which takes no transaction messages: RocketMQ's types exclude each other; use a topic of type transaction",
+            "11: transaction.topics[0]: topic \"chain\" has type fifo and does not accept transactional \
+             messages: use a topic of type transaction",
         ),
         (
             "[\"orders\"]",
             "[\"plain\"]",
-            "11: transaction.topics[0]: \"plain\" is a topic of type normal, which takes no transaction messages: RocketMQ's types exclude each other; use a topic of type transaction",
+            "11: transaction.topics[0]: topic \"plain\" has type normal and does not accept transactional \
+             messages: use a topic of type transaction",
         ),
         (
             "[\"orders\"]",
             "[\"all\"]",
-            "11: transaction.topics[0]: \"all\" is a topic of type mixed, for which a proxy asks nobody about half messages: use a topic of type transaction",
+            "11: transaction.topics[0]: topic \"all\" has type mixed, for which proxies send no transaction \
+             status checks: use a topic of type transaction",
         ),
         (
             "\"orders-db\"",
@@ -91,7 +95,9 @@ fn sections_that_cannot_work_are_refused() {
         (
             "= 30",
             "= 30\nfirst_check_seconds = 20",
-            "14: transaction.first_check_seconds: 20 is less than longest_local_seconds, which is 30: the broker would ask about transactions that are still running, and take no commit of theirs after that; raise it, or remove it",
+            "14: transaction.first_check_seconds: 20 is less than longest_local_seconds (30), so the broker \
+             would check running transactions and then reject their commits: raise first_check_seconds or \
+             remove it",
         ),
         (
             "= 30",
@@ -101,22 +107,26 @@ fn sections_that_cannot_work_are_refused() {
         (
             "= 30",
             "= 7200\nhorizon_hours = 1",
-            "13: transaction.longest_local_seconds: 7200 reaches horizon_hours, which is 1: a transaction must be over before the broker stops asking; lower it, or raise horizon_hours",
+            "13: transaction.longest_local_seconds: 7200 s is not shorter than horizon_hours (1), and a \
+             transaction must end before the broker stops checking its status: lower longest_local_seconds \
+             or raise horizon_hours",
         ),
         (
             "= 30",
             "= 30\nkeep_hours = 72",
-            "14: transaction.keep_hours: 72 is less than horizon_hours and one, which is 73: the broker may still ask about what is forgotten; raise it, or lower horizon_hours",
+            "14: transaction.keep_hours: 72 is less than horizon_hours + 1 (73), so the broker could check \
+             a transaction whose record was purged: raise this value or lower horizon_hours",
         ),
         (
             "= 30",
             "= 30\nkeep_unconfirmed_hours = 10",
-            "14: transaction.keep_unconfirmed_hours: 10 is less than horizon_hours and one, which is 73: the broker may still ask about what is forgotten; raise it, or lower horizon_hours",
+            "14: transaction.keep_unconfirmed_hours: 10 is less than horizon_hours + 1 (73), so the broker \
+             could check a transaction whose record was purged: raise this value or lower horizon_hours",
         ),
         (
             "destination = \"points\"",
             "destination = \"point\"",
-            "10: transaction.destination: \"point\" is unknown: did you mean \"points\"?",
+            "10: transaction.destination: unknown name \"point\": did you mean \"points\"?",
         ),
         (
             "longest_local_seconds",
@@ -124,26 +134,25 @@ fn sections_that_cannot_work_are_refused() {
             "13: transaction.longest_seconds: unknown key, did you mean \"longest_local_seconds\"?",
         ),
     ] {
-        let found = mistakes(&altered(from, to));
+        let found = error_messages(&altered(from, to));
 
-        assert!(found.contains(&format!("consign.toml:{mistake}")), "{mistake}\n{found:#?}");
+        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
     }
     let rabbit =
         format!("{WHOLE}\n[transaction]\ndestination = \"points\"\ntopics = [\"x\"]\nstore = \"a\"\n");
     assert_eq!(
-        mistakes(&rabbit),
-        [
-            "consign.toml:32: transaction.destination: \"points\" is not of type rocketmq: only RocketMQ has transaction messages"
-        ]
+        error_messages(&rabbit),
+        ["consign.toml:32: transaction.destination: \"points\" is not of type rocketmq: only RocketMQ \
+             has transactional messages"]
     );
 }
 
-mod strangers {
+mod resending {
     use super::*;
 
-    /// A committed message that the broker gave up on is found by nobody, and lost.
+    /// Without name servers, a committed message that the broker discarded cannot be detected.
     #[test]
-    fn a_cluster_that_nobody_can_ask_is_told_until_its_name_servers_are_there() {
+    fn missing_name_servers_are_reported() {
         let config = read(ANSWERING).unwrap();
         let asked = ANSWERING.replacen(
             "url = \"rocketmq://mq.example\"",
@@ -156,28 +165,28 @@ mod strangers {
     }
 
     #[test]
-    fn a_look_that_comes_after_the_last_sending_is_refused() {
+    fn a_repair_interval_longer_than_the_resend_period_is_rejected() {
         let rare =
             |again: u32| altered("= 30", &format!("= 30\nrepair_seconds = 7200\nsend_again_hours = {again}"));
 
         assert_eq!(
-            mistakes(&rare(2)),
-            [
-                "consign.toml:14: transaction.repair_seconds: 7200 reaches send_again_hours, which is 2: a missing message may be looked for too late to be sent again; lower it, or write send_again_hours = 0 where none is to be"
-            ]
+            error_messages(&rare(2)),
+            ["consign.toml:14: transaction.repair_seconds: 7200 s is not shorter than send_again_hours \
+                 (2), so a missing message could be detected too late to resend it: lower repair_seconds, \
+                 or set send_again_hours = 0 to disable resending"]
         );
         assert!(read(&rare(3)).is_ok() && read(&rare(0)).is_ok());
     }
 
     #[test]
-    fn a_message_is_not_to_be_sent_again_when_its_marker_is_forgotten() {
+    fn a_resend_period_longer_than_the_retention_is_rejected() {
         let again = |hours: u32| altered("= 30", &format!("= 30\nsend_again_hours = {hours}"));
 
         assert_eq!(
-            mistakes(&again(721)),
-            [
-                "consign.toml:14: transaction.send_again_hours: 721 is more than keep_unconfirmed_hours, which is 720: a message cannot be sent again whose marker is forgotten; lower it, or raise keep_unconfirmed_hours"
-            ]
+            error_messages(&again(721)),
+            ["consign.toml:14: transaction.send_again_hours: 721 exceeds keep_unconfirmed_hours (720), \
+                 and a message cannot be resent after its record is purged: lower send_again_hours or raise \
+                 keep_unconfirmed_hours"]
         );
         assert!(read(&again(720)).is_ok());
     }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::shape::Shape;
 
-/// For every key under `shape`, a document that gives it `value`.
+/// Returns one document per key in `shape`, each setting that key to `value`.
 fn documents(shape: &Shape, value: &str) -> Vec<String> {
     let inner = match shape {
         Shape::Value => Vec::new(),

@@ -1,4 +1,4 @@
-//! Whether a RabbitMQ destination keeps the order that an ordered relay gives.
+//! Checks that a RabbitMQ destination preserves the order of an ordered relay.
 
 use consign_broker::rabbitmq::ExchangeKind;
 use consign_core::finding::Finding;
@@ -7,7 +7,8 @@ use consign_core::route::DestinationName;
 
 use crate::{Config, RabbitMqConfig};
 
-/// Routes that send the events of one aggregate to several queues of an exchange that spreads them by key.
+/// Warns about routes whose key lets a consistent-hash exchange spread one aggregate's events over several
+/// queues.
 pub fn findings(config: &Config, name: &DestinationName, broker: &RabbitMqConfig) -> Vec<Finding> {
     let spreading = broker.exchange().filter(|exchange| exchange.kind == ExchangeKind::ConsistentHash);
     let (Some(exchange), Order::PerAggregate { .. }) = (spreading, config.relay.settings.order) else {
@@ -21,8 +22,8 @@ pub fn findings(config: &Config, name: &DestinationName, broker: &RabbitMqConfig
                 "order-lost-by-key",
                 format!("route {:?}", rule.event_type),
                 format!(
-                    "exchange {:?} spreads messages over its queues by the route key, which is not the aggregate's: events \
-                     of one aggregate overtake each other in different queues",
+                    "exchange {:?} picks a queue by route key, and this route's key does not contain the \
+                     aggregate id, so an aggregate's events can arrive out of order",
                     exchange.name
                 ),
                 "set key = \"{aggregate_id}\" in the route",
@@ -64,9 +65,9 @@ mod tests {
     }
 
     #[test]
-    fn a_key_without_the_aggregate_is_a_warning_where_an_exchange_spreads_an_order_by_it() {
+    fn ordered_routes_to_a_hash_exchange_need_the_aggregate_id_in_their_key() {
         assert_eq!(subjects("ordered", "x-consistent-hash"), ["route \"OrderPaid\""]);
-        assert!(subjects("competing", "x-consistent-hash").is_empty(), "there is no order to lose");
-        assert!(subjects("ordered", "topic").is_empty(), "its keys are patterns");
+        assert!(subjects("competing", "x-consistent-hash").is_empty(), "competing mode guarantees no order");
+        assert!(subjects("ordered", "topic").is_empty(), "a topic exchange does not hash its keys");
     }
 }

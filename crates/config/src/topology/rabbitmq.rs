@@ -1,4 +1,4 @@
-//! What can be said of a RabbitMQ destination without asking the broker.
+//! Checks of a RabbitMQ destination that need no connection to the broker.
 
 use consign_broker::rabbitmq::{CONNECTION_TIMEOUT_MAX, ConnectOptions};
 use consign_core::finding::Finding;
@@ -6,7 +6,7 @@ use consign_core::route::DestinationName;
 
 use crate::{Config, DestinationConfig, RabbitMqConfig, parts};
 
-/// What is wrong with it whatever the broker's version is, and keeps nobody from starting.
+/// Returns the configuration errors that apply to every broker version. They do not prevent startup.
 pub fn errors(name: &DestinationName, broker: &RabbitMqConfig) -> Vec<Finding> {
     let mut errors = broker.topology.errors();
     let connect = parts::connect_options(&broker.url, &broker.tls);
@@ -14,7 +14,7 @@ pub fn errors(name: &DestinationName, broker: &RabbitMqConfig) -> Vec<Finding> {
     errors
 }
 
-/// The exchanges that the config's destinations create in the virtual host of `connect`.
+/// Returns the exchanges that the config's destinations create in the virtual host of `connect`.
 pub(super) fn planned_exchanges<'c>(config: &'c Config, connect: &ConnectOptions) -> Vec<&'c str> {
     let place = |options: &ConnectOptions| (options.host.clone(), options.port, options.virtual_host.clone());
     let mut names = Vec::new();
@@ -29,7 +29,7 @@ pub(super) fn planned_exchanges<'c>(config: &'c Config, connect: &ConnectOptions
     names
 }
 
-/// `RabbitMQ`'s own tools write the timeouts of their urls in milliseconds.
+/// Reports a timeout that looks like milliseconds, the unit that `RabbitMQ`'s own tools use in URLs.
 pub fn timeout_in_milliseconds(name: &DestinationName, connect: &ConnectOptions) -> Option<Finding> {
     let written = connect.connection_timeout.as_secs();
     let longest = CONNECTION_TIMEOUT_MAX.as_secs();
@@ -37,8 +37,11 @@ pub fn timeout_in_milliseconds(name: &DestinationName, connect: &ConnectOptions)
         Finding::error(
             "connection-timeout-unit",
             name.as_str(),
-            format!("connection_timeout={written} in its url are seconds here, of which consign waits {longest} at most"),
-            format!("write connection_timeout={}, if these were milliseconds as in RabbitMQ's own urls", written.div_ceil(1000)),
+            format!("connection_timeout={written} in the URL is read as seconds and capped at {longest}"),
+            format!(
+                "write connection_timeout={}, if you meant milliseconds as in RabbitMQ's own URLs",
+                written.div_ceil(1000)
+            ),
         )
     })
 }

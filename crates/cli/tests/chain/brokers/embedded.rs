@@ -5,7 +5,7 @@ use super::Site;
 /// No folder, no queue file, and a folder in its place.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_queue_file_is_opened_after_the_fix() {
-    const FIX: &str = "name in path a queue file or a new one, in a folder that exists";
+    const FIX: &str = "set path to an existing queue file or a new file, in a directory that exists";
     let site = Site::embedded();
     std::fs::write(
         site.folder.path().join("notes.txt"),

@@ -243,13 +243,13 @@ async fn a_config_for_rocketmq_has_no_mistake_after_the_fix() {
         (
             "name-reserved",
             "topic = [{ name = \"rmq_sys_points\" }]".to_owned(),
-            "give the topic another name",
+            "rename the topic",
             "topic = [{ name = \"points\" }]".to_owned(),
         ),
         (
             "name-reserved",
             "topic = [{ name = \"p\" }]\ngroup = [{ name = \"CID_RMQ_SYS_p\", topic = \"p\" }]".to_owned(),
-            "give the group another name",
+            "rename the group",
             "topic = [{ name = \"p\" }]\ngroup = [{ name = \"p\", topic = \"p\" }]".to_owned(),
         ),
         (
@@ -258,28 +258,23 @@ async fn a_config_for_rocketmq_has_no_mistake_after_the_fix() {
             "write request_timeout=3 ",
             "url = \"URL?request_timeout=3\"".to_owned(),
         ),
-        (
-            "topic-contradicts",
-            two("NAME"),
-            "give every type of messages a topic of its own",
-            two("NAME-fifo"),
-        ),
+        ("topic-contradicts", two("NAME"), "use a separate topic for each message type", two("NAME-fifo")),
         (
             "order-lost",
             format!("topic = [{{ name = \"NAME\" }}]\n{ordered}"),
-            "write message_type = \"fifo\" and send to topics of type fifo",
+            "set message_type = \"fifo\" and use fifo topics",
             format!("message_type = \"fifo\"\ntopic = [{{ name = \"NAME\", type = \"fifo\" }}]\n{ordered}"),
         ),
         (
             "administration-in-plain-text",
             secure.clone(),
-            "write remoting_tls = \"verified\" where those servers have certificates",
+            "set remoting_tls = \"verified\" if those servers have certificates",
             format!("{secure}\nremoting_tls = \"verified\""),
         ),
         (
             "administration-in-plain-text",
             secure.clone(),
-            "remoting_tls = \"off\" where nobody else can listen",
+            "remoting_tls = \"off\" if the network is trusted",
             format!("{secure}\nremoting_tls = \"off\""),
         ),
     ];

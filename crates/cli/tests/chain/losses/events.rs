@@ -68,7 +68,7 @@ async fn consumers_of_one_queue_that_do_not_say_what_they_take_are_refused() {
     for (consumers, wanted) in [
         ([("charge", "+", ""), ("refund", "-", "")], "events = [\"OrderPaid\"]"),
         ([CHARGE, ("refund", "-", "")], "events = [\"OrderPaid\"]"),
-        ([CHARGE, ("refund", "-", CHARGE.2)], "\"ChargeCustomer\" is taken by"),
+        ([CHARGE, ("refund", "-", CHARGE.2)], "both handle \"ChargeCustomer\""),
     ] {
         let config = write(&world, "refused.toml", &config(&world, "", &consumers));
 

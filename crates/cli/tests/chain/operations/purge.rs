@@ -53,7 +53,9 @@ async fn markers_are_purged_beyond_the_horizon_and_refused_within_it(site: Site)
     // The default replay horizon is a week.
     let refused = site.call(&["purge", "--markers", "--older-than", "7d", "--yes"]);
     assert_eq!((refused.code, refused.stdout.as_str()), (2, ""), "{}", refused.stderr);
-    for number in ["604800 s", "604800 s of replay", "of publishing", "of consuming", "--older-than 8d"] {
+    for number in
+        ["604800 s", "604800 s of replay", "of publish retries", "of consumer retries", "--older-than 8d"]
+    {
         assert!(refused.stderr.contains(number), "{number}: {}", refused.stderr);
     }
     let plan = site.json(&["purge", "--markers", "--older-than", "30d"]);

@@ -1,4 +1,4 @@
-//! What a provider's answers mean, how it is looked up, and where the follow-up events go.
+//! Rules that classify a provider's responses, the lookup for in-doubt calls, and follow-up events.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::checker::Checker;
 use crate::destination::{DestinationConfig, Target};
 use crate::raw::{RawAnswer, RawLookup, Word};
 
-/// What the contract's column takes of an event's type.
+/// The width of the outbox's `event_type` column.
 const TYPE_CHARACTERS_MAX: usize = 64;
 
 pub fn rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> AnswerRule {
@@ -27,14 +27,15 @@ pub fn rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> AnswerR
     let meaning =
         word.and_then(|word| checker.choice(&key("outcome"), &word, &meanings)).unwrap_or(meanings[0].1);
     if !matches!(meaning, Meaning::Decided(_)) && (raw.event.is_some() || raw.reference.is_some()) {
-        checker.refuse(
+        checker.reject(
             &key("outcome"),
-            "ends nothing, so it has neither event nor reference: remove them, or write \"confirmed\"",
+            "only the outcomes \"confirmed\" and \"rejected\" can have an event or a reference: remove \
+             those keys or change the outcome",
         );
     }
     let when = raw.when.and_then(|when| {
         if when.is.is_empty() {
-            checker.refuse(&key("when.is"), "is missing: write is = [\"succeeded\"]");
+            checker.reject(&key("when.is"), "required key is missing: write is = [\"succeeded\"]");
         }
         let example = "pointer = \"/status\", or pointer = \"\" for a plain-text body";
         let pointer = match when.pointer {
@@ -56,17 +57,17 @@ pub fn lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Optio
     let key = |key: &str| format!("{section}.{key}");
     let url = super::url(checker, &key("url"), raw.url);
     if url.as_ref().is_some_and(|url| !url.has_placeholder()) && checker.is_own() {
-        checker.refuse(
+        checker.reject(
             &key("url"),
-            "is the same for every effect: put {event_id}, {key} or {business_key} into it",
+            "the lookup URL does not identify the call: add {event_id}, {key} or {business_key} to it",
         );
     }
     let each =
         |equals: BTreeMap<String, Value>| equals.into_iter().map(|(pointer, value)| (pointer, vec![value]));
-    let (sign, absent) = (raw.found.unwrap_or_default(), raw.absent.unwrap_or_default());
-    let found = condition(checker, &key("found"), &sign.status, each(sign.equals));
+    let (found_rule, absent) = (raw.found.unwrap_or_default(), raw.absent.unwrap_or_default());
+    let found = condition(checker, &key("found"), &found_rule.status, each(found_rule.equals));
     let absent = condition(checker, &key("absent"), &absent.status, each(absent.equals));
-    let reference = sign.pointer.inspect(|text| pointer(checker, &key("found.pointer"), text));
+    let reference = found_rule.pointer.inspect(|text| pointer(checker, &key("found.pointer"), text));
     let shared = found
         .statuses
         .iter()
@@ -74,17 +75,22 @@ pub fn lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Optio
         .flatten()
         .any(|status| absent.statuses.iter().any(|other| other.contains(&status)));
     if shared && (absent.values.is_empty() || reference.is_none() && found.values.is_empty()) {
-        checker.refuse(section, "found and absent have a status in common: give found a pointer, and absent what its body `equals`");
+        checker.reject(
+            section,
+            "found and absent share a status code: to distinguish them by body, set `pointer` in found and \
+             `equals` in absent",
+        );
     }
     let Some(seconds) = raw.settled_seconds else {
-        checker.refuse(
+        checker.reject(
             &key("settled_seconds"),
-            "is missing: write the provider's longest work on a request plus the delay of its reads",
+            "required key is missing: write how long the provider may take to process a request and show it \
+             in a lookup",
         );
         return None;
     };
     let settled = checker.seconds(&key("settled_seconds"), seconds, 1..=86_400);
-    Some(Lookup { url: url?, found, reference, event: sign.event, absent, settled })
+    Some(Lookup { url: url?, found, reference, event: found_rule.event, absent, settled })
 }
 
 fn condition(
@@ -96,14 +102,14 @@ fn condition(
     const FIX: &str = "write status = [402] or [\"2xx\"]";
     let (key, mut condition) = (format!("{section}.status"), Condition::default());
     if statuses.is_empty() {
-        checker.refuse(&key, format!("is missing: {FIX}"));
+        checker.reject(&key, format!("required key is missing: {FIX}"));
     }
     for Word(word) in statuses {
         match ["00", "99"].map(|digits| {
             word.strip_suffix("xx").map_or_else(|| word.parse(), |class| format!("{class}{digits}").parse())
         }) {
             [Ok(low @ 200..), Ok(high @ ..600)] => condition.statuses.push(low..=high),
-            _ => checker.refuse(&key, format!("{word:?} is no status: {FIX}")),
+            _ => checker.reject(&key, format!("{word:?} is not a valid HTTP status: {FIX}")),
         }
     }
     for (text, values) in values {
@@ -118,11 +124,11 @@ fn condition(
 
 fn pointer(checker: &mut Checker<'_>, key: &str, text: &str) {
     if !text.is_empty() && !text.starts_with('/') {
-        checker.refuse(key, format!("{text:?} is no JSON pointer: write \"/{text}\""));
+        checker.reject(key, format!("{text:?} is not a JSON pointer: write \"/{text}\""));
     }
 }
 
-/// The follow-up events of a provider, each with its key in the config.
+/// Returns the config key and event type of each of a provider's follow-up events.
 fn follow_ups(options: &Options) -> impl Iterator<Item = (String, &String)> {
     let of_rules = options
         .answers
@@ -133,7 +139,8 @@ fn follow_ups(options: &Options) -> impl Iterator<Item = (String, &String)> {
     of_rules.chain(of_lookup).filter_map(|(key, event)| Some((key, event.as_ref()?)))
 }
 
-/// Checks what leads to providers and away from them; gives the routes with the providers' limits.
+/// Validates the routes to providers and those of their follow-up events. Returns the route table with the
+/// providers' limits added.
 pub fn check_routes(
     checker: &mut Checker<'_>,
     destinations: &BTreeMap<DestinationName, DestinationConfig>,
@@ -157,23 +164,24 @@ pub fn check_routes(
                 reached.extend(next);
             }
             let why = if !(1..=TYPE_CHARACTERS_MAX).contains(&event.chars().count()) {
-                format!("is no event type: use 1 to {TYPE_CHARACTERS_MAX} characters")
+                format!("is not a valid event type: use 1 to {TYPE_CHARACTERS_MAX} characters")
             } else if reached.is_empty() {
-                "has no route: add a [[route]] that takes it to a broker".into()
+                "has no route: add a [[route]] that sends it to a broker".into()
             } else if reached.contains(&name) {
                 format!(
-                    "leads back to {name}, where each answer would make another request: route it to a broker, further up"
+                    "is routed back to {name}, so each response would trigger another request: add an \
+                     earlier [[route]] that sends it to a broker"
                 )
             } else {
                 continue;
             };
-            checker.refuse(&format!("destination.{name}.{key}"), format!("{event:?} {why}"));
+            checker.reject(&format!("destination.{name}.{key}"), format!("{event:?} {why}"));
         }
         for target in targets.iter().filter(|target| target.destination.as_deref() == Some(name.as_str())) {
             if let Some(consumer) = target.key.strip_suffix(".dead_letter.key") {
-                checker.refuse(
+                checker.reject(
                     &format!("{consumer}.dead_letter"),
-                    format!("{name} is of type http and keeps no letters: name a broker"),
+                    format!("cannot send dead letters to the http destination {name}: use a broker"),
                 );
             }
         }

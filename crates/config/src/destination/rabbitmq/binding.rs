@@ -1,21 +1,21 @@
-//! `bindings` of a queue: what each type of exchange routes by.
+//! Validates a queue's `bindings` against the way each exchange type routes.
 
 use consign_broker::rabbitmq::{Binding, Exchange, ExchangeKind, FieldValue, HeadersBinding, Queue};
 
-use super::{arguments, short};
+use super::{arguments, check_short_string};
 use crate::checker::Checker;
 use crate::raw::{RawBindingTable, RawQueueBinding};
 
 /// The exchanges of a destination.
 pub struct Exchanges<'a> {
-    /// The one to publish to, which bindings mean when they name none.
+    /// The exchange that the relay publishes to, which is also the default for bindings.
     pub published: Option<&'a Exchange>,
-    /// Whether the config has it, be it usable or not.
+    /// Whether the `exchange` key is set, even if it is invalid.
     pub is_written: bool,
     pub all: &'a [Exchange],
 }
 
-/// Binds the queue.
+/// Validates the bindings and adds them to `queue`.
 pub fn bind(
     checker: &mut Checker<'_>,
     key: &str,
@@ -23,15 +23,15 @@ pub fn bind(
     raw: Vec<RawQueueBinding>,
     exchanges: &Exchanges<'_>,
 ) {
-    let homeless = |binding: &RawQueueBinding| match binding {
+    let uses_default_exchange = |binding: &RawQueueBinding| match binding {
         RawQueueBinding::Key(_) => true,
         RawQueueBinding::Table(table) => table.exchange.is_none(),
     };
-    if exchanges.published.is_none() && !exchanges.is_written && raw.iter().any(homeless) {
-        checker.refuse(
+    if exchanges.published.is_none() && !exchanges.is_written && raw.iter().any(uses_default_exchange) {
+        checker.reject(
             &format!("{key}.bindings"),
-            "the destination has no exchange to bind to: add exchange, or remove the bindings and use the queue's name as \
-             the route key",
+            "the destination has no exchange to bind to: add exchange, or remove the bindings and use the \
+             queue name as the route key",
         );
     }
     for (index, binding) in raw.into_iter().enumerate() {
@@ -58,7 +58,8 @@ fn bind_once(
     if !raw.arguments.is_empty() {
         let arguments =
             arguments(checker, key, raw.arguments).into_iter().map(|(header, value)| match value {
-                // To a headers exchange no value is any value, and TOML has none.
+                // A headers exchange matches a void value against any value. TOML has no null, so `{}` stands
+                // in.
                 FieldValue::Table(table) if table.is_empty() => (header, FieldValue::Void),
                 value => (header, value),
             });
@@ -68,36 +69,40 @@ fn bind_once(
                 queue.headers_bindings.push(HeadersBinding { exchange, arguments });
             }
             (None, Some(kind)) => {
-                let text =
-                    format!("has arguments, and a {} exchange routes by keys: write key", kind.as_str());
-                checker.refuse(key, text);
+                let text = format!(
+                    "a {} exchange routes by key, not by arguments: replace arguments with key",
+                    kind.as_str()
+                );
+                checker.reject(key, text);
             }
             (Some(_), _) => {
-                checker.refuse(
+                checker.reject(
                     key,
-                    "has a key and arguments: a headers exchange looks at arguments, all others at the key",
+                    "both key and arguments are set: use arguments for a headers exchange and key for any \
+                     other",
                 );
             }
         }
         return;
     }
     let Some(routing_key) = raw.key else {
-        checker.refuse(key, "binds by nothing: add key, or arguments for a headers exchange");
+        checker.reject(key, "the binding is empty: add key, or arguments for a headers exchange");
         return;
     };
     match kind {
-        // A binding to it is the queue's weight.
+        // For this exchange type, the binding key is the queue's weight.
         Some(ExchangeKind::ConsistentHash) if !routing_key.parse::<u32>().is_ok_and(|weight| weight > 0) => {
-            checker.refuse(
+            checker.reject(
                 key,
                 format!(
-                    "{routing_key:?} is no weight: an x-consistent-hash exchange takes whole numbers such as \"1\""
+                    "{routing_key:?} is not a valid weight: bind to an x-consistent-hash exchange with a \
+                     positive whole number, such as \"1\""
                 ),
             );
         }
-        // Nothing is known of an exchange of others.
+        // These types ignore the key, and the type of an external exchange is unknown.
         None | Some(ExchangeKind::Fanout | ExchangeKind::Headers) if routing_key.is_empty() => {}
-        _ => short(checker, key, &routing_key),
+        _ => check_short_string(checker, key, &routing_key),
     }
     queue.bindings.push(Binding { exchange, key: routing_key });
 }

@@ -1,4 +1,4 @@
-//! What destinations of one cluster, the relay and its routes make of each other.
+//! Consistency checks across RocketMQ destinations, routes and the relay mode.
 
 use std::collections::BTreeMap;
 
@@ -10,16 +10,16 @@ use consign_core::route::DestinationName;
 use super::{DestinationConfig, GroupConfig, ONE_SUBSCRIPTION, RocketMqConfig, kind_word};
 use crate::checker::Checker;
 
-/// Where a relay or a consumer publishes: the key it stands at, the destination and the route key as written.
+/// The unvalidated destination and route key of a route or a consumer's `dead_letter`.
 pub struct Target {
-    /// The key of the config.
+    /// The config key to report errors at.
     pub key: String,
     pub destination: Option<String>,
-    /// The route key: a topic when it has no placeholder.
+    /// The route key. Without placeholders, it is a topic name.
     pub topic: Option<String>,
 }
 
-/// Checks what destinations, routes and relay make of each other.
+/// Checks that RocketMQ destinations agree with each other, with the routes and with the relay mode.
 pub fn check_relay(
     checker: &mut Checker<'_>,
     destinations: &BTreeMap<DestinationName, DestinationConfig>,
@@ -33,10 +33,10 @@ pub fn check_relay(
     let clusters: Vec<(&DestinationName, &RocketMqConfig)> = clusters.collect();
     for (index, (name, cluster)) in clusters.iter().enumerate() {
         if cluster.message_type == MessageType::Fifo && order == Order::Competing {
-            checker.refuse(
+            checker.reject(
                 &format!("destination.{name}.message_type"),
-                "\"fifo\" keeps no order while relay.mode is \"competing\", which sends events of one aggregate side by \
-                 side: write relay.mode = \"ordered\", or use normal",
+                "\"fifo\" cannot preserve order while relay.mode is \"competing\", which publishes an \
+                 aggregate's events concurrently: set relay.mode = \"ordered\", or use \"normal\"",
             );
         }
         let earlier = clusters[..index].iter().map(|(_, earlier)| *earlier);
@@ -55,7 +55,7 @@ pub fn check_relay(
     }
 }
 
-/// What two destinations of one cluster say of the same group or topic.
+/// Reports groups and topics that two destinations of one cluster define in conflicting ways.
 fn check_shared(
     checker: &mut Checker<'_>,
     name: &DestinationName,
@@ -65,10 +65,10 @@ fn check_shared(
     for (at, group) in cluster.groups.iter().enumerate() {
         if earlier.group(&group.name).is_some() {
             let text = format!(
-                "{:?} is a group of another destination at the same proxy: {ONE_SUBSCRIPTION}",
+                "group {:?} is also defined by another destination with the same proxy: {ONE_SUBSCRIPTION}",
                 group.name
             );
-            checker.refuse(&format!("destination.{name}.group[{at}].name"), text);
+            checker.reject(&format!("destination.{name}.group[{at}].name"), text);
         }
     }
     for (at, topic) in cluster.topics.iter().enumerate() {
@@ -76,21 +76,21 @@ fn check_shared(
             continue;
         };
         let (this, other) = (kind_word(&topic.kind), kind_word(&other.kind));
-        checker.tolerate(Finding::error(
+        checker.add_finding(Finding::error(
             "topic-contradicts",
             format!("destination.{name}.topic[{at}].type"),
             format!(
-                "{:?} is a topic of type {this} here and of type {other} in another destination at the same proxy: the broker \
-                 has one of them, and refuses what is sent by the other",
+                "topic {:?} has type {this} here but type {other} in another destination with the same \
+                 proxy, so the broker will reject messages of one of the two types",
                 topic.name
             ),
-            "give every type of messages a topic of its own",
+            "use a separate topic for each message type",
         ));
     }
 }
 
-/// Refused deliveries wait in a topic that is named `%RETRY%`, group, `_`, topic (`KeyBuilder` of apache/rocketmq): two groups may
-/// have one and the same, and then each gets what the other refused.
+/// Rejects groups that would share a retry topic and receive each other's failed messages. RocketMQ names it
+/// `%RETRY%{group}_{topic}` (`KeyBuilder` in apache/rocketmq), which is ambiguous.
 fn check_retry_topics(
     checker: &mut Checker<'_>,
     name: &DestinationName,
@@ -104,15 +104,15 @@ fn check_retry_topics(
             |other: &&GroupConfig| other.name != group.name && retry_topic(other) == retry_topic(group);
         if let Some(other) = earlier.find(collides) {
             let text = format!(
-                "{:?} on topic {:?} and {:?} on topic {:?} share the topic %RETRY%{}, and each would get the messages that the \
-                 other refused: give one of the groups another name",
+                "group {:?} on topic {:?} and group {:?} on topic {:?} share the retry topic %RETRY%{}, so \
+                 each would receive the other's failed messages: rename one of the groups",
                 group.name,
                 group.subscription.topic,
                 other.name,
                 other.subscription.topic,
                 retry_topic(group)
             );
-            checker.refuse(&format!("destination.{name}.group[{at}].name"), text);
+            checker.reject(&format!("destination.{name}.group[{at}].name"), text);
         }
     }
 }
@@ -128,18 +128,18 @@ fn check_target(
         return;
     }
     let names: Vec<&str> = cluster.topics.iter().map(|topic| topic.name.as_str()).collect();
-    let fix = format!("the route key is the topic, add it to the topics of [destination.{name}]");
+    let fix = format!("the route key is the topic name, so add this topic to [destination.{name}]");
     if !checker.known(key, topic, &names, &fix) {
         return;
     }
     let Some(declared) = cluster.topic(topic).filter(|declared| !cluster.may_send_to(declared)) else {
         return;
     };
-    checker.refuse(
+    checker.reject(
         key,
         format!(
-            "{topic:?} is a topic of type {}, which takes no messages of type {}: use another topic, or change \
-             message_type of [destination.{name}]",
+            "topic {topic:?} has type {} and does not accept {} messages: use another topic, or change \
+             message_type in [destination.{name}]",
             kind_word(&declared.kind),
             cluster.message_word()
         ),

@@ -1,12 +1,11 @@
-//! Names of topics and groups, and those that RocketMQ keeps for itself (`TopicValidator` and `MixAll` of apache/rocketmq).
+//! RocketMQ's rules for topic and group names (`TopicValidator` and `MixAll` in apache/rocketmq).
 
 use consign_core::finding::Finding;
 
 use crate::checker::Checker;
 
-/// The longest name of a topic, in bytes.
 const TOPIC_BYTES_MAX: usize = 127;
-/// The longest name of a group that a proxy takes, in bytes: topics are named after it.
+/// Lower than the topic limit, because topic names are derived from group names.
 const GROUP_BYTES_MAX: usize = 120;
 
 const SYSTEM_TOPICS: [&str; 10] = [
@@ -25,29 +24,33 @@ const SYSTEM_TOPICS: [&str; 10] = [
 pub(super) fn check_topic(checker: &mut Checker<'_>, key: &str, name: &str) {
     check(checker, key, name);
     if SYSTEM_TOPICS.contains(&name) || name.starts_with("rmq_sys_") {
-        let text = format!("{name:?} is a topic of RocketMQ itself, to which proxies let nobody send");
-        checker.tolerate(Finding::error("name-reserved", key, text, "give the topic another name"));
+        let text = format!("{name:?} is a RocketMQ system topic, and proxies reject messages sent to it");
+        checker.add_finding(Finding::error("name-reserved", key, text, "rename the topic"));
     }
 }
 
 pub(super) fn check_group(checker: &mut Checker<'_>, key: &str, name: &str) {
     check(checker, key, name);
     let text = if name.starts_with("CID_RMQ_SYS_") {
-        format!("{name:?} is a group of RocketMQ itself, in which proxies let nobody consume")
+        format!("{name:?} is a RocketMQ system group, and proxies reject its consumers")
     } else if (GROUP_BYTES_MAX + 1..=TOPIC_BYTES_MAX).contains(&name.len()) {
-        format!("{name:?} has {} letters, and proxies take groups of {GROUP_BYTES_MAX} at most", name.len())
+        format!(
+            "group name {name:?} has {} characters, but proxies allow at most {GROUP_BYTES_MAX}",
+            name.len()
+        )
     } else {
         return;
     };
-    checker.tolerate(Finding::error("name-reserved", key, text, "give the group another name"));
+    checker.add_finding(Finding::error("name-reserved", key, text, "rename the group"));
 }
 
 fn check(checker: &mut Checker<'_>, key: &str, name: &str) {
     let valid = |byte: u8| byte.is_ascii_alphanumeric() || b"%|_-".contains(&byte);
     if !(1..=TOPIC_BYTES_MAX).contains(&name.len()) || !name.bytes().all(valid) {
         let text = format!(
-            "{name:?} is not a name for RocketMQ: use 1 to {TOPIC_BYTES_MAX} letters, digits, _ and -"
+            "{name:?} is not a valid RocketMQ name: use 1 to {TOPIC_BYTES_MAX} letters, digits, underscores \
+             and hyphens"
         );
-        checker.refuse(key, text);
+        checker.reject(key, text);
     }
 }

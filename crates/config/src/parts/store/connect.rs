@@ -1,4 +1,4 @@
-//! Opening the databases of a config.
+//! Opens the configured databases.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use consign_store::{mysql, sqlite};
 use super::Store;
 use crate::{Config, ConnectionUrl, Database, OutboxConfig, StoreConfig, Tls};
 
-/// What must be there when a store is opened.
+/// Which databases must be reachable when a store is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// The database of `[store]` answers.
+    /// The database in `[store]`.
     Home,
-    /// Nothing: whoever uses a database finds out.
+    /// None. Connection errors surface on first use.
     Nothing,
 }
 
-/// Opens the database of an outbox, or that of `[store]`, for who only reads it; it must answer.
+/// Opens the database of `outbox`, or else of `[store]`, for reading. Fails if it is unreachable.
 pub async fn open_to_look(
     store: &StoreConfig,
     outbox: Option<&OutboxConfig>,
@@ -32,12 +32,12 @@ pub async fn open_to_look(
     }
 }
 
-/// Opens the configured store, whose own database must answer.
+/// Opens the configured databases. Fails if the one in `[store]` is unreachable.
 pub async fn open_store(config: &Config) -> anyhow::Result<Store> {
     open_store_to(config, Reach::Home).await
 }
 
-/// Opens the configured store.
+/// Opens the configured databases. `reach` selects which must be reachable.
 pub async fn open_store_to(config: &Config, reach: Reach) -> anyhow::Result<Store> {
     let home = open(&config.store.database, &config.store, reach).await?;
     let mut elsewhere = BTreeMap::new();
@@ -50,7 +50,7 @@ pub async fn open_store_to(config: &Config, reach: Reach) -> anyhow::Result<Stor
     Ok(Store { home, elsewhere })
 }
 
-/// A file is opened in any case: there is nothing to wait for.
+/// `reach` applies only to servers. A SQLite file is always opened immediately.
 async fn open(
     database: &Database,
     store: &StoreConfig,
@@ -58,7 +58,7 @@ async fn open(
 ) -> anyhow::Result<consign_store::Database> {
     match database {
         Database::MySql { url, time_zone } => {
-            let mut options = mysql::Options::new(exposed(url));
+            let mut options = mysql::Options::new(driver_url(url));
             options.time_zone.clone_from(time_zone);
             if store.tls == Tls::Off {
                 options.encryption = mysql::Encryption::Off;
@@ -77,8 +77,8 @@ async fn open(
     }
 }
 
-/// The url for the driver. MariaDB's scheme means the same protocol.
-fn exposed(url: &ConnectionUrl) -> String {
+/// Returns the URL for the driver, including the password. `mariadb://` is an alias of `mysql://`.
+fn driver_url(url: &ConnectionUrl) -> String {
     let text = url.expose();
     text.strip_prefix("mariadb://").map_or(text.clone(), |rest| format!("mysql://{rest}"))
 }

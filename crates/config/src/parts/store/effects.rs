@@ -1,4 +1,4 @@
-//! What `doctor` says about the tables of effects and of an idempotent API.
+//! `doctor` findings for the tables of HTTP calls and idempotent API requests.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use consign_store::{Database, Outbox};
 
 use crate::Config;
 
-/// How many effects each provider has done twice. It fails where the tables are missing.
+/// Counts the calls that each provider executed twice. Fails if the tables are missing.
 pub async fn open(config: &Config, outbox: &Outbox) -> Result<Vec<(String, u64)>, StoreError> {
     let mut doubled = Vec::new();
     for (name, _) in config.providers() {
@@ -25,21 +25,26 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
         Ok(doubled) => doubled,
         Err(error) => return Ok(vec![missing("consign_effect_result", error)?]),
     };
-    let fix =
-        "see `consign effects list`, undo one of each at the provider, and run `consign effects resolve`";
+    let fix = "run `consign effects list`, reverse each duplicate at the provider, then run `consign effects \
+         resolve`";
     let outdated = (config.has_effects() && !outbox.effect_tables_are_current().await?).then(|| {
         Finding::warning(
             "effect-table-outdated",
             "consign_effect_result",
-            "the effect tables identify a call by its event id alone: an event waits when another outbox has used its id, and a \
-             reused id is not always noticed",
+            "the HTTP call tables identify a call by event id alone: an event is blocked if another outbox \
+             has used its id, and a reused id may go undetected",
             "run `consign migrate`",
         )
     });
     let found = doubled.into_iter().filter(|(_, count)| *count > 0);
     Ok(found
         .map(|(name, count)| {
-            Finding::error("effect-doubled", name, format!("did {} twice", counted(count, "effect")), fix)
+            Finding::error(
+                "effect-doubled",
+                name,
+                format!("the provider executed {} twice", counted(count, "effect")),
+                fix,
+            )
         })
         .chain(outdated)
         .collect())
@@ -52,7 +57,7 @@ pub async fn of_api(database: &Database, settings: OnceSettings) -> Result<Findi
             "api",
             TABLE,
             format!(
-                "{} and {} wait for their purge",
+                "{} and {} are due to be purged",
                 counted(old.answers, "answer"),
                 counted(old.markers, "marker")
             ),

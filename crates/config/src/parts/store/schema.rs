@@ -1,4 +1,4 @@
-//! The tables a config needs, in every database it names.
+//! Plans and applies the migrations that a config needs in each of its databases.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use consign_store::{Migration, PayloadColumn, Rebuilds, Schema};
 use super::{Store, marker_mapping, order_settings, outbox_mapping};
 use crate::Config;
 
-/// A database: `None` is that of `[store]`, a name that of the outbox which is elsewhere.
+/// `None` for the database in `[store]`, or the name of an outbox that has its own database.
 type DatabaseName = Option<String>;
 
 impl Store {
-    /// The statements that would create or extend the tables this config needs, for each database, that of `[store]` first.
+    /// Returns the pending migration statements for each database, starting with the one in `[store]`.
     pub async fn plan(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Vec<String>>> {
         let statements =
             |migration: Migration| migration.steps.into_iter().map(|step| step.statement).collect();
@@ -21,7 +21,7 @@ impl Store {
         Ok(migrations.into_iter().map(|(database, migration)| (database, statements(migration))).collect())
     }
 
-    /// The same statements, with what an operator should know before they run.
+    /// Like [`Self::plan`], with notes for the operator.
     pub async fn migrations(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Migration>> {
         let mut migrations = BTreeMap::<DatabaseName, Migration>::new();
         for (database, schema) in self.schemas(config)? {
@@ -29,7 +29,7 @@ impl Store {
             let migration = migrations.entry(database).or_default();
             migration.notes.extend(planned.notes);
             for step in planned.steps {
-                // Several outboxes share consign's own tables: each plan names them again.
+                // Outboxes share consign's own tables, so their plans repeat these steps.
                 if !migration.steps.contains(&step) {
                     migration.steps.push(step);
                 }
@@ -38,12 +38,12 @@ impl Store {
         Ok(migrations)
     }
 
-    /// Creates or extends the tables this config needs; the statements that ran.
+    /// Creates or extends the tables that the config needs. Returns the executed statements.
     pub async fn migrate(&self, config: &Config) -> anyhow::Result<Vec<String>> {
         self.migrate_with(config, Rebuilds::Allowed).await
     }
 
-    /// The same, with a decision about statements that rebuild a table or block writes to it.
+    /// Like [`Self::migrate`]. `rebuilds` controls statements that rebuild a table or block writes to it.
     pub async fn migrate_with(&self, config: &Config, rebuilds: Rebuilds) -> anyhow::Result<Vec<String>> {
         let mut statements = Vec::new();
         for (database, schema) in self.schemas(config)? {
@@ -85,7 +85,7 @@ fn named(database: Option<&str>) -> String {
     )
 }
 
-/// The columns the declared consumers compare by, in their current versions and in earlier ones, each once.
+/// Returns the distinct columns used by the consumers' current and earlier comparisons.
 fn comparison_columns(config: &Config) -> anyhow::Result<Vec<ComparisonColumn>> {
     let mut columns: Vec<ComparisonColumn> = Vec::new();
     for consumer in &config.consumers {

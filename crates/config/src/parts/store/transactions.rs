@@ -1,29 +1,31 @@
-//! The transactions whose messages nobody has found in their topics yet.
+//! The `doctor` finding for committed transactions whose RocketMQ message has not been found in its topic.
 
 use std::time::Duration;
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_core::transaction::marker::Standing;
+use consign_store::diagnostic::counted;
 
 use crate::TransactionConfig;
 
-/// A message that was committed is found within minutes: one that is not after this time was lost, or nobody looks.
+/// A committed message is normally confirmed within minutes. After this long, it was lost or nothing is
+/// checking.
 const LATE: Duration = Duration::from_mins(30);
 
-/// What `doctor` has to say about them.
 pub fn judge(transaction: &TransactionConfig, standing: Result<Standing, StoreError>) -> Finding {
     let subject = format!("transactions of {:?}", transaction.store.as_str());
     let Standing { unconfirmed, oldest_unconfirmed } = match standing {
         Ok(standing) => standing,
         Err(error) => {
-            let fix = "run consign migrate, and look whether the store answers";
+            let fix = "check that the database is reachable, and run `consign migrate`";
             return Finding::error("transactions-unreadable", subject, error.to_string(), fix);
         }
     };
     let oldest = oldest_unconfirmed.unwrap_or_default();
     let found = format!(
-        "{unconfirmed} committed transactions whose message was not found in its topic yet, the oldest is {} s old",
+        "{} without a confirmed message in the topic; the oldest is {} s old",
+        counted(unconfirmed, "committed transaction"),
         oldest.as_secs()
     );
     if oldest >= transaction.send_again {
@@ -31,16 +33,19 @@ pub fn judge(transaction: &TransactionConfig, standing: Result<Standing, StoreEr
             "transactions-unconfirmed",
             subject,
             format!(
-                "{found}: those older than send_again_hours are not sent again, because the broker may have delivered them"
+                "{found}; messages older than send_again_hours are not resent, because the broker may have \
+                 delivered them"
             ),
-            "ask the consumers for their effects, and decide about each: docs/guides/rocketmq.md says how",
+            "check whether the consumers applied these messages and resolve each one as described in \
+             docs/guides/rocketmq.md",
         )
     } else if oldest >= LATE {
         Finding::warning(
             "transactions-late",
             subject,
             found,
-            "see that run or relay is up with this config, that name_servers are configured, and what its log says",
+            "check that `consign run` or `consign relay` is running with this config and that name_servers \
+             is set, then read its log",
         )
     } else {
         Finding::fine("transactions", subject, found)
@@ -57,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_commit_without_a_message_is_late_first_and_then_peoples_business() {
+    fn an_unconfirmed_commit_is_first_a_warning_and_then_an_error() {
         let transaction = TransactionConfig {
             destination: DestinationName::new("points"),
             topics: vec!["orders".into()],
@@ -67,15 +72,15 @@ mod tests {
             repair_every: Duration::from_mins(1),
             send_again: Duration::from_hours(36),
         };
-        let told = |minutes| {
+        let finding_at = |minutes| {
             let oldest_unconfirmed = Some(Duration::from_mins(minutes));
             let finding = judge(&transaction, Ok(Standing { unconfirmed: 2, oldest_unconfirmed }));
             (finding.code, finding.severity)
         };
 
-        assert_eq!(told(29), ("transactions", Severity::Fine));
-        assert_eq!(told(30), ("transactions-late", Severity::Warning));
-        assert_eq!(told(36 * 60), ("transactions-unconfirmed", Severity::Error));
+        assert_eq!(finding_at(29), ("transactions", Severity::Fine));
+        assert_eq!(finding_at(30), ("transactions-late", Severity::Warning));
+        assert_eq!(finding_at(36 * 60), ("transactions-unconfirmed", Severity::Error));
         assert_eq!(judge(&transaction, Ok(Standing::default())).severity, Severity::Fine);
         let missing = judge(&transaction, Err(StoreError::Schema("no consign_transaction".into())));
         assert_eq!((missing.code, missing.severity), ("transactions-unreadable", Severity::Error));

@@ -103,7 +103,7 @@ async fn a_request_leaves_only_for_whom_the_config_names_and_with_its_latest_sec
     write("auth", "Bearer s3cret-2\n");
     site.config_with("consign.toml", |text| text.replace("['old']", "['new', 'old']"));
     relay.hang_up();
-    eventually(SOON, || async { relay.log().matches("credentials were read again").count() == 3 }).await;
+    eventually(SOON, || async { relay.log().matches("reloaded credentials").count() == 3 }).await;
     request(&site, "blind", 2, &[]).await;
     site.until(FOLLOW_UPS, 2).await;
 

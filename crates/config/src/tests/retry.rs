@@ -1,4 +1,4 @@
-//! Retry policies of destinations and routes, and the address for wake-ups.
+//! Retry policies of destinations and routes, and the wake-up address.
 
 use std::path::PathBuf;
 
@@ -48,7 +48,7 @@ fn destinations_and_routes_override_single_keys_of_the_retry_policy() {
 }
 
 #[test]
-fn mistakes_in_any_retry_policy_name_its_key() {
+fn errors_in_a_retry_policy_name_their_key() {
     let text = changed(
         "[[route]]\n",
         "[destination.points.retry]\nbase_seconds = 400\njitter = 1.5\n\n\
@@ -56,24 +56,25 @@ fn mistakes_in_any_retry_policy_name_its_key() {
          [[route]]\n",
     );
 
-    let found = mistakes(&text);
+    let found = error_messages(&text);
 
     let expected = [
-        "destination.points.retry.base_seconds: 400 is more than cap_seconds, which is 300: lower it",
+        "destination.points.retry.base_seconds: 400 exceeds cap_seconds (300): lower base_seconds or raise \
+         cap_seconds",
         "destination.points.retry.jitter: 1.5 is out of range: use 0 to 1",
         "route[0].retry.attempts_max: 0 is out of range: use 1 to 1000000",
-        "route[0].retry.unroutable: \"deed\" is not known: did you mean \"dead\"?",
+        "route[0].retry.unroutable: unknown value \"deed\": did you mean \"dead\"?",
     ];
     assert_eq!(found.len(), expected.len(), "{found:#?}");
     for (found, expected) in found.iter().zip(expected) {
         assert!(found.ends_with(expected), "{found} does not end with {expected}");
     }
-    let low = mistakes(&format!("{LEAST}[retry]\nbase_seconds = 10\ncap_seconds = 5\n"));
-    assert_eq!(low.len(), 1, "one mistake is one message: {low:?}");
+    let low = error_messages(&format!("{LEAST}[retry]\nbase_seconds = 10\ncap_seconds = 5\n"));
+    assert_eq!(low.len(), 1, "the error must be reported once: {low:?}");
 }
 
 #[test]
-fn a_share_may_come_from_the_environment_as_text() {
+fn jitter_can_be_set_from_the_environment() {
     let halved = read_with(LEAST, &[("CONSIGN__RETRY__JITTER", "0.5")]).unwrap();
     let wrong = read_with(LEAST, &[("CONSIGN__RETRY__JITTER", "much")]).unwrap_err().to_string();
 
@@ -82,7 +83,7 @@ fn a_share_may_come_from_the_environment_as_text() {
 }
 
 #[test]
-fn the_horizon_counts_the_most_patient_policy() {
+fn the_horizon_uses_the_longest_retry_policy() {
     let plain = read(WHOLE).unwrap().horizon.publishing;
     let by_route =
         changed("destination = \"points\"\n", "destination = \"points\"\nretry.attempts_max = 40\n");
@@ -106,7 +107,7 @@ fn wake_ups_come_from_this_machine_only() {
         let config = read(&format!("{LEAST}[relay]\nwakeup = \"{text}\"\n")).unwrap();
         assert_eq!(config.relay.wakeup, Some(address));
     }
-    for (text, mistake) in [
+    for (text, expected) in [
         ("udp:0.0.0.0:7171", "0.0.0.0:7171 is not a loopback address: write udp:127.0.0.1:7171"),
         ("udp:10.1.2.3:7171", "10.1.2.3:7171 is not a loopback address: write udp:127.0.0.1:7171"),
         ("udp:127.0.0.1:0", "127.0.0.1:0 has no port"),
@@ -114,10 +115,10 @@ fn wake_ups_come_from_this_machine_only() {
         ("/run/wakeup.sock", "\"/run/wakeup.sock\" is no address for wake-ups: write unix:/path.sock"),
         ("unix:", "the path \"\" has 0 bytes"),
     ] {
-        let found = mistakes(&format!("{LEAST}[relay]\nwakeup = \"{text}\"\n"));
+        let found = error_messages(&format!("{LEAST}[relay]\nwakeup = \"{text}\"\n"));
         assert_eq!(found.len(), 1, "{text}: {found:?}");
-        assert!(found[0].starts_with(&format!("consign.toml:4: relay.wakeup: {mistake}")), "{found:?}");
+        assert!(found[0].starts_with(&format!("consign.toml:4: relay.wakeup: {expected}")), "{found:?}");
     }
-    let long = mistakes(&format!("{LEAST}[relay]\nwakeup = \"unix:{}\"\n", "a".repeat(100)));
+    let long = error_messages(&format!("{LEAST}[relay]\nwakeup = \"unix:{}\"\n", "a".repeat(100)));
     assert!(long[0].contains("has 113 bytes: a socket's path has 1 to 107"), "{long:?}");
 }

@@ -1,4 +1,4 @@
-//! Nothing is forgotten while copies of it may still come: markers and the filter outlive the horizon.
+//! Retention settings: deduplication records and filter entries must outlive the horizon.
 
 use consign_store::retention::{AttemptLog, OnSent};
 
@@ -44,16 +44,14 @@ fn markers_are_kept_for_ever_unless_a_retention_is_written() {
 }
 
 #[test]
-fn a_retention_below_the_horizon_is_refused_with_the_numbers() {
-    let retention = |inbox: &str| mistakes(&format!("{WHOLE}[inbox]\n{inbox}\n"));
+fn a_retention_below_the_horizon_is_rejected_with_the_numbers() {
+    let retention = |inbox: &str| error_messages(&format!("{WHOLE}[inbox]\n{inbox}\n"));
 
     assert_eq!(
         retention("retention_days = 7"),
-        [
-            "consign.toml:31: inbox.retention_days: 7 days are 604800 s, and copies of an event may come for 611700 s: \
-             6600 s of publishing, 300 s of consuming and 604800 s of replay: raise it to 8 or more, or lower \
-             replay_horizon_days"
-        ]
+        ["consign.toml:31: inbox.retention_days: 7 keeps deduplication records for only 604800 s, but \
+             duplicates can arrive for 611700 s (6600 s of publish retries, 300 s of consumer retries and \
+             604800 s of replay): raise retention_days to at least 8, or lower replay_horizon_days"]
     );
     assert!(retention("retention_days = 8").is_empty());
     assert!(retention("retention_days = 7\nreplay_horizon_days = 6").is_empty());
@@ -84,7 +82,7 @@ fn the_filter_s_password_may_come_from_the_environment() {
 
     assert_eq!(config.filter.unwrap().url.expose(), "redis://:p%40ss%2Fword@cache.example");
     assert_eq!(
-        mistakes(&text),
+        error_messages(&text),
         [
             "consign.toml:32: filter.url: uses ${CACHE_PASSWORD}, which the environment does not have: set CACHE_PASSWORD"
         ]
@@ -92,21 +90,22 @@ fn the_filter_s_password_may_come_from_the_environment() {
 }
 
 #[test]
-fn filters_that_cannot_work_are_refused() {
+fn invalid_filters_are_rejected() {
     let url = "url = \"redis://app:s3cr3t@cache.example\"";
-    for (keys, mistake) in [
-        ("", "filter.url: is missing: write url = \"redis://user@host:6379/0\""),
+    for (keys, expected) in [
+        ("", "filter.url: required key is missing: write url = \"redis://user@host:6379/0\""),
         (
             "url = \"http://app:s3cr3t@cache.example\"",
-            "filter.url: scheme \"http\" is not known: use redis or rediss",
+            "filter.url: unsupported URL scheme \"http\": use redis or rediss",
         ),
         (
             "url = \"redis://app:s3cr3t@cache.example/s3cr3t\"",
-            "filter.url: names a database that is no number: write redis://user@host:6379/0",
+            "filter.url: the URL's path must be a database number: write redis://user@host:6379/0",
         ),
         (
             "url = \"redis://cache.example/0?s3cr3t=s3cr3t\"",
-            "filter.url: has a query, which is not used: remove the part from the ? on, and write a ? of the password as %3F",
+            "filter.url: a Redis URL cannot have a query: remove it, or write %3F if the ? is part of the \
+             password",
         ),
         (
             &format!("{url}\nttl_seconds = 611699"),
@@ -119,7 +118,8 @@ fn filters_that_cannot_work_are_refused() {
         ),
         (
             &format!("{url}\nprefix = \"a b\""),
-            "filter.prefix: \"a b\" is not usable: write 1 to 64 characters of ASCII without spaces",
+            "filter.prefix: \"a b\" is not a valid prefix: use 1 to 64 printable ASCII characters without \
+             spaces",
         ),
         (
             &format!("{url}\npassword_file = \"nowhere\""),
@@ -127,17 +127,21 @@ fn filters_that_cannot_work_are_refused() {
         ),
         (
             &format!("{url}\ntls_ca_file = \"nowhere.pem\""),
-            "filter.tls_ca_file: /etc/consign/nowhere.pem is not a readable file: relative paths start at the config's folder",
+            "filter.tls_ca_file: /etc/consign/nowhere.pem is not a readable file (relative paths are \
+             resolved from the config file's directory)",
         ),
     ] {
-        let found = mistakes(&filtered(keys));
+        let found = error_messages(&filtered(keys));
 
-        assert!(found.iter().any(|found| found.ends_with(&format!(": {mistake}"))), "{mistake}\n{found:#?}");
+        assert!(
+            found.iter().any(|found| found.ends_with(&format!(": {expected}"))),
+            "{expected}\n{found:#?}"
+        );
         assert!(!found.concat().contains("s3cr3t"), "{found:#?}");
     }
-    let kind = mistakes(&filtered(url).replace("\"redis\"", "\"redish\""));
-    assert_eq!(kind, ["consign.toml:31: filter.type: \"redish\" is not known: did you mean \"redis\"?"]);
-    assert!(mistakes(&filtered(&format!("{url}\ntls_ca_file = \"/dev/null\""))).len() > 1);
+    let kind = error_messages(&filtered(url).replace("\"redis\"", "\"redish\""));
+    assert_eq!(kind, ["consign.toml:31: filter.type: unknown value \"redish\": did you mean \"redis\"?"]);
+    assert!(error_messages(&filtered(&format!("{url}\ntls_ca_file = \"/dev/null\""))).len() > 1);
 }
 
 #[test]
@@ -151,14 +155,13 @@ fn sent_rows_are_kept_for_ever_unless_a_retention_is_written() {
 
 #[test]
 fn sent_rows_that_may_be_replayed_are_not_purged() {
-    let found = |keys: &str| mistakes(&format!("{LEAST}{keys}"));
+    let found = |keys: &str| error_messages(&format!("{LEAST}{keys}"));
 
     assert_eq!(
         found("[[outbox]]\nretention_days = 6\n"),
-        [
-            "consign.toml:4: outbox[0].retention_days: 6 is less than replay_horizon_days, which is 7: a sent event that is \
-             purged cannot be replayed; raise it to 7 or more, or lower replay_horizon_days"
-        ]
+        ["consign.toml:4: outbox[0].retention_days: 6 is less than inbox.replay_horizon_days (7), and \
+             purged events cannot be replayed: raise retention_days to at least 7, or lower \
+             replay_horizon_days"]
     );
     assert!(found("[[outbox]]\nretention_days = 7\n").is_empty());
     assert!(found("[[outbox]]\nretention_days = 0\n\n[inbox]\nreplay_horizon_days = 0\n").is_empty());
@@ -171,6 +174,6 @@ fn the_attempt_log_is_on_and_bounded_unless_written_otherwise() {
 
     assert_eq!((whole.attempts.log, whole.attempts.retention), (AttemptLog::Inline, 7 * DAY));
     assert_eq!((other.attempts.log, other.attempts.retention), (AttemptLog::Failures, 30 * DAY));
-    let wrong = mistakes(&format!("{LEAST}[relay]\nattempt_log = \"some\"\nattempt_days = 0\n"));
+    let wrong = error_messages(&format!("{LEAST}[relay]\nattempt_log = \"some\"\nattempt_days = 0\n"));
     assert_eq!(wrong.len(), 2, "{wrong:?}");
 }

@@ -1,24 +1,24 @@
-//! How events are named by the ids of their tables.
+//! How event ids are derived from table ids.
 
 use consign_store::ids::UuidBytes;
 
 use super::*;
 
-/// Two outboxes with these keys.
+/// Returns a config with two outboxes that have the given keys.
 fn outboxes(one: &str, other: &str) -> String {
     format!("{LEAST}[[outbox]]\nname = \"a\"\n{one}\n[[outbox]]\nname = \"b\"\ntable = \"b\"\n{other}\n")
 }
 
 #[test]
-fn no_two_outboxes_name_two_events_alike() {
-    let other = "outbox[1].id_prefix: \"x-\" is that of outbox \"a\" too";
+fn id_prefixes_that_could_collide_are_rejected() {
+    let other = "outbox[1].id_prefix: outbox \"a\" also uses the prefix \"x-\"";
     for (one, two, problem) in [
         ("id_prefix = \"x-\"", "id_prefix = \"x-\"", other),
-        ("", "id_prefix = \"x1\"", "outbox[1].id_prefix: \"x1\" cannot stand before ids"),
-        ("", "id_prefix = \"x -\"", "outbox[1].id_prefix: \"x -\" cannot stand before ids"),
-        ("id_bytes = \"swapped\"", "", "outbox[0].id_bytes: \"swapped\" is not known"),
+        ("", "id_prefix = \"x1\"", "outbox[1].id_prefix: \"x1\" is not a valid id prefix"),
+        ("", "id_prefix = \"x -\"", "outbox[1].id_prefix: \"x -\" is not a valid id prefix"),
+        ("id_bytes = \"swapped\"", "", "outbox[0].id_bytes: unknown value \"swapped\""),
     ] {
-        let found = mistakes(&outboxes(one, two));
+        let found = error_messages(&outboxes(one, two));
         assert!(found.len() == 1 && found[0].contains(problem), "{found:?}");
     }
     let config =
@@ -27,7 +27,7 @@ fn no_two_outboxes_name_two_events_alike() {
 }
 
 #[test]
-fn the_prefix_of_an_id_tells_its_outbox() {
+fn the_prefix_of_an_id_identifies_its_outbox() {
     let config = read(&outboxes("id_prefix = \"x-\"", "id_prefix = \"x-y-\"")).unwrap();
     let named = |id| OutboxConfig::named_by(&config.outboxes, id).map(|outbox| outbox.name.as_str());
 

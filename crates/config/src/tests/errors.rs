@@ -1,38 +1,38 @@
-//! What is refused, with its place, its key and its fix.
+//! Config errors name their location, the key and a fix.
 
 use super::*;
 
 #[test]
-fn every_mistake_of_a_pass_is_reported_with_its_place() {
+fn every_error_of_a_pass_is_reported_with_its_location() {
     let shape = "[store]\nurl = 5\n\n[relay]\nbatch_row = 1\nwindow = \"wide\"\n\n[[route]]\nevnt_type = \"*\"\n\n[colour]\n";
 
     assert_eq!(
         read(shape).unwrap_err().to_string(),
-        "the config has 5 problems\n  \
-         consign.toml:2: store.url: wrong type: integer `5`, expected a string\n  \
-         consign.toml:5: relay.batch_row: unknown key, did you mean \"batch_rows\"?\n  \
+        "the config has 5 problems\n  consign.toml:2: store.url: wrong type: integer `5`, expected a \
+         string\n  consign.toml:5: relay.batch_row: unknown key, did you mean \"batch_rows\"?\n  \
          consign.toml:6: relay.window: wrong type: string \"wide\", expected a whole number from 0 up\n  \
-         consign.toml:9: route[0].evnt_type: unknown key, did you mean \"event_type\"?\n  \
-         consign.toml:11: colour: unknown key: known here are api, consumer, dashboard, database, destination, filter, inbox, outbox, reconcile, relay, \
-         retry, route, setup, store, transaction"
+         consign.toml:9: route[0].evnt_type: unknown key, did you mean \"event_type\"?\n  consign.toml:11: \
+         colour: unknown key: expected one of api, consumer, dashboard, database, destination, filter, \
+         inbox, outbox, reconcile, relay, retry, route, setup, store, transaction"
     );
 
     let values =
         "[store]\nurl = \"points.db\"\n\n[relay]\nbatch_rows = 0\n\n[[route]]\ndestination = \"x\"\n";
 
     assert_eq!(
-        mistakes(values),
+        error_messages(values),
         [
             "consign.toml:2: store.url: does not begin with scheme://: write scheme://user@host:port/name",
             "consign.toml:5: relay.batch_rows: 0 is out of range: use 1 to 10000",
-            "consign.toml:7: route[0].event_type: is missing: write event_type = \"OrderPaid\", or \"*\"",
-            "consign.toml:8: route[0].destination: \"x\" is unknown: add [destination.x]",
+            "consign.toml:7: route[0].event_type: required key is missing: write event_type = \
+             \"OrderPaid\", or \"*\"",
+            "consign.toml:8: route[0].destination: unknown name \"x\": add [destination.x]",
         ]
     );
 }
 
 #[test]
-fn text_that_is_not_toml_is_refused_with_its_line() {
+fn a_toml_syntax_error_names_its_line() {
     let error = read("[store]\nurl = \"sqlite:points.db\n").unwrap_err().to_string();
 
     assert!(error.starts_with("consign.toml:2: not valid TOML: "), "{error}");
@@ -41,53 +41,56 @@ fn text_that_is_not_toml_is_refused_with_its_line() {
 #[test]
 fn a_config_without_a_store_says_what_to_write() {
     assert_eq!(
-        mistakes(""),
-        [
-            "consign.toml:1: store: the section is missing: write [store] with url = \"mysql://user@host:3306/database\" \
-          or \"sqlite:file.db\""
-        ]
+        error_messages(""),
+        ["consign.toml:1: store: the section is missing: write [store] with url = \
+             \"mysql://user@host:3306/database\" or \"sqlite:file.db\""]
     );
 }
 
-/// Design §4: a publish deadline always ends before the lease does; a config in which they do not fit is refused.
+/// A publish deadline must end before the lease expires.
 #[test]
-fn relay_numbers_that_do_not_fit_together_are_refused() {
-    for (relay, mistake) in [
+fn inconsistent_relay_settings_are_rejected() {
+    for (relay, expected) in [
         (
             "lease_seconds = 19",
-            "relay.lease_seconds: a lease of 19 s cannot hold a publish deadline of 15 s and a margin of 5 s: raise it to 20 or more, or lower publish_deadline_seconds or margin_seconds",
+            "relay.lease_seconds: a lease of 19 s is too short for a publish deadline of 15 s plus a margin \
+             of 5 s: raise lease_seconds to at least 20, or lower publish_deadline_seconds or margin_seconds",
         ),
         ("lease_seconds = 0", "relay.lease_seconds: 0 is out of range: use 1 to 86400"),
         ("margin_seconds = 0", "relay.margin_seconds: 0 is out of range: use 1 to 86400"),
         (
             "poll_min_milliseconds = 2000",
-            "relay.poll_min_milliseconds: 2000 is more than poll_max_milliseconds, which is 1000: lower it",
+            "relay.poll_min_milliseconds: 2000 exceeds poll_max_milliseconds (1000): lower this value or \
+             raise the maximum",
         ),
         (
             "window_bytes = 100000000",
-            "relay.window_bytes: 100000000 is more than held_bytes, which is 16777216: lower it, or raise held_bytes",
+            "relay.window_bytes: 100000000 exceeds held_bytes (16777216): lower this value or raise \
+             held_bytes",
         ),
         (
             "name = \"a b\"",
-            "relay.name: \"a b\" is not a usable name: use 1 to 64 letters, digits, -, _ and . without a double underscore",
+            "relay.name: \"a b\" is not a valid name: use 1 to 64 letters, digits, hyphens, dots and \
+             underscores, with no double underscore",
         ),
     ] {
-        let found = mistakes(&format!("{LEAST}[relay]\n{relay}\n"));
+        let found = error_messages(&format!("{LEAST}[relay]\n{relay}\n"));
 
-        assert!(found.contains(&format!("consign.toml:4: {mistake}")), "{relay}: {found:#?}");
+        assert!(found.contains(&format!("consign.toml:4: {expected}")), "{relay}: {found:#?}");
     }
     assert!(read(&format!("{LEAST}[relay]\nlease_seconds = 20\n")).is_ok());
-    let retry = mistakes(&format!("{LEAST}[retry]\nbase_seconds = 400\nunroutable = \"deed\"\n"));
+    let retry = error_messages(&format!("{LEAST}[retry]\nbase_seconds = 400\nunroutable = \"deed\"\n"));
     assert_eq!(retry.len(), 2);
     assert!(
-        retry[1].ends_with("retry.unroutable: \"deed\" is not known: did you mean \"dead\"?"),
+        retry[1].ends_with("retry.unroutable: unknown value \"deed\": did you mean \"dead\"?"),
         "{retry:?}"
     );
 }
 
-/// iamsauravsharma/sqlx_migrator#17: configured names go into SQL, and cannot be bound.
+/// iamsauravsharma/sqlx_migrator#17: configured names are interpolated into SQL, because they cannot be
+/// bound.
 #[test]
-fn names_that_cannot_go_into_sql_are_refused() {
+fn unsafe_sql_names_are_rejected() {
     let long = "a".repeat(64);
     let too_long = "a".repeat(65);
     for (table, accepted) in [
@@ -107,7 +110,7 @@ fn names_that_cannot_go_into_sql_are_refused() {
         ("a\\\"b", false),
         ("a b", false),
     ] {
-        let found = mistakes(&format!("{LEAST}[inbox]\ntable = \"{table}\"\n"));
+        let found = error_messages(&format!("{LEAST}[inbox]\ntable = \"{table}\"\n"));
 
         assert_eq!(found.is_empty(), accepted, "{table:?}: {found:?}");
         assert!(accepted || found[0].starts_with("consign.toml:4: inbox.table: "), "{found:?}");
@@ -115,21 +118,26 @@ fn names_that_cannot_go_into_sql_are_refused() {
 }
 
 #[test]
-fn renamed_columns_are_the_contract_s_and_do_not_collide() {
-    for (columns, mistake) in [
-        ("evnt_id = \"id\"", "outbox[0].columns.evnt_id: \"evnt_id\" is unknown: did you mean \"event_id\"?"),
+fn mapped_columns_must_be_standard_and_distinct() {
+    for (columns, expected) in [
+        (
+            "evnt_id = \"id\"",
+            "outbox[0].columns.evnt_id: unknown name \"evnt_id\": did you mean \"event_id\"?",
+        ),
         (
             "event_id = \"a.b\"",
-            "outbox[0].columns.event_id: \"a.b\" is not a usable name: use letters, digits, _ and $, not starting with a digit, at most 64 characters",
+            "outbox[0].columns.event_id: \"a.b\" is not a valid SQL name: use at most 64 letters, digits, _ \
+             and $, not starting with a digit",
         ),
         (
             "event_id = \"payload\"",
-            "outbox[0].columns.event_id: \"payload\" is the name of payload too: every column needs its own",
+            "outbox[0].columns.event_id: \"payload\" is also the name of the payload column: column names \
+             must be distinct",
         ),
     ] {
-        let found = mistakes(&format!("{LEAST}[[outbox]]\ncolumns = {{ {columns} }}\n"));
+        let found = error_messages(&format!("{LEAST}[[outbox]]\ncolumns = {{ {columns} }}\n"));
 
-        assert_eq!(found, [format!("consign.toml:4: {mistake}")]);
+        assert_eq!(found, [format!("consign.toml:4: {expected}")]);
     }
     let swapped =
         format!("{LEAST}[[outbox]]\ncolumns = {{ event_id = \"payload\", payload = \"event_id\" }}\n");
@@ -137,8 +145,8 @@ fn renamed_columns_are_the_contract_s_and_do_not_collide() {
 }
 
 #[test]
-fn words_of_a_status_column_are_told_apart() {
-    for (statuses, mistake) in [
+fn status_values_must_be_valid_and_distinct() {
+    for (statuses, expected) in [
         (
             "FRESH = \"a\"",
             "FRESH: the contract has no status \"FRESH\": it has NEW, SENDING, SENT, DEAD, DISCARDED",
@@ -149,9 +157,9 @@ fn words_of_a_status_column_are_told_apart() {
             "NEW: \"a'b\" cannot be the word for NEW: use 1 to 64 characters without quotes, backslashes, control characters, and blanks at either end",
         ),
     ] {
-        let found = mistakes(&format!("{LEAST}[[outbox]]\nstatuses = {{ {statuses} }}\n"));
+        let found = error_messages(&format!("{LEAST}[[outbox]]\nstatuses = {{ {statuses} }}\n"));
 
-        assert_eq!(found, [format!("consign.toml:4: outbox[0].statuses.{mistake}")]);
+        assert_eq!(found, [format!("consign.toml:4: outbox[0].statuses.{expected}")]);
     }
     let numbers = format!("{LEAST}[[outbox]]\nstatuses = {{ NEW = 0, sent = \"1\" }}\n");
     assert_eq!(
@@ -161,11 +169,17 @@ fn words_of_a_status_column_are_told_apart() {
 }
 
 #[test]
-fn stores_that_cannot_work_are_refused() {
-    for (store, mistake) in [
-        ("url = \"sqlite::memory:\"", "store.url: is not a file: write \"sqlite:file.db\""),
-        ("url = \"mysql://db\"", "store.url: names no database: write mysql://user@host:3306/database"),
-        ("url = \"oracle://db/x\"", "store.url: scheme \"oracle\" is not known: use mysql or mariadb"),
+fn invalid_stores_are_rejected() {
+    for (store, expected) in [
+        (
+            "url = \"sqlite::memory:\"",
+            "store.url: the URL must name a file, without options: write \"sqlite:file.db\"",
+        ),
+        (
+            "url = \"mysql://db\"",
+            "store.url: the URL has no database name: write mysql://user@host:3306/database",
+        ),
+        ("url = \"oracle://db/x\"", "store.url: unsupported URL scheme \"oracle\": use mysql or mariadb"),
         (
             "url = \"mysql://db/x\"\ntime_zone = \"+25:00\"",
             "store.time_zone: \"+25:00\" is not a time zone: write an offset such as \"+09:00\", or a name such as \"Asia/Tokyo\"",
@@ -176,12 +190,13 @@ fn stores_that_cannot_work_are_refused() {
         ),
         (
             "url = \"mysql://db/x\"\ntls_ca_file = \"nowhere.pem\"",
-            "store.tls_ca_file: /etc/consign/nowhere.pem is not a readable file: relative paths start at the config's folder",
+            "store.tls_ca_file: /etc/consign/nowhere.pem is not a readable file (relative paths are \
+             resolved from the config file's directory)",
         ),
     ] {
-        let found = mistakes(&format!("[store]\n{store}\n"));
+        let found = error_messages(&format!("[store]\n{store}\n"));
 
-        let (line, key) = (store.lines().count() + 1, mistake);
+        let (line, key) = (store.lines().count() + 1, expected);
         assert_eq!(found, [format!("consign.toml:{line}: {key}")]);
     }
     for zone in ["+09:00", "-13:59", "+14:00", "Asia/Tokyo", "SYSTEM", "Etc/GMT+5"] {
@@ -193,17 +208,18 @@ fn stores_that_cannot_work_are_refused() {
 }
 
 #[test]
-fn destinations_that_cannot_work_are_refused() {
-    for (from, to, mistake) in [
+fn invalid_destinations_are_rejected() {
+    for (from, to, expected) in [
         (
             "type = \"rabbitmq\"",
             "type = \"rabitmq\"",
-            "6: destination.points.type: \"rabitmq\" is not known: did you mean \"rabbitmq\"?",
+            "6: destination.points.type: unknown value \"rabitmq\": did you mean \"rabbitmq\"?",
         ),
         (
             "type = \"rabbitmq\"\n",
             "",
-            "5: destination.points.type: is missing: write type = \"rabbitmq\", \"rocketmq\", \"embedded\" or \"http\"",
+            "5: destination.points.type: required key is missing: write type = \"rabbitmq\", \"rocketmq\", \
+             \"embedded\" or \"http\"",
         ),
         (
             "url = \"amqp:",
@@ -213,22 +229,25 @@ fn destinations_that_cannot_work_are_refused() {
         (
             "url = \"amqp:",
             "tls_ca_file = \"/dev/null\"\nurl = \"amqp:",
-            "7: destination.points.tls_ca_file: /dev/null is not a readable file: relative paths start at the config's folder",
+            "7: destination.points.tls_ca_file: /dev/null is not a readable file (relative paths are \
+             resolved from the config file's directory)",
         ),
         (
             "exchange = { name = \"points\" }\n",
             "",
-            "11: destination.points.queue[0].bindings: the destination has no exchange to bind to: add exchange, or remove the bindings and use the queue's name as the route key",
+            "11: destination.points.queue[0].bindings: the destination has no exchange to bind to: add \
+             exchange, or remove the bindings and use the queue name as the route key",
         ),
         (
             "{ name = \"points\" }",
             "{ name = \"points\", type = \"topik\" }",
-            "8: destination.points.exchange.type: \"topik\" is not known: did you mean \"topic\"?",
+            "8: destination.points.exchange.type: unknown value \"topik\": did you mean \"topic\"?",
         ),
         (
             "{ name = \"points\" }",
             "{ name = \"points\", type = \"x-consistent-hash\" }",
-            "12: destination.points.queue[0].bindings[0]: \"OrderPaid\" is no weight: an x-consistent-hash exchange takes whole numbers such as \"1\"",
+            "12: destination.points.queue[0].bindings[0]: \"OrderPaid\" is not a valid weight: bind to an \
+             x-consistent-hash exchange with a positive whole number, such as \"1\"",
         ),
         (
             "url = \"amqp:",
@@ -263,32 +282,33 @@ fn destinations_that_cannot_work_are_refused() {
         (
             "bindings = [\"OrderPaid\"]",
             "type = \"stream\"",
-            "21: consumer[0].queue: \"points-award\" is a stream, which forgets what was acknowledged: consume a quorum queue",
+            "21: consumer[0].queue: \"points-award\" is a stream, which does not track acknowledgements: \
+             consume from a quorum queue",
         ),
     ] {
-        let found = mistakes(&changed(from, to));
+        let found = error_messages(&changed(from, to));
 
-        assert!(found.contains(&format!("consign.toml:{mistake}")), "{mistake}\n{found:#?}");
+        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
     }
     let embedded = format!(
         "{LEAST}[destination.x]\ntype = \"embedded\"\nurl = \"amqp://mq\"\nqueue = [{{ name = \"a\", bindings = [\"*x\"] }}, {{ name = \"a\" }}]\n"
     );
-    assert_eq!(mistakes(&embedded).len(), 4, "{:#?}", mistakes(&embedded));
+    assert_eq!(error_messages(&embedded).len(), 4, "{:#?}", error_messages(&embedded));
 }
 
 #[test]
-fn routes_that_lead_nowhere_are_refused() {
+fn invalid_routes_are_rejected() {
     let second = "\n[[route]]\nevent_type = \"OrderPaid\"\ndestination = \"points\"\n\n[[consumer]]\nname";
-    for (from, to, mistake) in [
+    for (from, to, expected) in [
         (
             "destination = \"points\"",
             "destination = \"point\"",
-            "16: route[0].destination: \"point\" is unknown: did you mean \"points\"?",
+            "16: route[0].destination: unknown name \"point\": did you mean \"points\"?",
         ),
         (
             "event_type = \"*\"",
             "event_type = \"Order*Paid\"",
-            "15: route[0].event_type: \"Order*Paid\" has a * that is not at its end: write an exact type or prefix*",
+            "15: route[0].event_type: \"Order*Paid\" has a misplaced wildcard: * is allowed only at the end",
         ),
         (
             "event_type = \"*\"",
@@ -298,27 +318,28 @@ fn routes_that_lead_nowhere_are_refused() {
         (
             "\n[[consumer]]\nname",
             second,
-            "19: route[1].event_type: \"OrderPaid\" is never reached, because \"*\" above takes it first: move it up",
+            "19: route[1].event_type: the route for \"OrderPaid\" is unreachable, because the earlier route \
+             \"*\" matches first: move this route above it",
         ),
     ] {
-        assert_eq!(mistakes(&changed(from, to)), [format!("consign.toml:{mistake}")]);
+        assert_eq!(error_messages(&changed(from, to)), [format!("consign.toml:{expected}")]);
     }
 }
 
 #[test]
-fn consumers_that_cannot_work_are_refused() {
+fn invalid_consumers_are_rejected() {
     let statement = "[[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + :amount WHERE user_id = :user_id\"\n";
     let compare = "compare = [\"user_id\", \"amount\"]";
-    for (from, to, mistake) in [
+    for (from, to, expected) in [
         (
             "source = \"points\"",
             "source = \"point\"",
-            "20: consumer[0].source: \"point\" is unknown: did you mean \"points\"?",
+            "20: consumer[0].source: unknown name \"point\": did you mean \"points\"?",
         ),
         (
             "queue = \"points-award\"",
             "queue = \"points-awards\"",
-            "21: consumer[0].queue: \"points-awards\" is unknown: did you mean \"points-award\"?",
+            "21: consumer[0].queue: unknown name \"points-awards\": did you mean \"points-award\"?",
         ),
         (
             "{order_id}",
@@ -338,12 +359,13 @@ fn consumers_that_cannot_work_are_refused() {
         (
             compare,
             "compare = { event_id = \"user_id\" }",
-            "23: consumer[0].compare: \"event_id\" is a column of consumed_operation that consign writes itself: compare another one",
+            "23: consumer[0].compare: column \"event_id\" of consumed_operation is written by consign \
+             itself: compare a different column",
         ),
         (
             compare,
             "compare = [\"amount\"]\nfingerprint = [\"amount\"]",
-            "24: consumer[0].fingerprint: stands beside compare: keep one of them",
+            "24: consumer[0].fingerprint: both compare and fingerprint are set: remove one of them",
         ),
         (
             compare,
@@ -353,22 +375,25 @@ fn consumers_that_cannot_work_are_refused() {
         (
             compare,
             "",
-            "18: consumer[0].compare: is missing: list the fields that must be equal for a repeat, compare = [] when the key says it all, or use fingerprint",
+            "18: consumer[0].compare: required key is missing: list the bindings that must be equal in a \
+             duplicate, write compare = [] to deduplicate by key alone, or use fingerprint",
         ),
         (
             "type = \"integer\" }",
             "type = \"intger\" }",
-            "24: consumer[0].bind.order_id.type: \"intger\" is not known: did you mean \"integer\"?",
+            "24: consumer[0].bind.order_id.type: unknown value \"intger\": did you mean \"integer\"?",
         ),
         (
             "bind.order_id = { pointer = \"/orderId\", type = \"integer\" }",
             "bind.order_id = { header = \"order\", type = \"integer\", skip = [\"7\"] }",
-            "24: consumer[0].bind.order_id.skip: a header may differ between copies of one event: skip by a payload field",
+            "24: consumer[0].bind.order_id.skip: cannot skip by a header, because headers may differ \
+             between duplicates of an event: bind a payload field",
         ),
         (
             "pointer = \"/orderId\", ",
             "",
-            "24: consumer[0].bind.order_id: has no source: add pointer = \"/field\", or header = \"name\"",
+            "24: consumer[0].bind.order_id: the binding has no source: add pointer = \"/field\" or header = \
+             \"name\"",
         ),
         (
             "\"/orderId\"",
@@ -388,24 +413,27 @@ fn consumers_that_cannot_work_are_refused() {
         (
             statement,
             "",
-            "18: consumer[0].statements: the consumer would do nothing: add [[consumer.statement]], or write statements = \"none\" when the marker alone is the effect",
+            "18: consumer[0].statements: the consumer has no statements: add [[consumer.statement]], or \
+             write statements = \"none\" to only record the business key",
         ),
     ] {
-        assert_eq!(mistakes(&changed(from, to)), [format!("consign.toml:{mistake}")]);
+        assert_eq!(error_messages(&changed(from, to)), [format!("consign.toml:{expected}")]);
     }
 }
 
 #[test]
-fn numbers_and_words_of_a_consumer_that_do_not_fit_together_are_refused() {
+fn inconsistent_consumer_settings_are_rejected() {
     let compare = "compare = [\"user_id\", \"amount\"]";
-    for (to, mistake) in [
+    for (to, expected) in [
         (
             "workers = 300\ncompare = []",
-            "23: consumer[0].workers: 300 workers share a prefetch of 200: raise prefetch, or some never work",
+            "23: consumer[0].workers: 300 workers exceed the prefetch of 200, so some would always be idle: \
+             raise prefetch or lower workers",
         ),
         (
             "batch = 201\ncompare = []",
-            "23: consumer[0].batch: a batch of 201 never fills with a prefetch of 200: lower it, or raise prefetch",
+            "23: consumer[0].batch: a batch of 201 can never fill with a prefetch of 200: lower batch or \
+             raise prefetch",
         ),
         ("batch = 1001\ncompare = []", "23: consumer[0].batch: 1001 is out of range: use 1 to 1000"),
         (
@@ -414,31 +442,31 @@ fn numbers_and_words_of_a_consumer_that_do_not_fit_together_are_refused() {
         ),
         (
             "on_conflict = \"dead_leter\"\ncompare = []",
-            "23: consumer[0].on_conflict: \"dead_leter\" is not known: did you mean \"dead_letter\"?",
+            "23: consumer[0].on_conflict: unknown value \"dead_leter\": did you mean \"dead_letter\"?",
         ),
         (
             "dead_letter = { destination = \"x\", key = \"y\" }\ncompare = []",
-            "23: consumer[0].dead_letter.destination: \"x\" is unknown: add [destination.x]",
+            "23: consumer[0].dead_letter.destination: unknown name \"x\": add [destination.x]",
         ),
     ] {
-        assert_eq!(mistakes(&changed(compare, to)), [format!("consign.toml:{mistake}")]);
+        assert_eq!(error_messages(&changed(compare, to)), [format!("consign.toml:{expected}")]);
     }
 }
 
 #[test]
-fn schemas_that_cannot_be_used_are_refused() {
+fn invalid_schema_files_are_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let compare = "compare = [\"user_id\", \"amount\"]";
     for (schema, problem) in [
         ("{ \"type\": \"object\" }", None),
-        ("{", Some("is not JSON: ")),
-        ("{ \"type\": \"objekt\" }", Some("is not a usable JSON Schema: ")),
+        ("{", Some("is not valid JSON: ")),
+        ("{ \"type\": \"objekt\" }", Some("is not a valid JSON Schema: ")),
     ] {
         let file = folder.path().join("paid.schema.json");
         std::fs::write(&file, schema).unwrap();
         let text = changed(compare, &format!("schema = \"{}\"\n{compare}", file.display()));
 
-        let found = mistakes(&text);
+        let found = error_messages(&text);
 
         let prefix = format!("consign.toml:23: consumer[0].schema: {}", file.display());
         match problem {
@@ -446,33 +474,32 @@ fn schemas_that_cannot_be_used_are_refused() {
             Some(problem) => assert!(found[0].starts_with(&format!("{prefix} {problem}")), "{found:?}"),
         }
     }
-    let missing = mistakes(&changed(compare, &format!("schema = \"nowhere.json\"\n{compare}")));
+    let missing = error_messages(&changed(compare, &format!("schema = \"nowhere.json\"\n{compare}")));
     assert_eq!(
         missing,
-        [
-            "consign.toml:23: consumer[0].schema: /etc/consign/nowhere.json is not a readable file: relative paths start at the config's folder"
-        ]
+        ["consign.toml:23: consumer[0].schema: /etc/consign/nowhere.json is not a readable file \
+             (relative paths are resolved from the config file's directory)"]
     );
 }
 
 #[test]
-fn names_used_twice_are_refused() {
+fn duplicate_names_are_rejected() {
     let consumer = &WHOLE[WHOLE.find("[[consumer]]").unwrap()..];
     let outboxes =
         format!("{LEAST}[[outbox]]\n[[outbox]]\ntable = \"other\"\n[[outbox]]\nname = \"third\"\n");
 
-    let consumers = mistakes(&format!("{WHOLE}{consumer}"));
+    let consumers = error_messages(&format!("{WHOLE}{consumer}"));
 
     assert_eq!(
         consumers,
-        ["consign.toml:31: consumer[1].name: \"points-award\" is used twice: give every entry its own"]
+        ["consign.toml:31: consumer[1].name: \"points-award\" is used twice: entries must be unique"]
     );
-    assert_eq!(mistakes(&outboxes).len(), 2, "{:#?}", mistakes(&outboxes));
+    assert_eq!(error_messages(&outboxes).len(), 2, "{:#?}", error_messages(&outboxes));
 }
 
 #[test]
-fn a_damaged_config_is_read_or_refused_with_a_reason_and_never_ends_the_process() {
-    let mut refused = 0;
+fn a_damaged_config_never_panics() {
+    let mut rejected = 0;
     for start in 0..WHOLE.len() {
         for end in [start + 1, start + 7, start + 60].map(|end| end.min(WHOLE.len())) {
             let damaged = format!("{}{}", &WHOLE[..start], &WHOLE[end..]);
@@ -482,15 +509,15 @@ fn a_damaged_config_is_read_or_refused_with_a_reason_and_never_ends_the_process(
                     !error.problems.is_empty()
                         && error.problems.iter().all(|problem| !problem.text.is_empty())
                 );
-                refused += 1;
+                rejected += 1;
             }
         }
     }
-    assert!(refused > WHOLE.len(), "only {refused} damaged configs were refused");
+    assert!(rejected > WHOLE.len(), "only {rejected} damaged configs were rejected");
 }
 
 #[test]
-fn an_outbox_elsewhere_is_a_database_of_the_same_kind_and_its_tables_are_its_own() {
+fn an_outbox_with_its_own_url_needs_the_same_engine_and_a_distinct_table() {
     const MYSQL: &str = "[store]\nurl = \"mysql://db/points\"\ntime_zone = \"+09:00\"\n\n";
     let outboxes = |entries: &str| format!("{MYSQL}{entries}");
     let apart = outboxes(
@@ -506,25 +533,27 @@ fn an_outbox_elsewhere_is_a_database_of_the_same_kind_and_its_tables_are_its_own
         None => None,
     });
     assert_eq!(places.collect::<Vec<_>>(), [None, Some(("far", Some("+09:00"))), None]);
-    for (entries, mistake) in [
+    for (entries, expected) in [
         (
             "[[outbox]]\nurl = \"sqlite:far.db\"\n",
-            "outbox[0].url: is of another kind than [store] url: one process works on MySQL or on SQLite",
+            "outbox[0].url: must use the same database engine as store.url: one process cannot mix MySQL \
+             and SQLite",
         ),
         (
             "[[outbox]]\nurl = \"mysql://far\"\n",
-            "outbox[0].url: names no database: write mysql://user@host:3306/database",
+            "outbox[0].url: the URL has no database name: write mysql://user@host:3306/database",
         ),
         (
             "[[outbox]]\npassword_file = \"secret\"\n",
-            "outbox[0].password_file: belongs to a url: write url beside it, or remove it",
+            "outbox[0].password_file: applies only to an outbox with its own url: add url or remove this key",
         ),
         (
             "[[outbox]]\n\n[[outbox]]\nname = \"again\"\nurl = \"mysql://db/points\"\n",
-            "outbox[1].table: \"outbox_event\" is used twice: give every entry its own, or a url of its own",
+            "outbox[1].table: table \"outbox_event\" is used by two outboxes: give each outbox its own \
+             table or its own url",
         ),
     ] {
-        let found = mistakes(&outboxes(entries));
-        assert!(matches!(&found[..], [only] if only.ends_with(mistake)), "{found:?}");
+        let found = error_messages(&outboxes(entries));
+        assert!(matches!(&found[..], [only] if only.ends_with(expected)), "{found:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Guards and the history of comparisons.
+//! Version guards and comparison history.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use consign_core::guard::{Step, Transitions};
 
 use super::*;
 
-/// `WHOLE` with a version and a state to guard by.
+/// Returns `WHOLE` with the given guard and the bindings that guards need.
 fn bound(guard: &str) -> String {
     let bindings = "bind.version = { pointer = \"/version\", type = \"integer\" }\n\
                     bind.state = { pointer = \"/state\", type = \"string\" }\n\
@@ -82,23 +82,26 @@ fn a_guarded_consumer_reads_the_step_from_the_message() {
 }
 
 #[test]
-fn guards_that_cannot_work_are_refused() {
+fn invalid_guards_are_rejected() {
     let newer = format!("rule = \"apply_if_newer\"\n{AGGREGATE}");
     let sequential = format!("rule = \"sequential\"\n{AGGREGATE}");
     let transition = format!("rule = \"transition\"\n{AGGREGATE}\nstate = \"state\"");
     let long = "x".repeat(65);
-    for (guard, mistake) in [
+    for (guard, expected) in [
         (
             AGGREGATE.to_owned(),
-            "33: consumer[0].guard.rule: is missing: write rule = \"apply_if_newer\", \"sequential\" or \"transition\"".to_owned(),
+            "33: consumer[0].guard.rule: required key is missing: write rule = \"apply_if_newer\", \
+             \"sequential\" or \"transition\"".to_owned(),
         ),
         (
             format!("{AGGREGATE}\nrule = \"newer\""),
-            "35: consumer[0].guard.rule: \"newer\" is not known: use one of apply_if_newer, sequential, transition".into(),
+            "35: consumer[0].guard.rule: unknown value \"newer\": use one of apply_if_newer, sequential, \
+             transition".into(),
         ),
         (
             "rule = \"sequential\"".into(),
-            "33: consumer[0].guard.aggregate: is missing: write aggregate = \"order:{order_id}\"".into(),
+            "33: consumer[0].guard.aggregate: required key is missing: write aggregate = \
+             \"order:{order_id}\"".into(),
         ),
         (
             newer.replace("{order_id}", "{ordr_id}"),
@@ -154,7 +157,8 @@ fn guards_that_cannot_work_are_refused() {
         ),
         (
             format!("{transition}\nallowed = [\"->{long}\"]"),
-            format!("37: consumer[0].guard.allowed: \"{long}\" is longer than the 64 characters that fit: use shorter states"),
+            format!("37: consumer[0].guard.allowed: state \"{long}\" is longer than 64 characters: use a \
+                 shorter name"),
         ),
         (
             format!("{transition}\nallowed = [\"->NEW\"]").replace("\"state\"", "\"version\""),
@@ -165,11 +169,11 @@ fn guards_that_cannot_work_are_refused() {
             "36: consumer[0].guard.gap_second: unknown key, did you mean \"gap_seconds\"?".into(),
         ),
     ] {
-        assert_eq!(mistakes(&bound(&guard)), [format!("consign.toml:{mistake}")], "{guard}");
+        assert_eq!(error_messages(&bound(&guard)), [format!("consign.toml:{expected}")], "{guard}");
     }
 }
 
-/// `WHOLE` with more keys under its comparison, which stands on line 23.
+/// Returns `WHOLE` with `keys` inserted after `compare`, which is on line 23.
 fn versioned(keys: &str) -> String {
     let compare = "compare = [\"user_id\", \"amount\"]\n";
     changed(compare, &format!("{compare}{keys}\n"))
@@ -192,9 +196,9 @@ fn earlier_comparisons_are_read_under_their_versions() {
 }
 
 #[test]
-fn histories_that_cannot_be_told_apart_are_refused() {
+fn invalid_comparison_histories_are_rejected() {
     let first = "compare_version = 2\ncompare_history = [{ version = 1, compare = [\"user_id\"] }";
-    for (keys, mistake) in [
+    for (keys, expected) in [
         ("compare_version = 0", "24: consumer[0].compare_version: 0 is out of range: use 1 to 1000000"),
         (
             "compare_history = [{ version = 1, compare = [] }]",
@@ -210,11 +214,14 @@ fn histories_that_cannot_be_told_apart_are_refused() {
         ),
         (
             &format!("{first}, {{ compare = [] }}]"),
-            "25: consumer[0].compare_history[1].version: is missing: write the version whose comparison this was",
+            "25: consumer[0].compare_history[1].version: required key is missing: write the compare_version \
+             that used this comparison",
         ),
         (
             "compare_version = 2\ncompare_history = [{ version = 1 }]",
-            "25: consumer[0].compare_history[0].compare: is missing: list the fields that must be equal for a repeat, compare = [] when the key says it all, or use fingerprint",
+            "25: consumer[0].compare_history[0].compare: required key is missing: list the bindings that \
+             must be equal in a duplicate, write compare = [] to deduplicate by key alone, or use \
+             fingerprint",
         ),
         (
             "compare_version = 2\ncompare_history = [{ version = 1, compare = [\"userid\"] }]",
@@ -226,9 +233,10 @@ fn histories_that_cannot_be_told_apart_are_refused() {
         ),
         (
             "compare_version = 2\ncompare_history = [{ version = 1, compare = { business_key = \"user_id\" } }]",
-            "25: consumer[0].compare_history[0].compare: \"business_key\" is a column of consumed_operation that consign writes itself: compare another one",
+            "25: consumer[0].compare_history[0].compare: column \"business_key\" of consumed_operation is \
+             written by consign itself: compare a different column",
         ),
     ] {
-        assert_eq!(mistakes(&versioned(keys)), [format!("consign.toml:{mistake}")]);
+        assert_eq!(error_messages(&versioned(keys)), [format!("consign.toml:{expected}")]);
     }
 }

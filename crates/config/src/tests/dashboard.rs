@@ -1,8 +1,8 @@
-//! `[dashboard]`: an address, and who may ask there.
+//! Validation of `[dashboard]`, `[database.NAME]` and `[reconcile]`.
 
 use super::*;
 
-/// The problems of a `[dashboard]` whose files are in a folder of their own.
+/// Returns the errors for a `[dashboard]` section, with token files in a temporary directory.
 fn problems(dashboard: &str) -> Vec<String> {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("good.token"), "0123456789abcdef\n").unwrap();
@@ -37,8 +37,9 @@ fn beyond_this_machine_a_token_is_needed() {
         assert_eq!(
             open,
             [format!(
-                "consign.toml:4: dashboard.listen: {address:?} can be reached from other machines, and there is no token: \
-                 add token = [{{ name = \"prometheus\", file = \"metrics.token\", role = \"viewer\" }}], or listen at 127.0.0.1"
+                "consign.toml:4: dashboard.listen: {address:?} is reachable from other machines, but no \
+                 token is set: add token = [{{ name = \"prometheus\", file = \"metrics.token\", role = \
+                 \"viewer\" }}], or listen on 127.0.0.1"
             )]
         );
         assert_eq!(problems(&format!("listen = \"{address}\"\n{token}")), Vec::<String>::new(), "{address}");
@@ -46,78 +47,80 @@ fn beyond_this_machine_a_token_is_needed() {
 }
 
 #[test]
-fn mistakes_in_addresses_and_tokens_say_what_to_write() {
-    for (dashboard, mistake) in [
+fn errors_in_addresses_and_tokens_suggest_a_fix() {
+    for (dashboard, expected) in [
         (
             "listen = \"localhost:9185\"",
-            "listen: \"localhost:9185\" is not an address: write an IP address and a port, as 127.0.0.1:9185",
+            "listen: \"localhost:9185\" is not a valid address: write an IP address and a port, such as \
+             127.0.0.1:9185",
         ),
         (
             "token = [{ name = \"a\", file = \"good.token\" }]",
-            "token[0].role: is missing: write role = \"viewer\"",
+            "token[0].role: required key is missing: write role = \"viewer\"",
         ),
         (
             "token = [{ name = \"a\", file = \"good.token\", role = \"viewr\" }]",
-            "token[0].role: \"viewr\" is not known: did you mean \"viewer\"?",
+            "token[0].role: unknown value \"viewr\": did you mean \"viewer\"?",
         ),
         (
             "token = [{ name = \"a\", role = \"viewer\" }]",
-            "token[0].file: is missing: write file = \"metrics.token\"",
+            "token[0].file: required key is missing: write file = \"metrics.token\"",
         ),
         (
             "token = [{ file = \"good.token\", role = \"viewer\" }]",
-            "token[0].name: is missing: write name = \"prometheus\"",
+            "token[0].name: required key is missing: write name = \"prometheus\"",
         ),
         (
             "token = [{ name = \"a\", file = \"short.token\", role = \"viewer\" }]",
-            "token[0].file: \"short.token\" holds no usable token: write at least 16 letters, digits and signs into it, as \
-             openssl rand -hex 32 makes them",
+            "token[0].file: \"short.token\" does not contain a valid token: use at least 16 printable ASCII \
+             characters without spaces, such as the output of `openssl rand -hex 32`",
         ),
         (
             "token = [{ name = \"a\", file = \"spaced.token\", role = \"viewer\" }]",
-            "\"spaced.token\" holds no usable token",
+            "\"spaced.token\" does not contain a valid token",
         ),
         (
             "token = [{ name = \"a\", file = \"good.token\", role = \"viewer\" }, { name = \"a\", file = \"good.token\", role = \"operator\" }]",
-            "token[1].name: \"a\" is used twice: give every entry its own",
+            "token[1].name: \"a\" is used twice: entries must be unique",
         ),
         (
             "colour = 1",
-            "dashboard.colour: unknown key: known here are listen, payloads, proxy, readonly, redact, token, url",
+            "dashboard.colour: unknown key: expected one of listen, payloads, proxy, readonly, redact, \
+             token, url",
         ),
     ] {
         let found = problems(dashboard);
 
-        assert!(matches!(&found[..], [only] if only.contains(mistake)), "{dashboard}: {found:#?}");
+        assert!(matches!(&found[..], [only] if only.contains(expected)), "{dashboard}: {found:#?}");
     }
 }
 
 #[test]
-fn what_would_let_the_wrong_people_in_or_compare_the_wrong_things_is_refused() {
+fn unsafe_access_rules_and_invalid_checks_are_rejected() {
     let check = |left: &str, right: &str, more: &str| {
         format!("[[reconcile.check]]\nname = \"c\"\nleft = {{ {left} }}\nright = {{ {right} }}\n{more}")
     };
     let (rows, events) = ("table = \"t\", key = \"{id}\"", "events = \"Paid\", key = \"{aggregate_id}\"");
     assert_eq!(problems(&check(rows, events, "")), Vec::<String>::new());
 
-    for (keys, said) in [
-        ("url = \"ops.example.com\"".into(), "dashboard.url: is not the address"),
-        ("url = \"https://a/b;Domain=c\"".into(), "dashboard.url: is not the address"),
-        ("proxy = {}".into(), "dashboard.proxy.from: is missing"),
-        ("proxy = { from = [\"0.0.0.0/0\"] }".into(), "is everybody"),
+    for (keys, expected) in [
+        ("url = \"ops.example.com\"".into(), "dashboard.url: invalid URL"),
+        ("url = \"https://a/b;Domain=c\"".into(), "dashboard.url: invalid URL"),
+        ("proxy = {}".into(), "required key is missing: {FIX}: is missing"),
+        ("proxy = { from = [\"0.0.0.0/0\"] }".into(), "matches every address"),
         ("payloads = \"operator\"".into(), "did you mean \"operators\""),
-        ("[database.erp]".into(), "database.erp: leads nowhere"),
-        (check(&rows.replace("{id}", "{id`}"), events, ""), "left.key: \"id`\" is not a usable name"),
+        ("[database.erp]".into(), "database.erp: the section is empty"),
+        (check(&rows.replace("{id}", "{id`}"), events, ""), "left.key: \"id`\" is not a valid SQL name"),
         (check(rows, &events.replace("_id", "id"), ""), "did you mean \"aggregate_id\""),
-        (check(&format!("{rows}, sum = \"n\""), events, ""), "the other has none"),
+        (check(&format!("{rows}, sum = \"n\""), events, ""), "only one side has a value"),
         (check(&format!("{rows}, database = \"erp\""), events, ""), "add [database.erp]"),
-        (check(rows, "key = \"{id}\"", ""), "right: needs either a table or events"),
-        (check(rows, events, "repair = \"'{}'\""), "repair: needs a table of [store] with `at`"),
-        (check(rows, events, "[[outbox]]\nretention_days = 30"), "date the other side"),
-        (check(rows, events, "[[outbox]]\non_sent = \"delete\""), "deleted at once"),
+        (check(rows, "key = \"{id}\"", ""), "right: set exactly one of table and events"),
+        (check(rows, events, "repair = \"'{}'\""), "repair: repair requires a [store] table with `at`"),
+        (check(rows, events, "[[outbox]]\nretention_days = 30"), "set a timestamp column on the other side"),
+        (check(rows, events, "[[outbox]]\non_sent = \"delete\""), "deleted as soon as they are sent"),
     ] {
         let found = problems(&keys);
 
-        assert!(matches!(&found[..], [only] if only.contains(said)), "{keys}: {found:?}");
+        assert!(matches!(&found[..], [only] if only.contains(expected)), "{keys}: {found:?}");
     }
 }

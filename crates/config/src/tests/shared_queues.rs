@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// `WHOLE` with `events` for its consumer, and another consumer on its queue.
+/// Returns `WHOLE` with a second consumer on the same queue, and `events` set for both.
 fn shared(events: &str, source: &str, other_events: &str) -> String {
     let first =
         changed("queue = \"points-award\"\n", &format!("queue = \"points-award\"\nevents = {events}\n"));
@@ -21,47 +21,47 @@ fn consumers_of_one_queue_choose_by_event_type() {
 }
 
 #[test]
-fn consumers_that_would_take_each_others_messages_are_refused() {
+fn consumers_that_would_take_each_others_messages_are_rejected() {
     for (events, other, key, text) in [
-        ("[]", "[\"Refunded\"]", "queue", "is read by the consumers \"points-award\" and \"refund\""),
-        ("[\"OrderPaid\"]", "[]", "queue", "is read by the consumers \"points-award\" and \"refund\""),
+        ("[]", "[\"Refunded\"]", "queue", "\"points-award\" and \"refund\" both read queue"),
+        ("[\"OrderPaid\"]", "[]", "queue", "\"points-award\" and \"refund\" both read queue"),
         (
             "[\"A\", \"B\"]",
             "[\"C\", \"B\"]",
             "events",
-            "\"B\" is taken by the consumers \"points-award\" and \"refund\"",
+            "consumers \"points-award\" and \"refund\" both handle \"B\"",
         ),
         ("[\"A\"]", "[\"B*\"]", "events", "\"B*\" is not an event type"),
         ("[\"A\"]", "[\"\"]", "events", "\"\" is not an event type"),
     ] {
-        let found = mistakes(&shared(events, "points", other));
+        let found = error_messages(&shared(events, "points", other));
 
-        let [mistake] = &found[..] else { panic!("{events} and {other}: {found:?}") };
-        assert!(mistake.contains(&format!("consumer[1].{key}: ")) && mistake.contains(text), "{mistake}");
+        let [expected] = &found[..] else { panic!("{events} and {other}: {found:?}") };
+        assert!(expected.contains(&format!("consumer[1].{key}: ")) && expected.contains(text), "{expected}");
     }
 }
 
-/// The same queue of the same broker, by another name of the broker.
+/// Two destinations can spell the same broker's address differently.
 #[test]
-fn one_queue_behind_two_destinations_is_seen() {
+fn a_queue_shared_through_two_destinations_is_detected() {
     let broker = "[destination.again]\ntype = \"rabbitmq\"\nurl = \"amqp://other@MQ.example:5672\"\n\
                   queue = [{ name = \"points-award\" }]\n";
 
-    let found = mistakes(&format!("{}{broker}", shared("[\"A\"]", "again", "[\"B\"]")));
+    let found = error_messages(&format!("{}{broker}", shared("[\"A\"]", "again", "[\"B\"]")));
 
-    assert!(found.iter().any(|mistake| mistake.contains("reads from [destination.points]")), "{found:?}");
+    assert!(found.iter().any(|expected| expected.contains("through [destination.points]")), "{found:?}");
 }
 
 #[test]
-fn name_of_a_queue_whose_strays_could_not_be_parked_is_refused() {
+fn a_queue_name_too_long_for_parking_unhandled_messages_is_rejected() {
     let queue = "q".repeat(130);
     let text = changed("queue = \"points-award\"\n", &format!("queue = \"{queue}\"\nevents = [\"A\"]\n"))
         .replacen("name = \"points-award\"\nbindings", &format!("name = \"{queue}\"\nbindings"), 1);
 
-    let found = mistakes(&text);
+    let found = error_messages(&text);
 
     assert!(
-        found.iter().any(|mistake| mistake.contains("127 characters at most, and these have 136")),
+        found.iter().any(|expected| expected.contains("at most 127 characters, but they have 136")),
         "{found:?}"
     );
 }

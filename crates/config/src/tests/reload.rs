@@ -1,4 +1,4 @@
-//! What may change while a relay runs.
+//! Which keys can be reloaded while a relay runs.
 
 use super::*;
 
@@ -26,7 +26,7 @@ fn routes_retry_policies_and_limits_may_change() {
 }
 
 #[test]
-fn how_many_rows_an_owner_holds_needs_a_restart() {
+fn changing_held_rows_needs_a_restart_in_exclusive_mode() {
     let written = |lines: &str| {
         read(&changed("[[route]]\n", &format!("[relay]\n{lines}\n[[route]]\n"))).unwrap().written
     };
@@ -58,14 +58,16 @@ fn everything_else_needs_a_restart_and_its_values_are_not_shown() {
             "destination.\"a.retry\".path",
         ),
     ] {
-        // One limit changes as well: a reload is whole or it is none.
+        // Also change a reloadable key, because a reload applies all changes or none.
         let limits = if to.contains("[relay]\n") {
             changed(from, to)
         } else {
             format!("{}\n[relay]\nwindow = 512\n", changed(from, to))
         };
 
-        let Difference::NeedsRestart(keys) = difference(&limits) else { panic!("{key} may not change") };
+        let Difference::NeedsRestart(keys) = difference(&limits) else {
+            panic!("{key} should need a restart")
+        };
 
         assert!(keys.iter().any(|found| found == key), "{key} is not among {keys:?}");
         assert!(!keys.iter().any(|found| found.contains("window") || found.contains("n3w")), "{keys:?}");

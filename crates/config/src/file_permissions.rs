@@ -1,25 +1,25 @@
-//! Files with secrets that every user of the machine can read.
+//! Detects world-readable secret files.
 
 use std::path::Path;
 
 use consign_core::finding::Finding;
 
-/// What is to be said about a file with a secret, known by `key`; `None` when only its owner and its group can read it.
+/// Returns a warning about the config key `key` if all local users can read the file at `path`.
 pub fn finding(key: &str, path: &Path) -> Option<Finding> {
-    is_open(path).then(|| {
+    is_world_readable(path).then(|| {
         let shown = path.display();
         Finding::warning(
             "secret-readable",
             key,
-            format!("every user of this machine can read {shown}, and a secret is in it"),
-            format!("chmod o-rwx {shown}; for a secret of Kubernetes set its defaultMode to 0440"),
+            format!("{shown} contains a secret and is readable by every user on this machine"),
+            format!("run `chmod o-rwx {shown}`; for a Kubernetes secret, set defaultMode to 0440"),
         )
     })
 }
 
-/// Whether others may read the file and search every folder above it.
+/// Returns whether other users may read the file and traverse all of its parent directories.
 #[cfg(unix)]
-fn is_open(path: &Path) -> bool {
+fn is_world_readable(path: &Path) -> bool {
     use std::os::unix::fs::PermissionsExt;
     const READ: u32 = 0o004;
     const SEARCH: u32 = 0o001;
@@ -31,7 +31,7 @@ fn is_open(path: &Path) -> bool {
 }
 
 #[cfg(not(unix))]
-fn is_open(_: &Path) -> bool {
+fn is_world_readable(_: &Path) -> bool {
     false
 }
 
@@ -54,7 +54,7 @@ mod tests {
         };
 
         assert!(open(0o644, 0o755));
-        assert!(!open(0o640, 0o755), "the group is the operator's choice");
-        assert!(!open(0o644, 0o750), "nobody else reaches it");
+        assert!(!open(0o640, 0o755), "group access is the operator's choice");
+        assert!(!open(0o644, 0o750), "other users cannot enter the directory");
     }
 }

@@ -1,12 +1,12 @@
-//! Keys that fit together in the config and not at the broker: what loses or misapplies messages is refused, the rest is told, and
-//! whoever follows the advice hears nothing more.
+//! Settings that look valid but misbehave on a RocketMQ broker. Those that lose or misdeliver messages are
+//! errors, and the others are findings. Applying the suggested fix clears each report.
 
 use super::*;
 
 const SECOND_GROUP: &str = "[[destination.points.group]]\nname = \"points\"\ntopic = \"award_points\"\n\n\
                             [[destination.points.topic]]\nname = \"award_points\"\n\n[[route]]";
 
-/// `altered`, several times.
+/// Applies several replacements to `CLUSTER`.
 fn altered_all(changes: &[(&str, &str)]) -> String {
     changes.iter().fold(CLUSTER.to_owned(), |text, (from, to)| {
         assert!(text.contains(from), "{from:?} is not in the config");
@@ -14,10 +14,9 @@ fn altered_all(changes: &[(&str, &str)]) -> String {
     })
 }
 
-/// What makes a broker lose a message, or give it to somebody else, and the way that works.
 #[test]
-fn pairs_that_lose_or_misapply_messages_are_refused_by_name() {
-    for (changes, mistake, mended) in [
+fn settings_that_lose_or_misdeliver_messages_are_rejected() {
+    for (changes, expected, fix) in [
         // `KeyBuilder.buildPopRetryTopicV1`: %RETRY%points_award_points is the retry topic of both.
         (
             &[
@@ -25,54 +24,60 @@ fn pairs_that_lose_or_misapply_messages_are_refused_by_name() {
                 ("group = \"points-award\"", "group = \"points_award\""),
                 ("[[route]]", SECOND_GROUP),
             ][..],
-            "destination.points.group[1].name: \"points\" on topic \"award_points\" and \"points_award\" on topic \"points\" share the topic %RETRY%points_award_points, and each would get the messages that the other refused: give one of the groups another name",
+            "destination.points.group[1].name: group \"points\" on topic \"award_points\" and group \
+             \"points_award\" on topic \"points\" share the retry topic %RETRY%points_award_points, so each \
+             would receive the other's failed messages: rename one of the groups",
             ("name = \"points\"\ntopic = \"award_points\"", "name = \"rewards\"\ntopic = \"award_points\""),
         ),
-        // `PopMessageResultFilterImpl`: what is delivered a second time is a dead letter.
+        // `PopMessageResultFilterImpl`: with no retries, any redelivery is dead-lettered.
         (
             &[("tags =", "retries = 0\ntags =")],
-            "destination.points.group[0].retries: 0 leaves a message one delivery: what a consumer held when it was killed goes to the dead-letter topic untried; write 16, or 1 at least",
+            "destination.points.group[0].retries: must be at least 1 (the default is 16): with 0, messages \
+             held by a crashed consumer go to the dead-letter topic unprocessed",
             ("retries = 0", "retries = 1"),
         ),
-        // `ConsumerProcessor`: what the filter does not match is acknowledged for the group.
+        // `ConsumerProcessor`: messages that do not match the filter are acknowledged for the whole group.
         (
             &[("compare = []", "compare = []\nevents = [\"OrderPaid\", \"OrderClosed\"]")],
-            "consumer[0].events: \"OrderClosed\" is not among the tags of group \"points-award\", so that such messages are acknowledged without this consumer: add it there, or remove it here",
+            "consumer[0].events: \"OrderClosed\" is not among the tags of group \"points-award\", so the \
+             consumer would never receive it: add it to the group's tags or remove it from events",
             ("tags = [\"OrderPaid\"]", "tags = [\"OrderPaid\", \"OrderClosed\"]"),
         ),
-        // Members with other tags would not be seen.
+        // Without name servers, members with different tags could not be detected.
         (
             &[("name_servers = [\"ns.example\"]", "remoting_endpoints = [\"mq.example\"]")],
-            "destination.points.remoting_endpoints: does nothing without name_servers: add them, or remove it",
+            "destination.points.remoting_endpoints: has no effect without name_servers: add name_servers or \
+             remove this key",
             ("remoting_endpoints", "name_servers = [\"ns.example\"]\nremoting_endpoints"),
         ),
         (
             &[("endpoints", "remoting_tls = \"verified\"\nendpoints")],
-            "destination.points.remoting_tls: \"verified\" goes with proxies over TLS: write rocketmqs:// in url",
+            "destination.points.remoting_tls: \"verified\" requires TLS to the proxies too: write \
+             rocketmqs:// in url",
             ("rocketmq://", "rocketmqs://"),
         ),
     ] {
         let written = altered_all(changes);
-        let found = mistakes(&written);
+        let found = error_messages(&written);
 
-        assert!(found.iter().any(|found| found.ends_with(mistake)), "{mistake}\n{found:#?}");
-        let (from, to) = mended;
+        assert!(found.iter().any(|found| found.ends_with(expected)), "{expected}\n{found:#?}");
+        let (from, to) = fix;
         assert!(written.contains(from), "{from:?} is not in the config");
-        assert_eq!(mistakes(&written.replacen(from, to, 1)), Vec::<String>::new(), "{mistake}");
+        assert_eq!(error_messages(&written.replacen(from, to, 1)), Vec::<String>::new(), "{expected}");
     }
 }
 
-/// All of these started with the first release, and start.
+/// The first release accepted all of these configs, so they must still load.
 #[test]
-fn what_only_does_not_work_is_told_until_it_is_mended() {
+fn non_fatal_problems_are_reported_until_fixed() {
     let dead_letter = "statements = \"none\"\ndead_letter = { destination = \"points\", key = \"points\" }";
     let delayed = "[destination.later]\ntype = \"rocketmq\"\nurl = \"rocketmq://mq-3.example\"\nmessage_type = \"delay\"\n\
                    delay_seconds = 60\ntopic = [{ name = \"dead\", type = \"delay\" }]\n\n[[route]]";
     let again = "[destination.again]\ntype = \"rocketmq\"\nurl = \"rocketmq://mq-2.example:8082\"\n\
                  topic = [{ name = \"points\", type = \"transaction\" }]\n\n[[route]]";
     let to_later = "statements = \"none\"\ndead_letter = { destination = \"later\", key = \"dead\" }";
-    for (changes, code, mended) in [
-        // X7: the access key and signed commands in plain text behind rocketmqs://.
+    for (changes, code, fix) in [
+        // Admin commands and the access key travel in plain text despite rocketmqs://.
         (
             &[("rocketmq://", "rocketmqs://")][..],
             "administration-in-plain-text",
@@ -97,7 +102,7 @@ fn what_only_does_not_work_is_told_until_it_is_mended() {
             "name-reserved",
             ("CID_RMQ_SYS_A", "a"),
         ),
-        // M7 on RocketMQ's side: `requestTimeout` of other clients is in milliseconds.
+        // Other clients take `requestTimeout` in milliseconds.
         (
             &[("mq.example\"", "mq.example?request_timeout=3000\"")],
             "timeout-in-milliseconds",
@@ -113,7 +118,7 @@ fn what_only_does_not_work_is_told_until_it_is_mended() {
             "dead-letters-undated",
             ("\ndead_letter", "\n# dead_letter"),
         ),
-        // 40014 for whatever is sent by the second one.
+        // The broker would reject the second destination's messages with status 40014.
         (&[("[[route]]", again)], "topic-contradicts", ("{ name = \"points\"", "{ name = \"halves\"")),
     ] {
         let written = altered_all(changes);
@@ -123,7 +128,7 @@ fn what_only_does_not_work_is_told_until_it_is_mended() {
         };
 
         assert_eq!(codes(&written), [code]);
-        let (from, to) = mended;
+        let (from, to) = fix;
         assert!(written.contains(from), "{from:?} is not in the config");
         assert_eq!(codes(&written.replacen(from, to, 1)), Vec::<&str>::new(), "{code}");
     }
@@ -131,7 +136,7 @@ fn what_only_does_not_work_is_told_until_it_is_mended() {
 }
 
 #[test]
-fn a_group_whose_name_no_proxy_takes_is_told() {
+fn an_overlong_group_name_is_reported() {
     let long = "g".repeat(121);
     let named = |name: &str| {
         let (group, reader) = (format!("name = \"{name}\"\ntopic"), format!("group = \"{name}\""));
@@ -140,6 +145,6 @@ fn a_group_whose_name_no_proxy_takes_is_told() {
     let config = read(&named(&long)).unwrap();
 
     assert_eq!(config.findings[0].code, "name-reserved");
-    assert!(config.findings[0].text.ends_with("has 121 letters, and proxies take groups of 120 at most"));
+    assert!(config.findings[0].text.ends_with("has 121 characters, but proxies allow at most 120"));
     assert!(read(&named(&long[1..])).unwrap().findings.is_empty());
 }
