@@ -1,10 +1,7 @@
-//! Administration over the remoting protocol of name server and broker.
+//! Administration of name servers and brokers over the remoting protocol.
 //!
-//! - [`Admin`]: topics, groups, settings, offsets, stored messages.
-//! - [`TopicConfig`], [`GroupConfig`], [`BrokerSettings`]: what a broker keeps.
-//! - [`StoredMessage`]: a message in the broker's own format, for system topics and as evidence.
-//!
-//! Every call has a deadline, and a connection of its own unless it asks for many things. Calls may be repeated: creating what exists changes nothing.
+//! [`Admin`] manages topics, groups and offsets, and reads broker settings and stored messages. Every call
+//! has a deadline and opens its own connection, which only batch calls reuse. Calls are safe to retry.
 
 mod broker;
 mod command;
@@ -36,7 +33,7 @@ use command::Command;
 use connection::{Connection, Security};
 use topic::RouteData;
 
-/// The topic of half messages that the broker gave up on: asked about too often, or older than the log reaches back.
+/// The topic to which a broker moves half messages that exceeded the status check limit or the log retention.
 pub const DISCARDED_TOPIC: &str = "TRANS_CHECK_MAX_TIME_TOPIC";
 
 /// Request codes of RocketMQ 5.
@@ -62,7 +59,7 @@ mod request {
     pub const GET_TOPIC_CONFIG: i32 = 351;
 }
 
-/// Response codes that mean something of their own.
+/// Response codes that need special handling.
 mod response {
     pub const SUCCESS: i32 = 0;
     pub const SYSTEM_ERROR: i32 = 1;
@@ -74,33 +71,31 @@ mod response {
     pub const CONSUMERS_NOT_ONLINE: i32 = 206;
 }
 
-/// How long a call may take unless configured otherwise.
+/// The default timeout for a call.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// How to reach the name servers.
+/// Connection settings for [`Admin`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdminOptions {
-    /// Host and port of each; the first that answers is asked.
+    /// The `host:port` of each name server. They are tried in order.
     pub name_servers: Vec<String>,
-    /// Host and port of the remoting listener of each proxy, 8080 unless configured otherwise: who consumes behind a proxy in
-    /// cluster mode is known to the proxies alone.
+    /// The `host:port` of each proxy's remoting listener (port 8080 by default). In cluster mode, only the
+    /// proxies know which consumers are connected.
     pub proxies: Vec<String>,
-    /// The cluster to administrate; `None` is every cluster that the name server knows.
+    /// The cluster to manage. `None` means all clusters that the name server knows.
     pub cluster: Option<String>,
-    /// Who calls, for brokers with access control.
+    /// Credentials for clusters with access control.
     pub credentials: Option<Credentials>,
-    /// How long one call may take, connecting included.
+    /// The timeout for one call, including connecting.
     pub deadline: Duration,
-    /// TLS settings for all of these servers; `None` means plain connections, which show the access key, every command and the
-    /// messages that are read. There is no fallback from one to the other.
+    /// TLS settings for all of these servers, with no fallback to plain text. With `None`, the access key,
+    /// all commands and all fetched messages travel unencrypted.
     pub tls: Option<TlsOptions>,
 }
 
 impl AdminOptions {
-    /// The options for `host:port`, several separated by semicolons or commas, in plain text.
-    ///
-    /// # Errors
-    /// [`AdminError::Address`]: an entry is not an address, or there is none.
+    /// Creates options without TLS from `host:port` entries separated by semicolons or commas. Returns
+    /// [`AdminError::Address`] if the list is empty or an entry is malformed.
     pub fn new(name_servers: &str) -> Result<Self, AdminError> {
         let entries = name_servers.split([';', ',']).map(str::trim).filter(|entry| !entry.is_empty());
         let name_servers: Vec<String> = entries.map(address).collect::<Result<_, _>>()?;
@@ -122,12 +117,12 @@ fn address(value: &str) -> Result<String, AdminError> {
     let parsed = value.rsplit_once(':').filter(|(host, port)| {
         !host.is_empty() && !host.contains(['/', '@', ' ']) && port.parse::<u16>().is_ok_and(|port| port > 0)
     });
-    // What follows an at sign may belong to a password that was put here by mistake.
+    // The text before an `@` may be a password that was entered by accident.
     let shown = value.rsplit('@').next().unwrap_or_default();
     parsed.map(|_| value.to_owned()).ok_or_else(|| AdminError::Address { value: shown.to_owned() })
 }
 
-/// A client for administration. Cheap to make; connects only while a call is under way.
+/// An admin client. It is cheap to create and holds a connection only during a call.
 #[derive(Clone, Debug)]
 pub struct Admin {
     options: AdminOptions,
@@ -135,19 +130,19 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// A client with these options.
+    /// Creates a client without connecting.
     pub fn new(options: AdminOptions) -> Self {
         let security = Arc::new(Security::new(options.tls.clone()));
         Self { options, security }
     }
 
-    /// The options it was made with.
+    /// Returns the client's options.
     pub const fn options(&self) -> &AdminOptions {
         &self.options
     }
 
-    /// Makes a topic of that kind with so many queues on every master of the cluster. An existing topic of that name
-    /// takes the new queues and kind: look with [`Self::topic`] first where that matters.
+    /// Creates a topic on every master of the cluster. This overwrites the kind and queue count of an
+    /// existing topic, so check [`Self::topic`] first if that matters.
     pub async fn create_topic(&self, name: &str, kind: TopicKind, queues: u32) -> Result<(), AdminError> {
         let topic = TopicConfig::new(name, &kind, queues);
         for broker in self.masters().await? {
@@ -156,19 +151,16 @@ impl Admin {
         Ok(())
     }
 
-    /// All brokers that the name server knows, replicas included; of the configured cluster when there is one.
+    /// Returns all brokers of the configured cluster, including replicas.
     pub async fn brokers(&self) -> Result<Vec<Broker>, AdminError> {
         let request = Command::request(request::GET_CLUSTER_INFO);
-        let answer: ClusterInfo = self.ask_name_server("for the cluster", request).await?;
+        let answer: ClusterInfo = self.query_name_server("for the list of brokers", request).await?;
         let wanted =
             |broker: &Broker| self.options.cluster.as_ref().is_none_or(|name| *name == broker.cluster);
         Ok(answer.brokers().into_iter().filter(wanted).collect())
     }
 
-    /// The masters among [`Self::brokers`].
-    ///
-    /// # Errors
-    /// Also [`AdminError::NoBroker`] when there is none.
+    /// Returns the masters among [`Self::brokers`], or [`AdminError::NoBroker`] if there are none.
     pub async fn masters(&self) -> Result<Vec<Broker>, AdminError> {
         let mut brokers = self.brokers().await?;
         brokers.retain(|broker| broker.id == 0);
@@ -178,22 +170,22 @@ impl Admin {
         Ok(brokers)
     }
 
-    /// Where a topic's queues are, as clients see it; `None` when the name server does not know the topic (yet).
+    /// Returns a topic's route, or `None` if the name server does not know the topic yet.
     pub async fn route(&self, topic: &str) -> Result<Option<Route>, AdminError> {
         let request = Command::request(request::GET_ROUTE_OF_TOPIC)
             .with("topic", topic)
             .with("acceptStandardJsonOnly", true);
-        let answered = self.ask_name_server::<RouteData>("for the route of a topic", request).await;
-        Ok(missing_as_none(answered, response::TOPIC_NOT_EXIST)?.map(RouteData::route))
+        let result = self.query_name_server::<RouteData>("for the route of a topic", request).await;
+        Ok(missing_as_none(result, response::TOPIC_NOT_EXIST)?.map(RouteData::route))
     }
 
-    /// A topic on the broker at `address`; `None` when it does not have it.
+    /// Returns a topic's config on the broker at `address`, or `None` if the topic does not exist there.
     pub async fn topic(&self, address: &str, name: &str) -> Result<Option<TopicConfig>, AdminError> {
         let request = Command::request(request::GET_TOPIC_CONFIG).with("topic", name);
         missing_as_none(self.ask(address, "for a topic", request).await, response::TOPIC_NOT_EXIST)
     }
 
-    /// Makes or changes a topic on the broker at `address`. Attributes are added or changed, never removed.
+    /// Creates or updates a topic on the broker at `address`. Existing attributes are never removed.
     pub async fn put_topic(&self, address: &str, topic: &TopicConfig) -> Result<(), AdminError> {
         let request = Command::request(request::UPDATE_AND_CREATE_TOPIC)
             .with("topic", topic.name.as_str())
@@ -205,11 +197,11 @@ impl Admin {
             .with("topicSysFlag", "0")
             .with("order", topic.order)
             .with("attributes", topic.attributes_added());
-        self.call(address, "to put a topic", request).await.map(drop)
+        self.call(address, "to create or update a topic", request).await.map(drop)
     }
 
-    /// Deletes a topic with all its messages, on every master of the cluster and in every name server. Deleting what
-    /// does not exist is a success.
+    /// Deletes a topic and its messages from every master and name server. Succeeds if the topic does not
+    /// exist.
     pub async fn delete_topic(&self, name: &str) -> Result<(), AdminError> {
         for broker in self.masters().await? {
             let request = Command::request(request::DELETE_TOPIC_IN_BROKER).with("topic", name);
@@ -222,7 +214,7 @@ impl Admin {
         Ok(())
     }
 
-    /// What the broker at `address` is configured to do.
+    /// Returns the configuration of the broker at `address`.
     pub async fn settings(&self, address: &str) -> Result<BrokerSettings, AdminError> {
         const CALL: &str = "for its settings";
         let answer = self.call(address, CALL, Command::request(request::GET_BROKER_CONFIG)).await?;
@@ -234,15 +226,15 @@ impl Admin {
         Ok(BrokerSettings::from_lines(text))
     }
 
-    /// What the broker at `address` tells of itself as it runs.
+    /// Returns the version and disk usage of the broker at `address`.
     pub async fn runtime(&self, address: &str) -> Result<BrokerRuntime, AdminError> {
         let request = Command::request(request::GET_BROKER_RUNTIME_INFO);
-        let told: RuntimeTable = self.ask(address, "for its state", request).await?;
-        Ok(told.runtime())
+        let table: RuntimeTable = self.ask(address, "for its runtime status", request).await?;
+        Ok(table.runtime())
     }
 
-    /// Asks the name servers in turn until one answers.
-    async fn ask_name_server<T: DeserializeOwned>(
+    /// Tries each name server in order until one responds.
+    async fn query_name_server<T: DeserializeOwned>(
         &self,
         call: &'static str,
         request: Command,
@@ -253,7 +245,7 @@ impl Admin {
                 Err(
                     AdminError::Unreachable { .. } | AdminError::TimedOut { .. } | AdminError::Broken { .. },
                 ) => {}
-                answered => return answered,
+                result => return result,
             }
         }
         self.ask(last, call, request).await
@@ -269,17 +261,16 @@ impl Admin {
         parsed(address, call, &answer)
     }
 
-    /// For several calls in a row.
+    /// Returns a lazily opened connection for a series of calls.
     fn connection<'a>(&'a self, address: &'a str) -> Connection<'a> {
         Connection::to(address, &self.security)
     }
 
-    /// The answer, which is a success.
+    /// Sends a request and turns any response code other than success into an error.
     async fn call(&self, address: &str, call: &'static str, request: Command) -> Result<Command, AdminError> {
         self.call_over(&mut self.connection(address), call, request).await
     }
 
-    /// The same over a connection that may serve several calls.
     async fn call_over(
         &self,
         connection: &mut Connection<'_>,
@@ -290,7 +281,7 @@ impl Admin {
         if answer.code == response::SUCCESS {
             Ok(answer)
         } else {
-            Err(refused(connection.address(), call, answer))
+            Err(rejection(connection.address(), call, answer))
         }
     }
 
@@ -319,15 +310,15 @@ impl Admin {
     }
 }
 
-fn refused(address: &str, call: &'static str, answer: Command) -> AdminError {
+fn rejection(address: &str, call: &'static str, answer: Command) -> AdminError {
     let remark = answer.remark.unwrap_or_default();
-    // The first line is the reason; stack traces and links follow.
+    // Keep only the first line. Stack traces and links follow it.
     let remark = remark.lines().next().unwrap_or_default().trim().to_owned();
     AdminError::Refused { address: address.to_owned(), call, code: answer.code, remark }
 }
 
-fn missing_as_none<T>(answered: Result<T, AdminError>, missing: i32) -> Result<Option<T>, AdminError> {
-    match answered {
+fn missing_as_none<T>(result: Result<T, AdminError>, missing: i32) -> Result<Option<T>, AdminError> {
+    match result {
         Ok(value) => Ok(Some(value)),
         Err(error) if error.is_refusal(missing) => Ok(None),
         Err(error) => Err(error),

@@ -1,4 +1,4 @@
-//! Bodies as they arrive: digests checked, compression undone.
+//! Verifies and decompresses received message bodies.
 
 use std::io::Read;
 
@@ -10,10 +10,10 @@ use sha1::Sha1;
 use crate::generated::messages::{Digest, DigestType, Encoding, SystemProperties};
 use crate::identity::upper_hex;
 
-/// Largest body after decompression: a few bytes may claim to be very many.
+/// Maximum decompressed size, as protection against decompression bombs.
 const BODY_BYTES_MAX: u64 = 128 << 20;
 
-/// The body as it was sent, or as it arrived with the reason why it cannot be read.
+/// Returns the decoded body, or else the raw body and the reason why decoding failed.
 pub(crate) fn decode(body: Bytes, system: &SystemProperties) -> (Bytes, Option<String>) {
     if let Some(reason) = system.body_digest.as_ref().and_then(|digest| mismatch(&body, digest)) {
         return (body, Some(reason));
@@ -29,7 +29,7 @@ pub(crate) fn decode(body: Bytes, system: &SystemProperties) -> (Bytes, Option<S
     }
 }
 
-/// Why the digest does not fit; digests of a kind nobody knows are not judged.
+/// Returns an error message if the digest does not match. Unknown digest types are not checked.
 fn mismatch(body: &[u8], digest: &Digest) -> Option<String> {
     let fits = match DigestType::try_from(digest.r#type) {
         Ok(DigestType::Crc32) => {
@@ -39,12 +39,12 @@ fn mismatch(body: &[u8], digest: &Digest) -> Option<String> {
         Ok(DigestType::Sha1) => upper_hex(&Sha1::digest(body)).eq_ignore_ascii_case(&digest.checksum),
         Ok(DigestType::Unspecified) | Err(_) => true,
     };
-    (!fits).then(|| "the body does not fit its digest".to_owned())
+    (!fits).then(|| "the body does not match its digest".to_owned())
 }
 
-/// Proxies say GZIP of every body that was compressed by a producer, whatever it was compressed with, and also of those
-/// which they have decompressed themselves (`GrpcConverter` of apache/rocketmq looks at the producer's flag only). So
-/// the first bytes decide; `None` means that nothing is compressed.
+/// Detects the compression from the first bytes, and returns `None` for an uncompressed body. The encoding
+/// field is unreliable: proxies report GZIP for any algorithm, even after decompressing the body themselves
+/// (`GrpcConverter` in apache/rocketmq checks only the producer's flag).
 fn decompress(body: &[u8], limit: u64) -> Result<Option<Bytes>, String> {
     let whole = match body {
         [0x1F, 0x8B, ..] => read(GzDecoder::new(body), limit),
@@ -52,8 +52,12 @@ fn decompress(body: &[u8], limit: u64) -> Result<Option<Bytes>, String> {
         [first @ 0x78, second, ..] if (u16::from(*first) << 8 | u16::from(*second)) % 31 == 0 => {
             read(ZlibDecoder::new(body), limit)
         }
-        [0x04, 0x22, 0x4D, 0x18, ..] => Err("the body is compressed with lz4".to_owned()),
-        [0x28, 0xB5, 0x2F, 0xFD, ..] => Err("the body is compressed with zstd".to_owned()),
+        [0x04, 0x22, 0x4D, 0x18, ..] => {
+            Err("the body is compressed with lz4, which is not supported".to_owned())
+        }
+        [0x28, 0xB5, 0x2F, 0xFD, ..] => {
+            Err("the body is compressed with zstd, which is not supported".to_owned())
+        }
         _ => return Ok(None),
     };
     whole.map(Some)
@@ -62,7 +66,7 @@ fn decompress(body: &[u8], limit: u64) -> Result<Option<Bytes>, String> {
 fn read(decoder: impl Read, limit: u64) -> Result<Bytes, String> {
     let mut whole = Vec::new();
     let read = decoder.take(limit + 1).read_to_end(&mut whole);
-    read.map_err(|error| format!("the body does not decompress: {error}"))?;
+    read.map_err(|error| format!("cannot decompress the body: {error}"))?;
     if whole.len() as u64 > limit {
         return Err(format!("the body decompresses to more than {limit} bytes"));
     }
@@ -90,7 +94,7 @@ mod tests {
         SystemProperties { body_encoding: encoding.into(), ..SystemProperties::default() }
     }
 
-    /// The sums are the published ones of "abc".
+    /// The checksums are the published test vectors for "abc".
     #[test]
     fn digest_that_does_not_fit_is_reported_with_the_body() {
         for (kind, checksum) in [
@@ -108,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn compressed_body_is_read_by_what_it_is_and_not_by_what_it_is_called() {
+    fn compression_is_detected_from_the_content() {
         let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
         gzip.write_all(b"{}").unwrap();
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::fast());
@@ -119,12 +123,12 @@ mod tests {
         }
     }
 
-    mod strangers {
+    mod limits {
         use super::*;
 
-        /// T13: a thousandth of the bytes arrives, and no more than the limit is ever held.
+        /// The input expands about a thousandfold, and decompression must stop at the limit.
         #[test]
-        fn a_body_that_grows_beyond_the_limit_is_given_up_there() {
+        fn decompression_stops_at_the_size_limit() {
             const LIMIT: u64 = 1 << 20;
             let compressed = |length: u64| {
                 let mut zlib = ZlibEncoder::new(Vec::new(), Compression::best());
@@ -135,20 +139,20 @@ mod tests {
             let bomb = compressed(LIMIT * 64);
 
             assert!(bomb.len() < 100_000);
-            let refused = decompress(&bomb, LIMIT).unwrap_err();
-            assert_eq!(refused, "the body decompresses to more than 1048576 bytes");
+            let error = decompress(&bomb, LIMIT).unwrap_err();
+            assert_eq!(error, "the body decompresses to more than 1048576 bytes");
             let whole = decompress(&compressed(LIMIT), LIMIT).unwrap().unwrap();
             assert_eq!(whole.len() as u64, LIMIT);
         }
     }
 
     #[test]
-    fn body_nobody_can_read_is_kept_with_the_reason() {
+    fn an_undecodable_body_is_kept_with_the_reason() {
         let broken = decode(Bytes::from_static(b"\x1F\x8Bxx"), &plain(Encoding::Gzip));
         let zstd = decode(Bytes::from_static(b"\x28\xB5\x2F\xFD.."), &plain(Encoding::Gzip));
         let unknown = SystemProperties { body_encoding: 77, ..SystemProperties::default() };
 
-        assert!(broken.1.unwrap().contains("does not decompress"));
+        assert!(broken.1.unwrap().contains("cannot decompress"));
         assert!(zstd.1.unwrap().contains("zstd"));
         assert!(decode("abc".into(), &unknown).1.unwrap().contains("77"));
     }

@@ -1,11 +1,10 @@
-//! The codes a server answers with.
+//! Server status codes.
 
 use std::fmt;
 
-/// A code of the gRPC v2 protocol.
+/// A status code of the gRPC v2 protocol, named as in `definition.proto` of `apache/rocketmq-apis`.
 ///
-/// The type is open: a server newer than this crate may answer with a code that has no name here, and that is a value
-/// like any other. The names are those of `apache/rocketmq-apis`, `definition.proto`.
+/// Any number is a valid value, because newer servers may return codes that have no name here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Code(i32);
 
@@ -26,11 +25,11 @@ macro_rules! codes {
 }
 
 codes! {
-    /// No code was set: the answer had no status.
+    /// The response had no status.
     CODE_UNSPECIFIED = 0;
-    /// Done.
+    /// The request succeeded.
     OK = 20000;
-    /// Several entries with different codes; the entries say more.
+    /// The entries have different codes, so each entry must be checked.
     MULTIPLE_RESULTS = 30000;
     /// A required field or header is missing.
     BAD_REQUEST = 40000;
@@ -54,15 +53,15 @@ codes! {
     ILLEGAL_MESSAGE_ID = 40009;
     /// The filter does not parse.
     ILLEGAL_FILTER_EXPRESSION = 40010;
-    /// The invisible time is outside the proxy's limits.
+    /// The invisible duration is outside the proxy's limits.
     ILLEGAL_INVISIBLE_TIME = 40011;
-    /// The delivery time is further away than the proxy allows.
+    /// The delivery time is further in the future than the proxy allows.
     ILLEGAL_DELIVERY_TIME = 40012;
-    /// The receipt handle is malformed or has expired: somebody else may have the message.
+    /// The receipt handle is malformed or has expired, so another consumer may have the message.
     INVALID_RECEIPT_HANDLE = 40013;
     /// The topic does not take messages of this kind.
     MESSAGE_PROPERTY_CONFLICT_WITH_TYPE = 40014;
-    /// The server has no settings of this client.
+    /// The server has no settings for this client.
     UNRECOGNIZED_CLIENT_TYPE = 40015;
     /// The message is corrupted.
     MESSAGE_CORRUPTED = 40016;
@@ -74,19 +73,19 @@ codes! {
     ILLEGAL_OFFSET = 40019;
     /// The name of the lite topic is malformed.
     ILLEGAL_LITE_TOPIC = 40020;
-    /// The client's properties are refused.
+    /// The server rejected the client's properties.
     INVALID_CLIENT_PROPERTIES = 40021;
     /// The credentials are missing or wrong.
     UNAUTHORIZED = 40100;
     /// The account is suspended.
     PAYMENT_REQUIRED = 40200;
-    /// No permission, or no writable queue.
+    /// Permission was denied, or the topic has no writable queue.
     FORBIDDEN = 40300;
-    /// Not found.
+    /// The requested resource does not exist.
     NOT_FOUND = 40400;
-    /// No message.
+    /// No message is available.
     MESSAGE_NOT_FOUND = 40401;
-    /// The topic does not exist, or the proxy cannot reach who knows.
+    /// The topic does not exist, or the proxy cannot look it up.
     TOPIC_NOT_FOUND = 40402;
     /// The consumer group does not exist.
     CONSUMER_GROUP_NOT_FOUND = 40403;
@@ -100,44 +99,44 @@ codes! {
     MESSAGE_BODY_TOO_LARGE = 41301;
     /// The body is empty.
     MESSAGE_BODY_EMPTY = 41302;
-    /// Something that must come first did not.
+    /// A precondition of the request is not met.
     PRECONDITION_FAILED = 42800;
-    /// Flow control: come back later.
+    /// The server is throttling requests. Retry later.
     TOO_MANY_REQUESTS = 42900;
-    /// Too many lite topics.
+    /// The quota of lite topics is exceeded.
     LITE_TOPIC_QUOTA_EXCEEDED = 42901;
-    /// Too many lite subscriptions.
+    /// The quota of lite subscriptions is exceeded.
     LITE_SUBSCRIPTION_QUOTA_EXCEEDED = 42902;
     /// The headers are too large.
     REQUEST_HEADER_FIELDS_TOO_LARGE = 43100;
     /// The message's properties are too large.
     MESSAGE_PROPERTIES_TOO_LARGE = 43101;
-    /// The server failed.
+    /// The server had an internal error.
     INTERNAL_ERROR = 50000;
-    /// The server failed, or the broker answered something the proxy has no code for.
+    /// The server had an internal error, or the proxy has no code for the broker's response.
     INTERNAL_SERVER_ERROR = 50001;
-    /// Stored, but the broker has no usable replica (`SLAVE_NOT_AVAILABLE`).
+    /// The message is stored, but the broker has no usable replica (`SLAVE_NOT_AVAILABLE`).
     HA_NOT_AVAILABLE = 50002;
-    /// The server does not know the call.
+    /// The server does not implement the call.
     NOT_IMPLEMENTED = 50100;
-    /// The proxy did not hear from the broker in time: what happened is unknown.
+    /// The proxy timed out waiting for the broker, so the outcome is unknown.
     PROXY_TIMEOUT = 50400;
-    /// Stored, but not flushed to disk in time (`FLUSH_DISK_TIMEOUT`).
+    /// The message is stored, but was not flushed to disk in time (`FLUSH_DISK_TIMEOUT`).
     MASTER_PERSISTENCE_TIMEOUT = 50401;
-    /// Stored, but not replicated in time (`FLUSH_SLAVE_TIMEOUT`).
+    /// The message is stored, but was not replicated in time (`FLUSH_SLAVE_TIMEOUT`).
     SLAVE_PERSISTENCE_TIMEOUT = 50402;
-    /// Not supported.
+    /// The operation is not supported.
     UNSUPPORTED = 50500;
-    /// Not supported by this version.
+    /// The operation is not supported in this version.
     VERSION_UNSUPPORTED = 50501;
-    /// A message with a group cannot be verified.
+    /// FIFO messages cannot be verified.
     VERIFY_FIFO_MESSAGE_UNSUPPORTED = 50502;
-    /// Consuming failed.
+    /// The message could not be consumed.
     FAILED_TO_CONSUME_MESSAGE = 60000;
 }
 
 impl Code {
-    /// The code with that number, known or not.
+    /// Creates a code from its number, which need not be a known one.
     pub const fn new(number: i32) -> Self {
         Self(number)
     }
@@ -147,10 +146,10 @@ impl Code {
         self.0
     }
 
-    /// Whether the broker has the message in its log, without the durability it was configured for.
+    /// Returns whether the broker stored the message, but without the configured durability.
     ///
-    /// A retry of such a send makes a duplicate; a power failure may still lose the message. The proxy sends no
-    /// message id, offset or transaction id along (`SendMessageActivity` of apache/rocketmq).
+    /// Retrying such a send creates a duplicate, but a power failure may still lose the message. The response
+    /// has no message id, offset or transaction id (`SendMessageActivity` in apache/rocketmq).
     pub fn is_stored_not_safe(self) -> bool {
         matches!(
             self,
@@ -173,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn code_nobody_knows_is_a_value_like_any_other() {
+    fn an_unknown_code_is_a_valid_value() {
         let code = Code::new(49_999);
 
         assert_eq!((code.name(), code.to_string().as_str()), (None, "49999"));

@@ -1,4 +1,4 @@
-//! Receiving messages: leased by the broker for a time, and settled by their handles.
+//! Receives messages. The broker hides each one until it is acknowledged or its invisible duration ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -31,23 +31,24 @@ mod settle;
 pub use received::{Handle, Received};
 pub use settle::HandleKept;
 
-/// The shortest long poll a proxy makes by default, whatever it is asked for; a deadline before its end is refused with
-/// `ILLEGAL_POLLING_TIME` (`grpcClientConsumerMinLongPollingTimeoutMillis` of apache/rocketmq).
+/// A proxy's default minimum long-poll duration. It rejects a shorter deadline with `ILLEGAL_POLLING_TIME`
+/// (`grpcClientConsumerMinLongPollingTimeoutMillis` in apache/rocketmq).
 const POLL_MIN: Duration = Duration::from_secs(5);
 
-/// Which messages of a topic are wanted.
+/// Selects which messages of a topic to receive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Filter {
     #[default]
     All,
-    /// Those with one of these tags, written `a || b`.
+    /// Messages with one of these tags, written as `a || b`.
     Tag(String),
-    /// Those an SQL-92 condition on the properties is true for; needs `enablePropertyFilter` at the broker.
+    /// Messages whose properties match an SQL-92 condition. Requires `enablePropertyFilter` on the broker.
     Sql(String),
 }
 
-/// A topic and a filter. All consumers of a group must have the same: a proxy *acknowledges* what the filter of the
-/// request does not match (`ConsumerProcessor` of apache/rocketmq), so another consumer of the group never sees it.
+/// A topic and a filter. All members of a group must use the same subscription: a proxy *acknowledges*
+/// messages that do not match a request's filter (`ConsumerProcessor` in apache/rocketmq), so other members
+/// never see them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subscription {
     pub topic: String,
@@ -65,11 +66,11 @@ impl Filter {
     }
 }
 
-/// A consumer of one group. Clones share it; its tasks end when the last clone is dropped, or with
-/// [`close`](Self::close). Messages received and not settled come again after their invisible time.
+/// A member of a consumer group. Clones share one session, which ends with [`close`](Self::close) or when the
+/// last clone is dropped. Unacknowledged messages are redelivered after their invisible duration.
 ///
-/// A group that receives for the first time starts at the end of the topic: earlier messages are never seen
-/// (`ReceiveMessageActivity` of apache/rocketmq pops with `ConsumeInitMode.MAX`).
+/// A new group starts at the end of the topic and never sees earlier messages (`ReceiveMessageActivity` in
+/// apache/rocketmq pops with `ConsumeInitMode.MAX`).
 #[derive(Clone)]
 pub struct Consumer {
     inner: Arc<Inner>,
@@ -80,20 +81,20 @@ struct Inner {
     group: messages::Resource,
     subscriptions: Vec<Subscription>,
     turn: AtomicUsize,
-    /// Attempt ids whose answers got lost, per lane.
+    /// The ids of receive attempts whose response was lost, by topic and broker.
     lost_attempts: Mutex<BTreeMap<(String, String), Vec<String>>>,
 }
 
-/// Where one long poll goes: a topic and one of its brokers.
-enum Lane {
+/// The topic and broker that one long poll reads from.
+enum PollTarget {
     Broker(Subscription, Broker),
     /// The topic has no route yet.
     Unrouted(Subscription),
 }
 
 impl Consumer {
-    /// Starts a consumer. Connections are made in the background: a proxy that is down delays nobody, see
-    /// [`readiness`](Self::readiness). Must run on a tokio runtime.
+    /// Starts a consumer on the current tokio runtime. It connects in the background, so an unavailable proxy
+    /// does not delay the start. See [`readiness`](Self::readiness).
     pub async fn start(
         options: &Options,
         group: &str,
@@ -102,7 +103,7 @@ impl Consumer {
         let topics: BTreeSet<&str> =
             subscriptions.iter().map(|subscription| subscription.topic.as_str()).collect();
         if topics.len() != subscriptions.len() {
-            return Err(StartError::Invalid(format!("group {group} subscribes twice to one topic")));
+            return Err(StartError::Invalid(format!("group {group} subscribes to the same topic twice")));
         }
         let identity = Arc::new(Identity::new(options)?);
         let group = resource(group);
@@ -127,34 +128,34 @@ impl Consumer {
         Ok(Self { inner: Arc::new(Inner { session, group, subscriptions, turn, lost_attempts }) })
     }
 
-    /// The id this consumer has at the proxies.
+    /// Returns the id that identifies this consumer to the proxies.
     pub fn client_id(&self) -> &str {
         self.inner.session.shared().identity.client_id()
     }
 
-    /// Whether a proxy knows this consumer.
+    /// Watches whether this consumer is registered with a proxy.
     pub fn readiness(&self) -> watch::Receiver<Readiness> {
         self.inner.session.shared().readiness()
     }
 
-    /// What a proxy last said about the group; `None` until one has answered.
+    /// Watches the group settings last reported by a proxy. The value is `None` until the first response.
     pub fn settings(&self) -> watch::Receiver<Option<GroupSettings>> {
-        self.inner.session.shared().told.subscribe()
+        self.inner.session.shared().group_settings.subscribe()
     }
 
-    /// Has every proxy say anew what [`settings`](Self::settings) tells. A proxy answers for a group that is not there, and by
-    /// itself it says nothing when the group is made or changed.
+    /// Requests fresh [`settings`](Self::settings) from every proxy. A proxy reports settings even for a
+    /// missing group, and sends no update when the group is created or changed.
     pub fn ask_for_settings(&self) {
         self.inner.session.shared().want_settings();
     }
 
-    /// What a proxy says about a topic, at most 30 seconds old.
+    /// Returns a topic's route, cached for at most 30 seconds.
     pub async fn route(&self, topic: &str, deadline: Instant) -> Result<TopicRoute, CallError> {
         Ok(self.inner.session.shared().route(topic, deadline).await?.summary())
     }
 
-    /// How many lanes there are, pairs of a topic and a broker of it, each polled by itself. With fewer
-    /// [`receive`](Self::receive) calls side by side than lanes, a message waits for its lane's turn.
+    /// Returns the number of topic and broker pairs, each of which is polled separately. With fewer
+    /// concurrent [`receive`](Self::receive) calls than that, a message may wait until its broker is polled.
     pub async fn lanes(&self, deadline: Instant) -> Result<usize, CallError> {
         let shared = self.inner.session.shared();
         let mut count = 0;
@@ -164,14 +165,14 @@ impl Consumer {
         Ok(count)
     }
 
-    /// Makes one long poll on the lane whose turn it is, for at most `max` messages (1 to 32), which then stay
-    /// invisible to others for `invisible` (10 seconds to 12 hours under a proxy's defaults). No message within `wait`
-    /// is an empty answer; a proxy waits 5 seconds at least, 20 at most, by its defaults.
+    /// Long-polls the next topic and broker for up to `max` messages (1 to 32), and hides them from other
+    /// consumers for `invisible`. Returns an empty list if no message arrives within `wait`. By default, a
+    /// proxy allows 10 seconds to 12 hours for `invisible` and clamps `wait` to between 5 and 20 seconds.
     ///
-    /// Calls may be made side by side, and dropped: the poll goes on to its end without its caller, and gives back what
-    /// it brings. Nothing here cancels a poll, because a proxy answers one whose client is gone by giving the message
-    /// back at once, and a broker of 5.5 loses what is given back in the millisecond it was taken
-    /// (see [`change_invisible`](Self::change_invisible)).
+    /// Calls may run concurrently. If the future is dropped, the poll finishes in the background and releases
+    /// its messages. It is not cancelled, because the proxy would then release messages immediately, and a
+    /// 5.5 broker loses a message released in the millisecond of its delivery (see
+    /// [`change_invisible`](Self::change_invisible)).
     pub async fn receive(
         &self,
         max: u32,
@@ -183,17 +184,17 @@ impl Consumer {
         tokio::spawn(async move {
             let received = consumer.poll(max, invisible, wait).await;
             if let Err(Ok(unwanted)) = answer.send(received) {
-                consumer.give_back(unwanted).await;
+                consumer.release_all(unwanted).await;
             }
         });
-        answered.await.unwrap_or_else(|_| Err(CallError::unknown("the runtime ended during the poll")))
+        answered.await.unwrap_or_else(|_| Err(CallError::unknown("the runtime shut down during the poll")))
     }
 
-    async fn give_back(&self, unwanted: Vec<Received>) {
+    async fn release_all(&self, unwanted: Vec<Received>) {
         for Received { handle, .. } in unwanted {
             let deadline = Instant::now() + self.inner.session.shared().options.request_timeout;
             if let Err(kept) = self.release(handle, deadline).await {
-                tracing::debug!(%kept, "not given back: it comes again when its invisible time is over");
+                tracing::debug!(%kept, "cannot release the message; it will be redelivered after its invisible duration");
             }
         }
     }
@@ -201,10 +202,10 @@ impl Consumer {
     async fn poll(&self, max: u32, invisible: Duration, wait: Duration) -> Result<Vec<Received>, CallError> {
         let shared = self.inner.session.shared();
         let deadline = Instant::now() + wait.max(POLL_MIN) + shared.options.request_timeout;
-        let (subscription, broker) = match self.inner.next_lane() {
+        let (subscription, broker) = match self.inner.next_target() {
             None => return Err(CallError::not_sent("no subscribed topic has a readable queue")),
-            Some(Lane::Broker(subscription, broker)) => (subscription, broker),
-            Some(Lane::Unrouted(subscription)) => {
+            Some(PollTarget::Broker(subscription, broker)) => (subscription, broker),
+            Some(PollTarget::Unrouted(subscription)) => {
                 let route = shared.route(&subscription.topic, deadline).await?;
                 let broker = route.readable().first().cloned();
                 let text =
@@ -217,7 +218,7 @@ impl Consumer {
             group: Some(self.inner.group.clone()),
             message_queue: Some(MessageQueue {
                 topic: Some(resource(&subscription.topic)),
-                // The proxy pops all queues of the broker.
+                // Queue id -1 makes the proxy read all queues of the broker.
                 id: -1,
                 broker: Some(messages::Broker { name: broker.name.clone(), id: 0, endpoints: None }),
                 ..MessageQueue::default()
@@ -229,7 +230,7 @@ impl Consumer {
             long_polling_timeout: Some(duration(wait)),
             attempt_id: Some(attempt.id.clone()),
         };
-        let mut failure = CallError::not_sent("no proxy has taken the settings of this client");
+        let mut failure = CallError::not_sent("no proxy has accepted this client's settings");
         for address in shared.proxies.known_among(&broker.addresses, deadline).await? {
             let link = shared.link(&address);
             match link.receive(request.clone(), deadline).await {
@@ -245,21 +246,24 @@ impl Consumer {
         Err(failure)
     }
 
-    /// Ends the consumer: its tasks, and its registration with the proxies. Calls under way go on.
+    /// Stops the background tasks and unregisters from the proxies. Calls in progress continue.
     pub async fn close(&self) {
         self.inner.session.close().await;
     }
 }
 
 impl Inner {
-    fn next_lane(&self) -> Option<Lane> {
+    fn next_target(&self) -> Option<PollTarget> {
         let mut lanes = Vec::new();
         for subscription in &self.subscriptions {
             match self.session.shared().known_route(&subscription.topic) {
                 Some(route) => lanes.extend(
-                    route.readable().iter().map(|broker| Lane::Broker(subscription.clone(), broker.clone())),
+                    route
+                        .readable()
+                        .iter()
+                        .map(|broker| PollTarget::Broker(subscription.clone(), broker.clone())),
                 ),
-                None => lanes.push(Lane::Unrouted(subscription.clone())),
+                None => lanes.push(PollTarget::Unrouted(subscription.clone())),
             }
         }
         if lanes.is_empty() {
@@ -270,7 +274,8 @@ impl Inner {
     }
 }
 
-/// Reads the answer to its end. Messages that arrived are leased, so they are returned even when the rest got lost.
+/// Reads the response stream. Received messages are already leased, so they are returned even if the stream
+/// fails.
 async fn collect(
     mut messages: Messages,
     link: &Arc<Link>,
@@ -295,7 +300,8 @@ async fn collect(
     match check(status.as_ref()) {
         Err(CallError::Answered { code: Code::MESSAGE_NOT_FOUND, .. }) | Ok(()) => Ok(received),
         Err(error) => {
-            // A proxy that lost the settings fails here rather than saying so (apache/rocketmq-clients#1137).
+            // A proxy that lost this client's settings may report only a generic error
+            // (apache/rocketmq-clients#1137).
             if matches!(error.code(), Some(Code::UNRECOGNIZED_CLIENT_TYPE | Code::INTERNAL_SERVER_ERROR)) {
                 link.want_settings();
             }
@@ -304,28 +310,28 @@ async fn collect(
     }
 }
 
-/// The id of one attempt to receive. Until it is answered it counts as lost: the next attempt on the lane takes the same
-/// id, by which an ordered group's broker knows a repetition, and gives the same messages at once.
+/// The id of one receive attempt. If the response is lost, the next poll of that topic and broker reuses the
+/// id. For an ordered group, the broker then recognizes the retry and returns the same messages immediately.
 struct Attempt<'a> {
     inner: &'a Inner,
-    lane: (String, String),
+    target: (String, String),
     id: String,
     lost: bool,
 }
 
 impl<'a> Attempt<'a> {
     fn begin(inner: &'a Inner, topic: &str, broker: &str) -> Result<Self, CallError> {
-        let lane = (topic.to_owned(), broker.to_owned());
-        let repeated = lock(&inner.lost_attempts).get_mut(&lane).and_then(Vec::pop);
+        let target = (topic.to_owned(), broker.to_owned());
+        let repeated = lock(&inner.lost_attempts).get_mut(&target).and_then(Vec::pop);
         let id = if let Some(id) = repeated {
             id
         } else {
             let mut random = [0; 16];
             getrandom::fill(&mut random)
-                .map_err(|error| CallError::not_sent(format!("no random numbers: {error}")))?;
+                .map_err(|error| CallError::not_sent(format!("cannot generate a random id: {error}")))?;
             upper_hex(&random)
         };
-        Ok(Self { inner, lane, id, lost: true })
+        Ok(Self { inner, target, id, lost: true })
     }
 
     fn answered(mut self, received: &Result<Vec<Received>, CallError>) {
@@ -336,8 +342,8 @@ impl<'a> Attempt<'a> {
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if self.lost {
-            let (lane, id) = (std::mem::take(&mut self.lane), std::mem::take(&mut self.id));
-            lock(&self.inner.lost_attempts).entry(lane).or_default().push(id);
+            let (target, id) = (std::mem::take(&mut self.target), std::mem::take(&mut self.id));
+            lock(&self.inner.lost_attempts).entry(target).or_default().push(id);
         }
     }
 }

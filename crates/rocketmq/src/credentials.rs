@@ -1,8 +1,8 @@
-//! Who calls, for clusters with access control.
+//! Credentials for clusters with access control.
 
 use std::fmt;
 
-/// An access key and its secret, for proxies, name servers and brokers alike. `Debug` never shows the secret.
+/// An access key and secret key for proxies, name servers and brokers. `Debug` never shows the secret key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     /// The access key, which is a user name under ACL 2.0.

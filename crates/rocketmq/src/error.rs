@@ -1,53 +1,47 @@
-//! Why a client did not start, and what a call came to when it was not an OK.
+//! Errors from starting a client and from gRPC calls.
 
 use crate::code::Code;
 
-/// A client that could not be started. Never contains credentials.
+/// An error that prevents a client from starting. Never contains credentials.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The TLS settings do not load.
-    #[error("tls settings are not usable: {0}")]
+    /// The TLS settings could not be loaded.
+    #[error("invalid TLS settings: {0}")]
     Tls(String),
-    /// The options, topics or subscriptions make no client.
+    /// The options, topics or subscriptions are invalid.
     #[error("{0}")]
     Invalid(String),
 }
 
-/// What a call came to when it did not end in OK.
-///
-/// The three arms differ in what the server may have done:
-///
-/// - [`NotSent`](Self::NotSent) is proven: no connection was there, the connection gave the request back unwritten, or
-///   the server refused its stream unprocessed (RFC 9113, section 8.7).
-/// - [`Answered`](Self::Answered) is the server's own word about this very entry.
-/// - [`Unknown`](Self::Unknown) is everything else: once a request was handed to an open connection, a deadline, a
-///   reset or a lost connection says nothing about what the server did.
+/// A failed call. The variants differ in what the server may have done.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// Nothing left this side.
+    /// The request was certainly not processed: there was no connection, the request was never written, or
+    /// the server refused the stream (RFC 9113, section 8.7).
     #[error("not sent: {reason}")]
     NotSent {
-        /// What stood in the way.
+        /// The reason why the request was not sent.
         reason: String,
     },
-    /// The server answered with something else than OK.
+    /// The server returned a status other than OK for this entry.
     #[error("answered {code}: {message}")]
     Answered {
         code: Code,
-        /// The server's words; may be empty.
+        /// The server's error message. May be empty.
         message: String,
     },
-    /// The request may have reached the server.
+    /// The server may have processed the request. This covers any timeout, reset or disconnect after the
+    /// request was handed to an open connection.
     #[error("unknown: {reason}")]
     Unknown {
-        /// Why no answer is known.
+        /// The reason why no response was received.
         reason: String,
     },
 }
 
 impl CallError {
-    /// The server's code, if it answered.
+    /// Returns the server's status code, if the server responded.
     pub fn code(&self) -> Option<Code> {
         match self {
             Self::Answered { code, .. } => Some(*code),

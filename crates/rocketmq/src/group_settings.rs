@@ -1,14 +1,14 @@
-//! What a proxy says about a consumer group.
+//! Consumer group settings reported by a proxy.
 
 use crate::generated::messages::Settings;
 use crate::generated::messages::settings::PubSub;
 
-/// What a proxy says about a consumer group in its answer to the settings.
+/// The consumer group settings that a proxy returns in response to a client's settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupSettings {
-    /// Whether messages of one message group come one after the other.
+    /// Whether the messages of a message group are delivered one at a time.
     pub fifo: Option<bool>,
-    /// How often a message is delivered at most before it goes to the dead-letter topic.
+    /// Maximum number of deliveries before a message goes to the dead-letter topic.
     pub max_attempts: Option<u32>,
 }
 

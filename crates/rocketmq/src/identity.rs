@@ -1,4 +1,4 @@
-//! Who calls: the headers every call carries.
+//! The headers that identify and authenticate the client on every call.
 
 use std::time::{Duration, SystemTime};
 
@@ -12,10 +12,10 @@ use crate::generated::messages::{Language, Resource, Ua};
 use crate::options::Options;
 use crate::signature::hmac_sha1;
 
-/// The protocol generation this client speaks as. Proxies compare it with 5.0.3 to choose between two error codes
-/// (`ReceiveMessageActivity` of apache/rocketmq).
+/// The version that this client reports. Proxies compare it with 5.0.3 to choose between two error codes
+/// (`ReceiveMessageActivity` in apache/rocketmq).
 const CLIENT_VERSION: &str = "5.1.0";
-/// A language name the proxy's own enumeration knows; another one fails the termination call.
+/// Must be a member of the proxy's language enum, or the termination call fails.
 const LANGUAGE: &str = "RUST";
 
 pub(crate) struct Identity {
@@ -25,17 +25,18 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// An identity with a client id of its own, unique to this client object: proxies keep settings and the telemetry
-    /// stream under it.
+    /// Creates an identity with a unique client id, by which proxies track settings and the telemetry stream.
     pub(crate) fn new(options: &Options) -> Result<Self, StartError> {
         let mut random = [0; 8];
         getrandom::fill(&mut random)
-            .map_err(|error| StartError::Invalid(format!("the system gives no random numbers: {error}")))?;
+            .map_err(|error| StartError::Invalid(format!("cannot generate a random client id: {error}")))?;
         let client_id = format!("consign@{}@{}", std::process::id(), upper_hex(&random));
         let mut fixed = MetadataMap::new();
         let text = |what: &str, value: &str| {
             value.parse::<AsciiMetadataValue>().map_err(|_| {
-                StartError::Invalid(format!("{what} has characters that a header cannot carry, use ascii"))
+                StartError::Invalid(format!(
+                    "the {what} contains characters that are not allowed in a header: use printable ASCII"
+                ))
             })
         };
         fixed.insert("x-mq-client-id", text("client id", &client_id)?);
@@ -61,7 +62,8 @@ impl Identity {
         }
     }
 
-    /// A request with the headers of this moment. The server is told the deadline: it needs one to judge polling times.
+    /// Builds a signed request. It includes the deadline, which the server needs to validate polling
+    /// durations.
     pub(crate) fn request<Q>(&self, message: Q, deadline: Option<Instant>) -> Request<Q> {
         let mut headers = self.fixed.clone();
         let date = stamp(since_1970());
@@ -82,12 +84,12 @@ impl Identity {
     }
 }
 
-/// A topic or group. The protocol has namespaces as well, which proxies ignore.
+/// Names a topic or group. The namespace stays empty, because proxies ignore it.
 pub(crate) fn resource(name: &str) -> Resource {
     Resource { resource_namespace: String::new(), name: name.to_owned() }
 }
 
-/// The value of the `authorization` header, as the `Signature` of apache/rocketmq-clients makes it.
+/// Builds the `authorization` header like `Signature` in apache/rocketmq-clients.
 fn authorization(credentials: &Credentials, date: &str) -> String {
     let signature = upper_hex(&hmac_sha1(credentials.secret_key.as_bytes(), date.as_bytes()));
     let access_key = &credentials.access_key;
@@ -102,9 +104,9 @@ pub(crate) fn upper_hex(bytes: &[u8]) -> String {
     })
 }
 
-/// The protocol signs the date, and wants to know when a message was born: two places that need a wall clock. Nothing is decided
-/// by it here; a broker counts the age of half messages from it.
-#[expect(clippy::disallowed_methods, reason = "the protocol's headers carry the date of this machine")]
+/// Returns the wall-clock time for request signatures and message creation times. This client decides nothing
+/// by it, but a broker computes the age of half messages from it.
+#[expect(clippy::disallowed_methods, reason = "the protocol's headers carry this machine's wall-clock time")]
 pub(crate) fn since_1970() -> Duration {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
 }
@@ -148,7 +150,7 @@ mod tests {
         }
     }
 
-    /// The value was computed with another implementation of HMAC-SHA1.
+    /// The expected value comes from an independent HMAC-SHA1 implementation.
     #[test]
     fn authorization_signs_the_date_with_the_secret() {
         let credentials =
@@ -162,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn an_access_key_no_header_can_carry_is_refused() {
+    fn an_access_key_that_is_invalid_in_a_header_is_rejected() {
         let credentials = Credentials { access_key: "a\nb".to_owned(), secret_key: "s".to_owned() };
         let options = Options { credentials: Some(credentials), ..Options::default() };
 

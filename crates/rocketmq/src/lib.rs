@@ -1,13 +1,11 @@
-//! A thin client for Apache RocketMQ 5.
+//! A thin client for Apache RocketMQ 5. It retries nothing and reports every status to the caller.
 //!
-//! Messages travel over the proxy's gRPC v2 protocol; administration (topics, groups, broker settings) over the remoting
-//! protocol of name server and broker. The client retries nothing and hides no status: what a send came to is the caller's
-//! to judge.
-//!
-//! - [`Producer`]: messages, half messages and their ends, the broker's checks.
-//! - [`Consumer`]: receiving, acknowledging, invisible times, dead letters.
-//! - [`CallError`]: what a call came to when not OK: not sent, answered, or unknown.
-//! - [`admin`]: topics, groups, settings, offsets and stored messages, over the remoting protocol.
+//! - [`Producer`]: sends normal and transactional (half) messages, and receives the broker's status checks.
+//! - [`Consumer`]: receives, acknowledges, postpones and dead-letters messages.
+//! - [`CallError`]: distinguishes calls that were not sent, were rejected, or have an unknown outcome.
+//! - [`admin`]: manages topics, groups and offsets over the remoting protocol of name servers and brokers.
+//! - `session`, `route`, `transport`: registration, topic routes and connections for the proxies' gRPC v2
+//!   protocol.
 
 pub mod admin;
 mod body;

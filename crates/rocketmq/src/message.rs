@@ -1,4 +1,4 @@
-//! Messages on their way to the broker.
+//! Outgoing messages.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -9,21 +9,21 @@ use prost_types::Timestamp;
 use crate::generated::messages::{self, Encoding, MessageType, SystemProperties};
 use crate::identity::{Identity, resource, since_1970};
 
-/// What kind of message it is. A message has one kind: a group, a delivery time and a transaction exclude each other
-/// (`TopicMessageType.parseFromMessageProperty` of apache/rocketmq), so they cannot be combined here.
+/// The type of an outgoing message. A message group, a delivery time and a transaction are mutually exclusive
+/// (`TopicMessageType.parseFromMessageProperty` in apache/rocketmq).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Kind {
-    /// Without order or delay. The only kind a half message can have.
+    /// An unordered, immediate message. A half message must have this kind.
     #[default]
     Normal,
-    /// In order within its group.
+    /// A message that is delivered in order within its message group.
     Fifo {
-        /// The message group; at most 63 bytes under a proxy's defaults.
+        /// The message group. By default, proxies allow at most 63 bytes.
         group: String,
     },
-    /// Visible from a time on.
+    /// A message that stays hidden until a given time.
     Delay {
-        /// When it becomes visible; in the past means at once.
+        /// The delivery time. A time in the past means immediately.
         deliver_at: SystemTime,
     },
 }
@@ -32,28 +32,27 @@ pub enum Kind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
     pub topic: String,
-    /// Our own id of the message: any text that is not blank. Consumers see it, and all copies of one message have the
-    /// same (the proxy stores it as `UNIQ_KEY` and sets one only where none is); the broker never deduplicates by it.
+    /// The caller's id for the message, which must not be blank. The proxy stores it as `UNIQ_KEY`, so
+    /// consumers see the same id on all copies. The broker does not deduplicate by it.
     pub message_id: String,
-    /// The body; proxies refuse an empty one by default, and the broker one over 4 MiB.
+    /// The body. By default, proxies reject an empty body and brokers reject more than 4 MiB.
     pub body: Bytes,
-    /// The tag, at most one, that consumers filter by.
+    /// The tag that consumers can filter by.
     pub tag: Option<String>,
-    /// Keys to find the message by. No spaces: the broker separates keys by them.
+    /// Lookup keys. They must not contain spaces, which the broker uses as separators.
     pub keys: Vec<String>,
-    /// User properties; neither the protocol's reserved names nor control characters.
+    /// User properties. Reserved names and control characters are not allowed.
     pub properties: BTreeMap<String, String>,
     pub kind: Kind,
-    /// When the message was born; `None` means now.
+    /// The creation time. `None` means now.
     pub born_at: Option<SystemTime>,
-    /// Trace context that travels with the message.
+    /// The trace context to send with the message.
     pub trace_context: Option<String>,
-    /// For a half message: how long the broker waits for its end before it asks; `None` means as the broker is
-    /// configured. An end that comes later than this is refused, only the answer to a check counts then.
+    /// For a half message, the delay before the broker's first status check. `None` uses the broker's
+    /// default. After this delay, the broker accepts a commit or rollback only in response to a check.
     pub check_after: Option<Duration>,
 }
 
-/// Whether a message is a half message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     Whole,
@@ -106,7 +105,6 @@ fn timestamp(since_1970: Duration) -> Timestamp {
     }
 }
 
-/// A span on the wire.
 pub(crate) fn duration(span: Duration) -> prost_types::Duration {
     prost_types::Duration {
         seconds: i64::try_from(span.as_secs()).unwrap_or(i64::MAX),
@@ -114,7 +112,7 @@ pub(crate) fn duration(span: Duration) -> prost_types::Duration {
     }
 }
 
-/// A date from the wire; nonsense is no date.
+/// Converts a protobuf timestamp. Returns `None` if it is out of range.
 pub(crate) fn date(timestamp: Option<&Timestamp>) -> Option<SystemTime> {
     let timestamp = timestamp?;
     let (seconds, nanos) = (u64::try_from(timestamp.seconds).ok()?, u32::try_from(timestamp.nanos).ok()?);

@@ -1,4 +1,4 @@
-//! Sending messages, and half messages with their ends.
+//! Sends messages.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,28 +25,28 @@ mod transaction;
 
 pub use transaction::{EndSent, Half, Orphan, Orphans, Resolution};
 
-/// How many checks of half messages may wait for an answer. The broker repeats what is dropped.
+/// Maximum number of queued transaction status checks. The broker repeats any that are dropped.
 const ORPHANS_MAX: usize = 1024;
 /// The largest body that this client announces to the proxy, which enforces its own limit.
 const BODY_BYTES_MAX: i32 = 4 << 20;
 
-/// The proof that the broker took a message, under its own policy of flushing and replication.
+/// Confirms that the broker stored a message according to its flush and replication settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receipt {
-    /// The message id, as it was given.
+    /// The id that the caller gave the message.
     pub message_id: String,
-    /// Offset in the queue; the protocol does not say in which one.
+    /// The offset in the queue. The protocol does not identify the queue.
     pub offset: i64,
-    /// For a delayed message: what it can be recalled by.
+    /// The handle for recalling a delayed message.
     pub recall_handle: Option<String>,
-    /// The proxy that took it.
+    /// The proxy that accepted the message.
     pub endpoint: Address,
 }
 
-/// A producer. Clones share it; its tasks end when the last clone is dropped, or with [`close`](Self::close).
+/// A producer. Clones share one session, which ends with [`close`](Self::close) or when the last clone is
+/// dropped.
 ///
-/// Nothing is retried. Before a request leaves, another proxy of the same broker is tried when one does not connect;
-/// afterwards never.
+/// If a proxy is unreachable, the producer tries another. A request that may have been sent is never retried.
 #[derive(Clone)]
 pub struct Producer {
     session: Arc<Session>,
@@ -54,11 +54,11 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// Starts a producer for these topics. Connections are made in the background: a proxy that is down delays nobody,
-    /// see [`readiness`](Self::readiness).
+    /// Starts a producer on the current tokio runtime. It connects in the background, so an unavailable proxy
+    /// does not delay the start. See [`readiness`](Self::readiness).
     ///
-    /// Checks of half messages of exactly these topics may come to this producer: to the broker, the topic is the
-    /// producer group. Must run on a tokio runtime.
+    /// The producer may receive status checks for any half message in `topics`, because the broker treats the
+    /// topic as the producer group.
     pub async fn start(
         options: &Options,
         topics: impl IntoIterator<Item = String>,
@@ -82,22 +82,22 @@ impl Producer {
         Ok(Self { session: Arc::new(session), orphans: Arc::new(Mutex::new(recovered)) })
     }
 
-    /// The id this producer has at the proxies.
+    /// Returns the id that identifies this producer to the proxies.
     pub fn client_id(&self) -> &str {
         self.session.shared().identity.client_id()
     }
 
-    /// Whether a proxy knows this producer.
+    /// Watches whether this producer is registered with a proxy.
     pub fn readiness(&self) -> watch::Receiver<Readiness> {
         self.session.shared().readiness()
     }
 
-    /// What a proxy says about a topic, at most 30 seconds old.
+    /// Returns a topic's route, cached for at most 30 seconds.
     pub async fn route(&self, topic: &str, deadline: Instant) -> Result<TopicRoute, CallError> {
         Ok(self.session.shared().route(topic, deadline).await?.summary())
     }
 
-    /// Sends one message. Dropping the future leaves open whether it was sent.
+    /// Sends one message. If the future is dropped, the message may or may not have been sent.
     pub async fn send(&self, message: Message, deadline: Instant) -> Result<Receipt, CallError> {
         let message_id = message.message_id.clone();
         let (entry, link) = self.send_one(message, Stage::Whole, deadline).await?;
@@ -105,14 +105,13 @@ impl Producer {
         Ok(receipt(message_id, &entry, &link))
     }
 
-    /// Sends several messages of one topic in one request, each with a result of its own, in the order given.
+    /// Sends several messages in one request and returns their results in input order.
     ///
-    /// The broker stores such a request as one batch in one queue, all or nothing, and the proxy answers it with one
-    /// entry, which is every message's status then; their offsets follow each other
-    /// (`SendMessageActivity` and `LocalMessageService` of apache/rocketmq).
+    /// The broker stores the batch atomically in one queue, at consecutive offsets, and the proxy returns one
+    /// status for all messages (`SendMessageActivity` and `LocalMessageService` in apache/rocketmq).
     ///
-    /// Messages with a group are not for this call: the proxy ignores the group of a batch (apache/rocketmq#10924).
-    /// Neither are delayed ones, nor several topics: then nothing is sent.
+    /// Nothing is sent unless all messages have the same topic and [`Kind::Normal`]. The proxy would ignore
+    /// the message group of a batch (apache/rocketmq#10924).
     pub async fn send_many(
         &self,
         messages: Vec<Message>,
@@ -121,7 +120,7 @@ impl Producer {
         let count = messages.len();
         let Some(topic) = messages.first().map(|message| message.topic.clone()) else { return Vec::new() };
         if messages.iter().any(|message| message.topic != topic || message.kind != Kind::Normal) {
-            let text = "a batch takes messages of one topic, without group and without delay";
+            let text = "all messages in a batch must have the same topic, no message group and no delay";
             return vec![Err(CallError::not_sent(text)); count];
         }
         let identity = &self.session.shared().identity;
@@ -133,18 +132,18 @@ impl Producer {
                 Ok(answer) => answer,
                 Err(error) => return vec![Err(error); count],
             };
-        let result = |entry: &SendResultEntry, id, behind| {
+        let result = |entry: &SendResultEntry, id, position| {
             check(entry.status.as_ref())?;
-            let offset = entry.offset.saturating_add(behind);
+            let offset = entry.offset.saturating_add(position);
             Ok(Receipt { offset, ..receipt(id, entry, &link) })
         };
         match entries.as_slice() {
-            [entry] => ids.into_iter().zip(0..).map(|(id, place)| result(entry, id, place)).collect(),
+            [entry] => ids.into_iter().zip(0..).map(|(id, index)| result(entry, id, index)).collect(),
             entries if entries.len() == count => {
                 ids.into_iter().zip(entries).map(|(id, entry)| result(entry, id, 0)).collect()
             }
             entries => {
-                let text = format!("{} entries answered {count} messages", entries.len());
+                let text = format!("the response has {} entries for a batch of {count}", entries.len());
                 vec![Err(CallError::unknown(text)); count]
             }
         }
@@ -167,11 +166,14 @@ impl Producer {
         let count = entries.len();
         match <[SendResultEntry; 1]>::try_from(entries) {
             Ok([entry]) => Ok((entry, link)),
-            Err(_) => Err(CallError::unknown(format!("{count} entries answered one message"))),
+            Err(_) => {
+                Err(CallError::unknown(format!("the response has {count} entries for a single message")))
+            }
         }
     }
 
-    /// Makes the request and returns its entries, which alone say what happened to each message.
+    /// Sends the request and returns the response entries. Only these, not the overall status, give each
+    /// message's result.
     async fn request(
         &self,
         topic: &str,
@@ -183,7 +185,7 @@ impl Producer {
         let route = shared.route(topic, deadline).await?;
         let addresses = route.writable_for(group);
         if addresses.is_empty() {
-            shared.forget_route(topic);
+            shared.evict_route(topic);
             let message = format!("topic {topic} has no writable queue");
             return Err(CallError::Answered { code: Code::FORBIDDEN, message });
         }
@@ -196,35 +198,35 @@ impl Producer {
                 Ok(response) => {
                     let answer = entries(response);
                     if answer.as_ref().is_err_and(|error| error.code() == Some(Code::TOPIC_NOT_FOUND)) {
-                        shared.forget_route(topic);
+                        shared.evict_route(topic);
                     }
                     return answer.map(|entries| (entries, link));
                 }
-                // Nothing left, so another way may be tried.
+                // The request was not sent, so it is safe to try another proxy.
                 Err(error @ CallError::NotSent { .. }) => failure = error,
                 Err(error) => return Err(error),
             }
         }
-        shared.forget_route(topic);
+        shared.evict_route(topic);
         Err(failure)
     }
 
-    /// Ends the producer: its tasks, and its registration with the proxies. Calls under way go on.
+    /// Stops the background tasks and unregisters from the proxies. Calls in progress continue.
     pub async fn close(&self) {
         self.session.close().await;
     }
 }
 
-/// The entries of an answer, or the error of a request that failed as a whole, before there were entries.
+/// Returns the response's entries, or the overall error if there are none.
 fn entries(response: SendMessageResponse) -> Result<Vec<SendResultEntry>, CallError> {
     if response.entries.is_empty() {
         check(response.status.as_ref())?;
-        return Err(CallError::unknown("the answer has no entries"));
+        return Err(CallError::unknown("the response has no entries"));
     }
     Ok(response.entries)
 }
 
-/// The receipt of a message under its own id: the entry of a batch has another one.
+/// Builds a receipt with the caller's message id, because a batch's entry carries a different id.
 fn receipt(message_id: String, entry: &SendResultEntry, link: &Link) -> Receipt {
     Receipt {
         message_id,

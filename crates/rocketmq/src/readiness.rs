@@ -1,4 +1,4 @@
-//! Whether a client can work.
+//! Tracks whether a client is registered with a proxy.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +8,21 @@ use tokio::time::{Instant, timeout_at};
 use crate::error::CallError;
 use crate::options::Address;
 
-/// Whether a client can work.
+/// A client's connection state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Readiness {
-    /// Nothing is known yet.
+    /// No connection attempt has finished yet.
     #[default]
     Starting,
-    /// At least one proxy has taken the settings of this client and keeps its stream.
+    /// At least one proxy has accepted the client's settings and has an open telemetry stream.
     Connected,
-    /// No proxy has: why, as last seen.
+    /// No proxy is connected. Contains the most recent error.
     NotConnected(String),
     /// The client was closed.
     Closed,
 }
 
-/// How this client stands with each proxy.
+/// The client's registration state at each proxy.
 #[derive(Default)]
 pub(crate) struct Proxies {
     proxies: watch::Sender<BTreeMap<Address, Result<(), String>>>,
@@ -34,7 +34,7 @@ impl Proxies {
         self.readiness.subscribe()
     }
 
-    /// Waits until one of these proxies has taken the settings, and names those that have.
+    /// Waits until at least one of `addresses` has accepted the client's settings, and returns all that have.
     pub(crate) async fn known_among(
         &self,
         addresses: &[Address],
@@ -53,39 +53,38 @@ impl Proxies {
         }
         let proxies = self.proxies.borrow();
         let reason = addresses.iter().find_map(|address| proxies.get(address)?.as_ref().err());
-        let reason = reason.map_or("none has answered", String::as_str);
-        Err(CallError::not_sent(format!("no proxy has taken the settings of this client: {reason}")))
+        let reason = reason.map_or("no response yet", String::as_str);
+        Err(CallError::not_sent(format!("no proxy has accepted this client's settings: {reason}")))
     }
 
-    /// The proxy has taken the settings.
+    /// Records that the proxy accepted the client's settings.
     pub(crate) fn known(&self, address: &Address) {
         self.proxies.send_modify(|proxies| drop(proxies.insert(address.clone(), Ok(()))));
-        self.judge(None);
+        self.update_readiness(None);
     }
 
-    /// The stream to the proxy ended, or never was.
+    /// Records that the proxy's telemetry stream ended or could not be opened.
     pub(crate) fn lost(&self, address: &Address, reason: &str) {
-        let standing = Err(reason.to_owned());
-        self.proxies.send_modify(|proxies| drop(proxies.insert(address.clone(), standing)));
-        self.judge(Some(reason.to_owned()));
+        let state = Err(reason.to_owned());
+        self.proxies.send_modify(|proxies| drop(proxies.insert(address.clone(), state)));
+        self.update_readiness(Some(reason.to_owned()));
     }
 
-    /// No route names the proxy any more.
+    /// Removes a proxy that no longer appears in any route.
     pub(crate) fn gone(&self, address: &Address) {
         self.proxies.send_modify(|proxies| drop(proxies.remove(address)));
-        self.judge(Some(format!("{address} is in no route any more")));
+        self.update_readiness(Some(format!("{address} no longer appears in any route")));
     }
 
-    /// A topic has no route.
     pub(crate) fn no_route(&self, topic: &str, error: &CallError) {
-        self.judge(Some(format!("topic {topic} has no route: {error}")));
+        self.update_readiness(Some(format!("topic {topic} has no route: {error}")));
     }
 
     pub(crate) fn closed(&self) {
         self.readiness.send_replace(Readiness::Closed);
     }
 
-    fn judge(&self, reason: Option<String>) {
+    fn update_readiness(&self, reason: Option<String>) {
         let known = self.proxies.borrow().values().any(Result::is_ok);
         let next = match (known, reason) {
             (true, _) => Readiness::Connected,

@@ -1,4 +1,4 @@
-//! Where a topic's queues are.
+//! Topic routes: the brokers that hold a topic and the proxies that reach them.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -9,14 +9,14 @@ use crate::generated::messages::{self, MessageType, Permission, QueryRouteRespon
 use crate::options::Address;
 use crate::topic_kind::TopicKind;
 
-/// What a proxy said about a topic.
+/// A topic's route as reported by a proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicRoute {
-    /// The kinds of messages the topic takes; several for a MIXED one.
+    /// The message kinds that the topic accepts. A MIXED topic has several.
     pub accepts: Vec<TopicKind>,
-    /// Names of the brokers with queues that can be written.
+    /// The names of the brokers with writable queues.
     pub writable: Vec<String>,
-    /// Names of the brokers with queues that can be read.
+    /// The names of the brokers with readable queues.
     pub readable: Vec<String>,
 }
 
@@ -29,11 +29,11 @@ pub(crate) struct Route {
     turn: AtomicUsize,
 }
 
-/// A broker, and the proxies that lead to it.
+/// A broker and its proxies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Broker {
     pub(crate) name: String,
-    /// In the order in which the proxy gave them.
+    /// In the order reported by the proxy.
     pub(crate) addresses: Vec<Address>,
 }
 
@@ -47,7 +47,7 @@ impl Route {
                 }
             }
             let permission = Permission::try_from(queue.permission).unwrap_or(Permission::Unspecified);
-            // Followers (any id but 0) do not take part: what is popped there cannot be acknowledged there.
+            // Skip replicas (any id but 0): a message received from a replica cannot be acknowledged there.
             let Some(broker) = queue.broker.filter(|broker| broker.id == 0).and_then(broker) else {
                 continue;
             };
@@ -63,20 +63,20 @@ impl Route {
                 }
             }
         }
-        // A message group chooses by place, so the place must not depend on the order of the answer.
+        // Message groups map to brokers by index, so the order must not depend on the response.
         writable.sort_by(|one, other| one.name.cmp(&other.name));
         readable.sort_by(|one, other| one.name.cmp(&other.name));
         Self { writable, readable, accepts, turn: AtomicUsize::new(0) }
     }
 
-    /// Puts these proxies in front of every broker.
+    /// Replaces every broker's proxies with `addresses`.
     pub(crate) fn lead_to(&mut self, addresses: &[Address]) {
         for broker in self.writable.iter_mut().chain(&mut self.readable) {
             broker.addresses = addresses.to_vec();
         }
     }
 
-    /// All proxies a client of this topic should be known to.
+    /// Returns all proxies that a client of this topic should register with.
     pub(crate) fn addresses(&self) -> BTreeSet<Address> {
         let brokers = self.writable.iter().chain(&self.readable);
         brokers.flat_map(|broker| broker.addresses.iter().cloned()).collect()
@@ -86,17 +86,17 @@ impl Route {
         &self.readable
     }
 
-    /// The proxies for the next message, best first. Those of one broker for a group: always the same one while the
-    /// brokers stay the same. Otherwise the brokers take turns, and the others come after the one whose turn it is. The
-    /// proxy chooses the queue, for a group by a hash of its own.
+    /// Returns the proxies to try for the next message, in order of preference. A message group always maps
+    /// to the same broker while the set of brokers is unchanged. Other messages use the brokers round-robin,
+    /// with the rest as fallbacks. The proxy picks the queue, using its own hash for a message group.
     pub(crate) fn writable_for(&self, group: Option<&str>) -> Vec<Address> {
         let Some(count) = NonZeroUsize::new(self.writable.len()) else { return Vec::new() };
         if let Some(group) = group {
-            // The hasher has fixed keys: the same group goes the same way in every process of this build.
+            // The hasher's keys are fixed, so all processes of one build map a group to the same broker.
             let mut hasher = DefaultHasher::new();
             group.hash(&mut hasher);
-            let place = usize::try_from(hasher.finish() % count.get() as u64).unwrap_or(0);
-            return self.writable[place].addresses.clone();
+            let index = usize::try_from(hasher.finish() % count.get() as u64).unwrap_or(0);
+            return self.writable[index].addresses.clone();
         }
         let (before, from) = self.writable.split_at(self.turn.fetch_add(1, Ordering::Relaxed) % count);
         let mut addresses: Vec<Address> = Vec::new();

@@ -1,4 +1,4 @@
-//! What producers and consumers share: the ways to the proxies, routes, and the tasks that keep this client known.
+//! The state common to producers and consumers: proxy connections, cached routes and registration tasks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,36 +24,35 @@ mod telemetry;
 
 pub(crate) use telemetry::Recovered;
 
-/// How often routes are asked for again.
+/// The interval between route refreshes.
 const ROUTES_EVERY: Duration = Duration::from_secs(30);
-/// How soon a topic without a route is asked for again.
+/// The retry interval for a topic without a route.
 const ROUTES_MISSING_EVERY: Duration = Duration::from_secs(1);
 
-/// How long a bad answer about a route stands for those who ask at once.
-const FAILURE_STANDS: Duration = Duration::from_millis(250);
+/// How long a failed route lookup is cached.
+const FAILURE_TTL: Duration = Duration::from_millis(250);
 
-/// Held by who asks for a topic's route, with what the last one found out when it was not a route.
-type Question = Arc<tokio::sync::Mutex<Option<(Instant, CallError)>>>;
+/// A lock held during a topic's route lookup. It stores the most recent failure.
+type RouteLookup = Arc<tokio::sync::Mutex<Option<(Instant, CallError)>>>;
 
-/// What kind of client a session is for.
+/// The producer- or consumer-specific part of a session.
 pub(crate) struct Role {
     pub(crate) client_type: messages::ClientType,
-    /// What the settings say beside the client type.
     pub(crate) pub_sub: messages::settings::PubSub,
-    /// Consumer group; none for producers.
+    /// The consumer group, or `None` for a producer.
     pub(crate) group: Option<messages::Resource>,
     pub(crate) topics: Vec<String>,
-    /// Where checks of half messages go.
+    /// The channel for a producer's transaction status checks.
     pub(crate) orphans: Option<mpsc::Sender<Recovered>>,
 }
 
-/// A running client. Dropping it ends its tasks.
+/// A running client. Dropping it stops its tasks.
 pub(crate) struct Session {
     shared: Arc<Shared>,
     tasks: Mutex<JoinSet<()>>,
 }
 
-/// What the session's tasks and calls look at.
+/// The state shared by a session's tasks and calls.
 pub(crate) struct Shared {
     pub(crate) options: Options,
     pub(crate) identity: Arc<Identity>,
@@ -61,10 +60,10 @@ pub(crate) struct Shared {
     pub(crate) role: Role,
     links: Mutex<BTreeMap<Address, Arc<Link>>>,
     routes: Mutex<BTreeMap<String, Arc<Route>>>,
-    questions: Mutex<BTreeMap<String, Question>>,
+    lookups: Mutex<BTreeMap<String, RouteLookup>>,
     pub(crate) proxies: Proxies,
-    /// What the server last said of this client.
-    pub(crate) told: watch::Sender<Option<GroupSettings>>,
+    /// The group settings last reported by a proxy.
+    pub(crate) group_settings: watch::Sender<Option<GroupSettings>>,
 }
 
 impl Session {
@@ -75,12 +74,10 @@ impl Session {
         role: Role,
     ) -> Result<Self, StartError> {
         if options.addresses.is_empty() {
-            return Err(StartError::Invalid(
-                "the options name no address, give one proxy at least".to_owned(),
-            ));
+            return Err(StartError::Invalid("no proxy address is configured: add at least one".to_owned()));
         }
         if role.topics.is_empty() && role.group.is_some() {
-            return Err(StartError::Invalid("a consumer without topics has nothing to do".to_owned()));
+            return Err(StartError::Invalid("a consumer must subscribe to at least one topic".to_owned()));
         }
         let dialer = Dialer::new(options).await?;
         let shared = Arc::new(Shared {
@@ -90,9 +87,9 @@ impl Session {
             role,
             links: Mutex::default(),
             routes: Mutex::default(),
-            questions: Mutex::default(),
+            lookups: Mutex::default(),
             proxies: Proxies::default(),
-            told: watch::Sender::new(None),
+            group_settings: watch::Sender::new(None),
         });
         let mut tasks = JoinSet::new();
         tasks.spawn(keep_routes(shared.clone()));
@@ -103,19 +100,19 @@ impl Session {
         &self.shared
     }
 
-    /// Ends the tasks and tells every connected proxy that this client is gone.
+    /// Stops the tasks and unregisters the client from every connected proxy.
     pub(crate) async fn close(&self) {
         let mut tasks = std::mem::take(&mut *lock(&self.tasks));
         let links: Vec<_> = lock(&self.shared.links).values().cloned().collect();
         let deadline = Instant::now() + self.shared.options.request_timeout;
         for link in links.iter().filter(|link| link.is_connected()) {
             let request = NotifyClientTerminationRequest { group: self.shared.role.group.clone() };
-            let told = link.call(request, deadline, |mut stub, request| async move {
+            let notified = link.call(request, deadline, |mut stub, request| async move {
                 stub.notify_client_termination(request).await
             });
-            if let Err(error) = told.await {
-                // The proxy finds out by the missing heartbeats.
-                tracing::debug!(%error, "a proxy did not hear that this client ends");
+            if let Err(error) = notified.await {
+                // The proxy will notice the missing heartbeats instead.
+                tracing::debug!(%error, "cannot notify a proxy that this client is closing");
             }
         }
         tasks.shutdown().await;
@@ -123,14 +120,14 @@ impl Session {
     }
 }
 
-/// Whether somebody asks just now, or a bad answer still counts.
-fn stands(question: &Question) -> bool {
-    let Ok(failure) = question.try_lock() else { return true };
-    failure.as_ref().is_some_and(|(at, _)| at.elapsed() < FAILURE_STANDS)
+/// Returns whether the lookup is in progress or its failure is still cached.
+fn is_active(lookup: &RouteLookup) -> bool {
+    let Ok(failure) = lookup.try_lock() else { return true };
+    failure.as_ref().is_some_and(|(at, _)| at.elapsed() < FAILURE_TTL)
 }
 
 impl Shared {
-    /// The way to a proxy.
+    /// Returns the link to a proxy, creating it if necessary.
     pub(crate) fn link(&self, address: &Address) -> Arc<Link> {
         let mut links = lock(&self.links);
         let link = links.entry(address.clone()).or_insert_with(|| {
@@ -139,57 +136,57 @@ impl Shared {
         link.clone()
     }
 
-    /// Sends the settings again to every proxy, each of which answers with its own.
+    /// Resends the client's settings to every proxy. Each proxy responds with its own settings.
     pub(crate) fn want_settings(&self) {
         for link in lock(&self.links).values() {
             link.want_settings();
         }
     }
 
-    /// The ways to these proxies, connected ones first.
+    /// Returns the links to these proxies, connected ones first.
     pub(crate) fn links(&self, addresses: &[Address]) -> Vec<Arc<Link>> {
         let mut links: Vec<_> = addresses.iter().map(|address| self.link(address)).collect();
         links.sort_by_key(|link| !link.is_connected());
         links
     }
 
-    /// The route of a topic, if it is known.
+    /// Returns a topic's cached route.
     pub(crate) fn known_route(&self, topic: &str) -> Option<Arc<Route>> {
         lock(&self.routes).get(topic).cloned()
     }
 
-    /// The route of a topic: the known one, or one asked for now. However many ask at once, one question is put, and
-    /// its answer stands for a moment when it is a bad one.
+    /// Returns a topic's cached route, or looks it up. Concurrent callers share one lookup, and a failure is
+    /// cached briefly.
     pub(crate) async fn route(&self, topic: &str, deadline: Instant) -> Result<Arc<Route>, CallError> {
         if let Some(route) = self.known_route(topic) {
             return Ok(route);
         }
-        let question = {
-            let mut questions = lock(&self.questions);
-            // Rows may make topics up: a question is kept while somebody waits for its answer, or a bad one stands.
-            questions.retain(|_, question| Arc::strong_count(question) > 1 || stands(question));
-            questions.entry(topic.to_owned()).or_default().clone()
+        let lookup = {
+            let mut lookups = lock(&self.lookups);
+            // Outbox rows can name arbitrary topics, so drop finished lookups to keep this map bounded.
+            lookups.retain(|_, lookup| Arc::strong_count(lookup) > 1 || is_active(lookup));
+            lookups.entry(topic.to_owned()).or_default().clone()
         };
         let asked = async {
-            let mut failure = question.lock().await;
+            let mut failure = lookup.lock().await;
             if let Some(route) = self.known_route(topic) {
                 return Ok(route);
             }
             if let Some((at, error)) = &*failure
-                && at.elapsed() < FAILURE_STANDS
+                && at.elapsed() < FAILURE_TTL
             {
                 return Err(error.clone());
             }
-            let asked = self.ask_route(topic, deadline).await;
+            let asked = self.query_route(topic, deadline).await;
             *failure = asked.as_ref().err().map(|error| (Instant::now(), error.clone()));
             asked
         };
-        let late = || Err(CallError::not_sent(format!("no route of topic {topic} before the deadline")));
+        let late = || Err(CallError::not_sent(format!("timed out looking up the route of topic {topic}")));
         timeout_at(deadline, asked).await.unwrap_or_else(|_| late())
     }
 
-    /// Asks one access point after the other; the first answer counts, be it good or bad.
-    async fn ask_route(&self, topic: &str, deadline: Instant) -> Result<Arc<Route>, CallError> {
+    /// Queries the access points in order and uses the first response, even if it is an error.
+    async fn query_route(&self, topic: &str, deadline: Instant) -> Result<Arc<Route>, CallError> {
         let mut failure = None;
         for link in self.links(&self.options.addresses) {
             let request =
@@ -209,16 +206,16 @@ impl Shared {
                     return Ok(route);
                 }
                 Err(error @ CallError::Answered { .. }) => return Err(error),
-                // A route changes nothing: the next access point may be asked whatever became of this call.
+                // A lookup has no side effects, so it is safe to try the next access point.
                 Err(CallError::NotSent { reason } | CallError::Unknown { reason }) => failure = Some(reason),
             }
         }
-        let reason = failure.unwrap_or_else(|| "no access point".to_owned());
-        Err(CallError::not_sent(format!("no route of topic {topic}: {reason}")))
+        let reason = failure.unwrap_or_else(|| "no access point is configured".to_owned());
+        Err(CallError::not_sent(format!("cannot look up the route of topic {topic}: {reason}")))
     }
 
-    /// Forgets the route of a topic, so that the next call asks for it.
-    pub(crate) fn forget_route(&self, topic: &str) {
+    /// Removes a topic's route from the cache.
+    pub(crate) fn evict_route(&self, topic: &str) {
         lock(&self.routes).remove(topic);
     }
 
@@ -234,15 +231,14 @@ impl Shared {
         Endpoints { scheme: scheme.into(), addresses: addresses.collect() }
     }
 
-    /// Whether this client is known there, its settings heard.
     pub(crate) fn readiness(&self) -> watch::Receiver<Readiness> {
         self.proxies.subscribe()
     }
 }
 
-/// Keeps routes fresh, and one pair of tasks per proxy that the routes name.
+/// Refreshes routes, and runs the telemetry and heartbeat tasks for each proxy in them.
 async fn keep_routes(shared: Arc<Shared>) {
-    let mut attending: BTreeMap<Address, AbortHandle> = BTreeMap::new();
+    let mut registrations: BTreeMap<Address, AbortHandle> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     let mut ticks = interval(ROUTES_MISSING_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -254,18 +250,19 @@ async fn keep_routes(shared: Arc<Shared>) {
                 continue;
             }
             let deadline = Instant::now() + shared.options.request_timeout;
-            match shared.ask_route(topic, deadline).await {
+            match shared.query_route(topic, deadline).await {
                 Ok(_) => drop(asked.insert(topic.clone(), Instant::now())),
                 Err(error) => shared.proxies.no_route(topic, &error),
             }
         }
         let mut wanted: BTreeSet<Address> =
             lock(&shared.routes).values().flat_map(|route| route.addresses()).collect();
-        // Without topics of its own a producer stands with the access points, until it sends somewhere.
+        // A producer without configured topics may have no routes yet, so it registers with the access
+        // points.
         if shared.role.topics.is_empty() {
             wanted.extend(shared.options.addresses.iter().cloned());
         }
-        attending.retain(|address, task| {
+        registrations.retain(|address, task| {
             let keep = wanted.contains(address);
             if !keep {
                 task.abort();
@@ -274,28 +271,28 @@ async fn keep_routes(shared: Arc<Shared>) {
             keep
         });
         for address in wanted {
-            attending.entry(address).or_insert_with_key(|address| {
-                tasks.spawn(telemetry::attend(shared.clone(), shared.link(address)))
+            registrations.entry(address).or_insert_with_key(|address| {
+                tasks.spawn(telemetry::keep_registered(shared.clone(), shared.link(address)))
             });
         }
         while tasks.try_join_next().is_some() {}
     }
 }
 
-/// Locks a map that is whole between any two statements, so a panic elsewhere does not spoil it.
+/// Locks a mutex and ignores poisoning, which is safe because the guarded maps are never left half-updated.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
-mod strangers {
+mod tests {
     use tokio::time::timeout;
 
     use super::*;
 
-    /// X11: topics are keys of routes, which rows may make up, and each left its question behind for ever.
+    /// Outbox rows can name arbitrary topics, so failed lookups must not accumulate in memory.
     #[tokio::test]
-    async fn topics_that_nobody_has_are_forgotten() {
+    async fn failed_route_lookups_are_evicted() {
         const SOON: Duration = Duration::from_secs(5);
         let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let options: Options = format!("rocketmq://{closed}").parse().unwrap();
@@ -313,14 +310,14 @@ mod strangers {
             assert!(shared.route(&format!("made-up-{number}"), Instant::now() + SOON).await.is_err());
         }
 
-        let forgotten = async {
-            while lock(&shared.questions).len() > 1 {
+        let evicted = async {
+            while lock(&shared.lookups).len() > 1 {
                 assert!(shared.route("made-up", Instant::now() + SOON).await.is_err());
                 tokio::task::yield_now().await;
             }
         };
 
-        let forgotten = timeout(Duration::from_mins(1), forgotten).await;
-        assert!(forgotten.is_ok(), "{} are kept", lock(&shared.questions).len());
+        let evicted = timeout(Duration::from_mins(1), evicted).await;
+        assert!(evicted.is_ok(), "lookups still cached: {}", lock(&shared.lookups).len());
     }
 }

@@ -1,9 +1,8 @@
-//! The keyed hash that RocketMQ's access control signs requests with.
+//! The HMAC that signs requests for RocketMQ's access control.
 
 use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
 
-/// HMAC-SHA1 of `content` under `key`.
 pub(crate) fn hmac_sha1(key: &[u8], content: &[u8]) -> [u8; 20] {
     let mut hash = Hmac::<Sha1>::new_from_slice(key).expect("HMAC takes keys of any length");
     hash.update(content);
@@ -16,7 +15,7 @@ mod tests {
 
     /// Test case 2 of RFC 2202.
     #[test]
-    fn the_hash_is_the_one_of_the_standard() {
+    fn the_hash_matches_the_rfc_test_vector() {
         let hash = hmac_sha1(b"Jefe", b"what do ya want for nothing?");
 
         assert_eq!(

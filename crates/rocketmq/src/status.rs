@@ -1,10 +1,10 @@
-//! The server's status of a call or an entry.
+//! Converts a response status into a result.
 
 use crate::code::Code;
 use crate::error::CallError;
 use crate::generated::messages::Status;
 
-/// OK, or the answer as an error. An answer without a status is one with the code 0.
+/// Returns an error unless the status is OK. A missing status counts as code 0.
 pub(crate) fn check(status: Option<&Status>) -> Result<(), CallError> {
     match status {
         Some(status) if Code::new(status.code) == Code::OK => Ok(()),
@@ -13,7 +13,7 @@ pub(crate) fn check(status: Option<&Status>) -> Result<(), CallError> {
         }
         None => Err(CallError::Answered {
             code: Code::CODE_UNSPECIFIED,
-            message: "the answer has no status".to_owned(),
+            message: "the response has no status".to_owned(),
         }),
     }
 }

@@ -1,19 +1,20 @@
-//! What kinds of messages a topic takes.
+//! The message types that a topic can accept.
 
 use std::fmt;
 
-/// The `message.type` of a topic. The proxy refuses messages of another kind; the plain remoting path does not.
+/// A topic's `message.type`. Proxies reject messages of other types, but direct remoting sends are not
+/// checked.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum TopicKind {
     /// Messages without order, delay or transaction. Topics without the attribute are of this kind.
     Normal,
-    /// Messages of one group stay in their order.
+    /// Messages that are delivered in order within their message group.
     Fifo,
-    /// Messages that become visible at a time.
+    /// Messages that stay hidden until their delivery time.
     Delay,
     /// Half messages that are committed or rolled back.
     Transaction,
-    /// All kinds. The proxy asks no producer about half messages of such a topic.
+    /// All kinds of message. Proxies send no transaction status checks for such a topic.
     Mixed,
     /// The proxy could not read the topic's configuration.
     Unspecified,
@@ -22,7 +23,7 @@ pub enum TopicKind {
 }
 
 impl TopicKind {
-    /// The kind of that name; names are upper case on the wire and compared exactly.
+    /// Parses a wire name such as `FIFO`. Matching is case-sensitive.
     pub fn new(name: &str) -> Self {
         match name {
             "NORMAL" => Self::Normal,

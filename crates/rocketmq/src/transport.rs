@@ -1,7 +1,7 @@
-//! One HTTP/2 connection per proxy, opened before a call and never behind its back.
+//! One HTTP/2 connection per proxy, opened explicitly before a call.
 //!
-//! A gRPC channel that reconnects on its own cannot say whether a failed call had left. Here a call is handed to a
-//! connection that is already established, so that everything before that moment is proven not to have been sent.
+//! A gRPC channel that reconnects by itself cannot report whether a failed call was sent. Here a call is
+//! handed only to an established connection, so any earlier failure proves that it was not sent.
 
 mod carrier;
 mod dial;

@@ -1,27 +1,27 @@
-//! Brokers, as the name server lists them, and what they are configured to do.
+//! The brokers that a name server lists, and their settings.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Deserialize;
 
-/// The id of the master among the brokers of one name.
+/// The broker id of a master.
 pub(super) const MASTER: &str = "0";
 
 /// One broker process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Broker {
-    /// The cluster it belongs to.
+    /// The name of the broker's cluster.
     pub cluster: String,
-    /// The name it shares with its replicas.
+    /// The broker name, which a master shares with its replicas.
     pub name: String,
-    /// Its number among them; 0 is the master.
+    /// The id among brokers with the same name. The master has id 0.
     pub id: u64,
-    /// Host and port of its remoting listener.
+    /// The `host:port` of the broker's remoting listener.
     pub address: String,
 }
 
-/// What the name server says of the cluster.
+/// The name server's response to `GET_CLUSTER_INFO`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ClusterInfo {
@@ -29,7 +29,7 @@ pub(super) struct ClusterInfo {
     broker_addr_table: BTreeMap<String, BrokerData>,
 }
 
-/// One name with the addresses of its master and replicas.
+/// A master and its replicas.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct BrokerData {
@@ -41,7 +41,6 @@ pub(super) struct BrokerData {
 }
 
 impl ClusterInfo {
-    /// All brokers, sorted.
     pub(super) fn brokers(self) -> Vec<Broker> {
         let mut brokers: Vec<Broker> =
             self.broker_addr_table.into_values().flat_map(BrokerData::brokers).collect();
@@ -68,7 +67,7 @@ impl BrokerData {
     }
 }
 
-/// The settings of a broker, under the names of its configuration file. Values may hold secrets: never print all.
+/// A broker's settings, named as in its configuration file. Values may be secret, so never print all of them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BrokerSettings {
     values: BTreeMap<String, String>,
@@ -81,7 +80,7 @@ impl std::fmt::Debug for BrokerSettings {
 }
 
 impl BrokerSettings {
-    /// The settings in lines of `name=value`.
+    /// Parses `name=value` lines.
     pub fn from_lines(text: &str) -> Self {
         let pair = |line: &str| {
             let (name, value) = line.split_once('=')?;
@@ -90,40 +89,40 @@ impl BrokerSettings {
         Self { values: text.lines().filter_map(pair).collect() }
     }
 
-    /// A setting as text, for instance `flushDiskType`; `None` when this broker does not have it.
+    /// Returns a setting such as `flushDiskType`, or `None` if the broker does not have it.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.values.get(name).map(String::as_str)
     }
 
-    /// A whole number; `None` also when the value is none.
+    /// Returns a setting as an integer, or `None` if it is missing or not an integer.
     pub fn number(&self, name: &str) -> Option<u64> {
         self.text(name)?.parse().ok()
     }
 
-    /// `true` or `false`; `None` also when the value is neither.
+    /// Returns a setting as a boolean, or `None` if it is missing or not a boolean.
     pub fn flag(&self, name: &str) -> Option<bool> {
         self.text(name)?.parse().ok()
     }
 
-    /// A number of milliseconds.
+    /// Returns a setting in milliseconds as a duration.
     pub fn milliseconds(&self, name: &str) -> Option<Duration> {
         self.number(name).map(Duration::from_millis)
     }
 }
 
-/// A release of the server.
+/// A RocketMQ server version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServerVersion {
-    /// The first number.
+    /// The major version.
     pub major: u32,
-    /// The second number.
+    /// The minor version.
     pub minor: u32,
-    /// The third number.
+    /// The patch version.
     pub patch: u32,
 }
 
 impl ServerVersion {
-    /// Reads `V5_3_3` and `V5_3_4_SNAPSHOT`.
+    /// Parses a version such as `V5_3_3` or `V5_3_4_SNAPSHOT`.
     pub fn parse(text: &str) -> Option<Self> {
         let mut numbers = text.strip_prefix('V')?.splitn(4, '_').map(str::parse);
         let mut next = || numbers.next()?.ok();
@@ -137,15 +136,15 @@ impl std::fmt::Display for ServerVersion {
     }
 }
 
-/// What a broker tells of itself as it runs; `None` where it does not.
+/// A broker's runtime status. A field is `None` if the broker does not report it.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct BrokerRuntime {
     pub version: Option<ServerVersion>,
-    /// How much of the disk of its commit log is used, from 0 to 1; with several disks, of the emptiest.
+    /// The used fraction of the commit log's disk, from 0 to 1. With several disks, this is the emptiest one.
     pub disk_used: Option<f64>,
 }
 
-/// The same, as it comes.
+/// The wire format of [`BrokerRuntime`].
 #[derive(Deserialize)]
 pub(super) struct RuntimeTable {
     #[serde(default)]
@@ -154,11 +153,11 @@ pub(super) struct RuntimeTable {
 
 impl RuntimeTable {
     pub(super) fn runtime(&self) -> BrokerRuntime {
-        let told = |name: &str| self.table.get(name);
+        let entry = |name: &str| self.table.get(name);
         BrokerRuntime {
-            version: told("brokerVersionDesc").and_then(|text| ServerVersion::parse(text)),
-            // The broker reports -1 for a disk that it cannot look at.
-            disk_used: told("commitLogDiskRatio")
+            version: entry("brokerVersionDesc").and_then(|text| ServerVersion::parse(text)),
+            // The broker reports -1 if it cannot measure the disk.
+            disk_used: entry("commitLogDiskRatio")
                 .and_then(|text| text.parse().ok())
                 .filter(|used| (0.0..=1.0).contains(used)),
         }
@@ -181,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_the_broker_cannot_look_at_is_not_told_as_empty() {
+    fn an_unmeasurable_disk_is_not_reported_as_empty() {
         let used = |ratio: &str| {
             let table = [("commitLogDiskRatio".to_owned(), ratio.to_owned())].into();
             RuntimeTable { table }.runtime().disk_used

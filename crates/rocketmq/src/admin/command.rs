@@ -1,7 +1,7 @@
-//! Commands of the remoting protocol and their frames. No socket here.
+//! Encodes and decodes commands of the remoting protocol.
 //!
-//! A frame is its length (4 bytes, without themselves), the serialization (1 byte, 0 is JSON) with the length of the
-//! header (3 bytes), the header and the body. Answers carry the number (`opaque`) of their request.
+//! A frame consists of the length of the rest (4 bytes), the serialization type (1 byte, 0 for JSON), the
+//! header length (3 bytes), the header and the body. A response repeats its request's id (`opaque`).
 
 use std::collections::BTreeMap;
 
@@ -13,33 +13,30 @@ use crate::signature::hmac_sha1;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-/// The largest frame that is read: query answers hold up to 32 messages of 4 MiB.
+/// Maximum frame size. A query response holds up to 32 messages of 4 MiB.
 pub(super) const FRAME_BYTES_MAX: usize = 160 * 1024 * 1024;
 
-/// What the header calls the protocol's version: the number of release 5.3.0. From 4.9.4 on, all fields are signed and
-/// routes come as standard JSON.
+/// The protocol version of release 5.3.0. Since 4.9.4, all fields are signed and routes use standard JSON.
 const VERSION: i32 = 473;
 
-/// The flag of an answer.
-const ANSWER: i32 = 1;
+const RESPONSE_FLAG: i32 = 1;
 
-/// One request or answer.
+/// A request or a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Command {
-    /// What is asked, or what it came to: 0 is success.
+    /// The request code, or the response code (0 for success).
     pub code: i32,
-    /// The number of the request.
+    /// The request id.
     pub opaque: i32,
-    /// Bit 0 marks an answer.
+    /// Bit 0 marks a response.
     pub flag: i32,
     pub remark: Option<String>,
-    /// The fields of the request's or answer's own header.
+    /// The command-specific header fields.
     pub fields: BTreeMap<String, String>,
-    /// The body, empty when there is none.
     pub body: Bytes,
 }
 
-/// A value as it stands in the fields of a command: everything is text there.
+/// A header field value. All of them are strings on the wire.
 pub(super) struct FieldValue(String);
 
 impl From<&str> for FieldValue {
@@ -90,24 +87,21 @@ struct Header {
 }
 
 impl Command {
-    /// A request without fields or body.
     pub fn request(code: i32) -> Self {
         Self { code, opaque: 1, flag: 0, remark: None, fields: BTreeMap::new(), body: Bytes::new() }
     }
 
-    /// The same command with a further field.
     pub fn with(mut self, name: &str, value: impl Into<FieldValue>) -> Self {
         self.fields.insert(name.to_owned(), value.into().0);
         self
     }
 
-    /// The same command with this body.
     pub fn with_body(mut self, body: impl Into<Bytes>) -> Self {
         self.body = body.into();
         self
     }
 
-    /// The same request, signed: the hash covers the values of all fields in the order of their names, and the body.
+    /// Signs the request. The signature covers all field values, ordered by field name, and the body.
     pub fn signed(self, credentials: &Credentials) -> Self {
         let mut signed = self.with("AccessKey", credentials.access_key.as_str());
         let mut content: Vec<u8> = signed.fields.values().flat_map(|value| value.bytes()).collect();
@@ -117,12 +111,11 @@ impl Command {
         signed
     }
 
-    /// Whether this answers the request of that number.
+    /// Returns whether this is the response to the request with id `opaque`.
     pub fn answers(&self, opaque: i32) -> bool {
-        self.flag & ANSWER != 0 && self.opaque == opaque
+        self.flag & RESPONSE_FLAG != 0 && self.opaque == opaque
     }
 
-    /// The frame of this command.
     pub fn encode(&self) -> Bytes {
         let header = Header {
             code: self.code,
@@ -133,36 +126,30 @@ impl Command {
             remark: self.remark.clone(),
             ext_fields: Some(self.fields.clone()),
         };
-        let header = serde_json::to_vec(&header).expect("numbers and texts are JSON");
+        let header = serde_json::to_vec(&header).expect("numbers and strings serialize to JSON");
         let length = |bytes: usize| u32::try_from(bytes).expect("requests are far smaller than 4 GiB");
         let mut frame = BytesMut::with_capacity(8 + header.len() + self.body.len());
         frame.put_u32(length(4 + header.len() + self.body.len()));
-        // The highest byte is the serialization: 0 is JSON.
+        // The high byte is the serialization type, 0 for JSON.
         frame.put_u32(length(header.len()));
         frame.extend_from_slice(&header);
         frame.extend_from_slice(&self.body);
         frame.freeze()
     }
 
-    /// The command in a frame, given without the frame's own length.
-    ///
-    /// # Errors
-    /// What does not fit, in words.
+    /// Decodes a frame whose length prefix has been removed.
     pub fn decode(frame: &Bytes) -> Result<Self, String> {
         let Some(start) = frame.first_chunk::<4>() else {
-            return Err(format!("a frame of {} bytes holds no header", frame.len()));
+            return Err(format!("the frame is too short for a header (length {})", frame.len()));
         };
         let [serialization, length @ ..] = *start;
         if serialization != 0 {
-            return Err(format!("the header is serialized as {serialization}, only 0 (JSON) is read"));
+            return Err(format!("unsupported header serialization type {serialization}, expected 0 (JSON)"));
         }
         let length = usize::from(length[0]) << 16 | usize::from(length[1]) << 8 | usize::from(length[2]);
         let rest = frame.slice(4..);
         if rest.len() < length {
-            return Err(format!(
-                "a header of {length} bytes does not fit in a frame of {} bytes",
-                frame.len()
-            ));
+            return Err(format!("the header length {length} exceeds the frame length {}", frame.len()));
         }
         let header: Header =
             serde_json::from_slice(&rest[..length]).map_err(|error| format!("header: {error}"))?;

@@ -1,7 +1,7 @@
-//! Requests and their answers, one after the other.
+//! A remoting connection that handles one request at a time.
 //!
-//! Administration is rare, and a fresh connection knows nothing of restarts and half-read answers; so a connection is kept
-//! only through a row of calls, and only behind whole answers.
+//! Admin calls are rare, and a new connection avoids problems with restarts and half-read responses. A
+//! connection is therefore reused only within a batch of calls, and only after a complete response.
 
 use std::io;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use super::command::{Command, FRAME_BYTES_MAX};
 use super::error::AdminError;
 use crate::options::TlsOptions;
 
-/// Whether connections are secured, and with what; the files are read for the first of them.
+/// Optional TLS settings. The files are loaded for the first connection.
 #[derive(Debug, Default)]
 pub(super) struct Security {
     options: Option<TlsOptions>,
@@ -35,12 +35,12 @@ impl Security {
     }
 }
 
-/// A socket, secured or not.
+/// A plain or TLS socket.
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// A connection to one server. It is opened by the first request, and by the one after a failure.
+/// A connection to one server. It is opened on the first request and reopened after a failure.
 pub(super) struct Connection<'a> {
     address: &'a str,
     security: &'a Security,
@@ -48,7 +48,6 @@ pub(super) struct Connection<'a> {
 }
 
 impl<'a> Connection<'a> {
-    /// Connects nowhere yet.
     pub(super) const fn to(address: &'a str, security: &'a Security) -> Self {
         Self { address, security, stream: None }
     }
@@ -57,7 +56,7 @@ impl<'a> Connection<'a> {
         self.address
     }
 
-    /// Sends a request and waits for its answer, whatever its code, at most for `deadline` altogether.
+    /// Sends a request and returns the response, whatever its code. `deadline` includes connecting.
     pub(super) async fn exchange(
         &mut self,
         call: &'static str,
@@ -65,18 +64,18 @@ impl<'a> Connection<'a> {
         deadline: Duration,
     ) -> Result<Command, AdminError> {
         let address = self.address.to_owned();
-        match timeout(deadline, self.converse(call, request)).await {
+        match timeout(deadline, self.round_trip(call, request)).await {
             Ok(answered) => answered,
             Err(_) => Err(AdminError::TimedOut { address, call, deadline }),
         }
     }
 
-    async fn converse(&mut self, call: &'static str, request: &Command) -> Result<Command, AdminError> {
+    async fn round_trip(&mut self, call: &'static str, request: &Command) -> Result<Command, AdminError> {
         let address = self.address;
         let broken = |cause| AdminError::Broken { address: address.to_owned(), call, cause };
         let malformed = |reason| AdminError::Malformed { address: address.to_owned(), call, reason };
 
-        // Put back behind a whole answer only.
+        // The stream is put back only after a complete response.
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
             None => open(address, self.security).await?,
@@ -87,12 +86,12 @@ impl<'a> Connection<'a> {
             let length = usize::try_from(length).expect("u32 fits in usize on the platforms of tokio");
             if length > FRAME_BYTES_MAX {
                 return Err(malformed(format!(
-                    "a frame of {length} bytes, at most {FRAME_BYTES_MAX} are read"
+                    "the frame length {length} exceeds the limit of {FRAME_BYTES_MAX} bytes"
                 )));
             }
             let frame = read_exactly(&mut *stream, length).await.map_err(broken)?;
             let answer = Command::decode(&frame).map_err(malformed)?;
-            // A server may send requests of its own; this client serves none.
+            // Ignore requests that the server sends to this client.
             if answer.answers(request.opaque) {
                 self.stream = Some(stream);
                 return Ok(answer);
@@ -101,12 +100,12 @@ impl<'a> Connection<'a> {
     }
 }
 
-/// There is no fallback from a secure connection to a plain one.
+/// Connects. A TLS failure never falls back to plain text.
 async fn open(address: &str, security: &Security) -> Result<Box<dyn Stream>, AdminError> {
     let insecure =
         |error: TlsError| AdminError::Insecure { address: address.to_owned(), reason: error.to_string() };
     let tls = security.tls().await.map_err(insecure)?;
-    let (host, port) = parts(address);
+    let (host, port) = host_and_port(address);
     let connected = async { consign_socket::connect(lookup_host((host, port)).await?).await };
     let stream =
         connected.await.map_err(|cause| AdminError::Unreachable { address: address.to_owned(), cause })?;
@@ -115,13 +114,13 @@ async fn open(address: &str, security: &Security) -> Result<Box<dyn Stream>, Adm
     Ok(Box::new(secured.map_err(insecure)?))
 }
 
-/// Host and port of `host:port`. A name server may list an address that is none: port 0 is refused everywhere.
-fn parts(address: &str) -> (&str, u16) {
+/// Splits `host:port`. A malformed address from a name server gets port 0, so connecting to it fails.
+fn host_and_port(address: &str) -> (&str, u16) {
     let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
     (host.trim_start_matches('[').trim_end_matches(']'), port.parse().unwrap_or(0))
 }
 
-/// Memory grows with what arrives, not with what a length claims.
+/// Grows the buffer as data arrives, so that a false length cannot force a large allocation.
 async fn read_exactly(stream: &mut dyn Stream, length: usize) -> io::Result<Bytes> {
     let mut frame = BytesMut::new();
     while frame.len() < length {

@@ -1,4 +1,4 @@
-//! Consumer groups: what a broker keeps of them, how far they have come, and who consumes.
+//! Admin calls for consumer groups, their offsets and their members.
 
 use std::collections::BTreeMap;
 
@@ -7,40 +7,40 @@ use serde::{Deserialize, Serialize};
 use super::command::Command;
 use super::{Admin, AdminError, missing_as_none, number, parsed, request, response};
 
-/// A consumer group on one broker.
+/// A consumer group's config on one broker.
 ///
-/// Attributes and retry policies that this crate does not know are not kept: put a group only to create it.
+/// Other attributes and retry policies are not represented, so writing this over an existing group resets
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupConfig {
     #[serde(rename = "groupName")]
     pub name: String,
-    /// Whether it may consume.
+    /// Whether the group may consume.
     #[serde(rename = "consumeEnable")]
     pub enabled: bool,
-    /// Whether messages of one group are delivered one after the other. Without it a FIFO topic is consumed in
-    /// parallel.
+    /// Whether the messages of a message group are delivered one at a time. If not, even a FIFO topic is
+    /// consumed in parallel.
     #[serde(rename = "consumeMessageOrderly", default)]
     pub ordered: bool,
-    /// How often a message is delivered again before it goes to the group's dead-letter topic.
+    /// Number of redeliveries before a message goes to the group's dead-letter topic.
     #[serde(rename = "retryMaxTimes")]
     pub retries: u32,
 }
 
 impl GroupConfig {
-    /// A group that may consume.
+    /// Creates the config of an enabled group.
     pub fn new(name: impl Into<String>, ordered: bool, retries: u32) -> Self {
         Self { name: name.into(), enabled: true, ordered, retries }
     }
 }
 
-/// Who consumes in a group now.
+/// The current members of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consumers {
     /// The ids of the connected clients, sorted.
     pub clients: Vec<String>,
-    /// What the group subscribes to, by topic. A broker keeps one subscription per topic for the whole group: the one
-    /// that was told last.
+    /// The group's subscriptions. A broker keeps only the most recent one for each topic.
     pub subscriptions: Vec<Subscribed>,
 }
 
@@ -52,7 +52,7 @@ pub struct Subscribed {
     /// The language of the expression: `TAG` or `SQL92`.
     #[serde(rename = "expressionType", default)]
     pub language: Option<String>,
-    /// The filter; `*` is everything.
+    /// The filter expression. `*` matches all messages.
     #[serde(rename = "subString", default)]
     pub expression: String,
 }
@@ -82,9 +82,8 @@ struct Connection {
 }
 
 impl Admin {
-    /// Makes a consumer group on every master of the cluster. `ordered` is needed to consume FIFO topics in order;
-    /// `retries` counts deliveries after the first. An existing group of that name takes these settings and the
-    /// defaults for all others.
+    /// Creates a consumer group on every master. `ordered` is required to consume FIFO topics in order, and
+    /// `retries` counts redeliveries. An existing group is overwritten, with defaults for all other settings.
     pub async fn create_group(&self, name: &str, ordered: bool, retries: u32) -> Result<(), AdminError> {
         let group = GroupConfig::new(name, ordered, retries);
         for broker in self.masters().await? {
@@ -93,26 +92,26 @@ impl Admin {
         Ok(())
     }
 
-    /// All consumer groups on the broker at `address`, by name. Asked for a single group that it does not have, a broker
-    /// with `autoCreateSubscriptionGroup` makes one; so that is never asked.
+    /// Returns all consumer groups on the broker at `address`, by name. This client never requests a single
+    /// group, because a broker with `autoCreateSubscriptionGroup` would create it.
     pub async fn groups(&self, address: &str) -> Result<BTreeMap<String, GroupConfig>, AdminError> {
         const CALL: &str = "for the consumer groups";
-        const NEW_STARTS_MAX: usize = 5;
-        let mut new_starts = 0;
+        const RESTARTS_MAX: usize = 5;
+        let mut restarts = 0;
         let mut groups = BTreeMap::new();
         let mut version = None;
         loop {
-            // Later releases tell them in pages, which belong together while the version is the same.
+            // Newer brokers return pages, which are consistent as long as the data version is unchanged.
             let mut request =
                 Command::request(request::GET_GROUPS).with("groupSeq", groups.len().to_string());
             if let Some(version) = version {
                 request = request.with("dataVersion", serde_json::Value::to_string(&version));
             }
             let answer = match self.call(address, CALL, request).await {
-                // Somebody made or deleted a group meanwhile: brokers up to 5.5.0 look behind the end of their list then, also
-                // for the first page.
-                Err(error) if error.is_refusal(response::SYSTEM_ERROR) && new_starts < NEW_STARTS_MAX => {
-                    new_starts += 1;
+                // Brokers up to 5.5.0 fail with an index error, even on the first page, if a group is created
+                // or deleted concurrently. Start again.
+                Err(error) if error.is_refusal(response::SYSTEM_ERROR) && restarts < RESTARTS_MAX => {
+                    restarts += 1;
                     groups.clear();
                     version = None;
                     continue;
@@ -130,19 +129,20 @@ impl Admin {
         }
     }
 
-    /// A consumer group on the broker at `address`; `None` when it does not have it.
+    /// Returns a consumer group on the broker at `address`, or `None` if it does not exist.
     pub async fn group(&self, address: &str, name: &str) -> Result<Option<GroupConfig>, AdminError> {
         Ok(self.groups(address).await?.remove(name))
     }
 
-    /// Makes a consumer group on the broker at `address`, or sets an existing one to these settings and the defaults.
+    /// Creates or overwrites a consumer group on the broker at `address`. Other settings are reset to their
+    /// defaults.
     pub async fn put_group(&self, address: &str, group: &GroupConfig) -> Result<(), AdminError> {
-        let body = serde_json::to_vec(group).expect("a group is names and numbers");
+        let body = serde_json::to_vec(group).expect("a group config serializes to JSON");
         let request = Command::request(request::UPDATE_AND_CREATE_GROUP).with_body(body);
-        self.call(address, "to put a consumer group", request).await.map(drop)
+        self.call(address, "to create or update a consumer group", request).await.map(drop)
     }
 
-    /// Deletes a consumer group, on every master of the cluster, and what it remembers of its offsets.
+    /// Deletes a consumer group and its offsets from every master.
     pub async fn delete_group(&self, name: &str) -> Result<(), AdminError> {
         for broker in self.masters().await? {
             let request =
@@ -152,9 +152,9 @@ impl Admin {
         Ok(())
     }
 
-    /// Who consumes in a group, as the broker or proxy at `address` sees it; `None` when it knows of nobody. That is not to say
-    /// that there is nobody: a proxy in cluster mode tells no broker of its clients (`ClusterConsumerManager` of
-    /// apache/rocketmq).
+    /// Returns the group members known to the broker or proxy at `address`. `None` does not prove that the
+    /// group is empty: a proxy in cluster mode does not report its clients to brokers
+    /// (`ClusterConsumerManager` in apache/rocketmq).
     pub async fn consumers(&self, address: &str, group: &str) -> Result<Option<Consumers>, AdminError> {
         let request = Command::request(request::GET_CONSUMERS).with("consumerGroup", group);
         let answered = self.ask::<ConsumerConnection>(address, "for the consumers of a group", request).await;
@@ -176,7 +176,7 @@ impl Admin {
         number(address, CALL, &answer, "offset")
     }
 
-    /// The offset of the oldest message that a queue still has; [`Self::end_offset`] when it is empty.
+    /// Returns the offset of a queue's oldest message, or [`Self::end_offset`] if the queue is empty.
     pub async fn first_offset(&self, address: &str, topic: &str, queue: u32) -> Result<u64, AdminError> {
         const CALL: &str = "for the beginning of a queue";
         let request = Command::request(request::GET_MIN_OFFSET).with("topic", topic).with("queueId", queue);
@@ -184,7 +184,7 @@ impl Admin {
         number(address, CALL, &answer, "offset")
     }
 
-    /// How far a group has come in a queue; `None` when it has consumed nothing of it yet.
+    /// Returns a group's offset in a queue, or `None` if the group has not consumed from it yet.
     pub async fn group_offset(
         &self,
         address: &str,
@@ -205,8 +205,8 @@ impl Admin {
         }
     }
 
-    /// Remembers how far a group has come in a queue. The broker writes it to its disk every few seconds: after a
-    /// crash an older offset may come back.
+    /// Stores a group's offset in a queue. The broker persists offsets every few seconds, so a crash may
+    /// revert it.
     pub async fn put_group_offset(
         &self,
         address: &str,
@@ -220,6 +220,6 @@ impl Admin {
             .with("topic", topic)
             .with("queueId", queue)
             .with("commitOffset", offset);
-        self.call(address, "to put the offset of a group", request).await.map(drop)
+        self.call(address, "to set the offset of a group", request).await.map(drop)
     }
 }

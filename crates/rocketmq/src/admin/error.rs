@@ -1,92 +1,95 @@
-//! Why an administrative call failed.
+//! Errors of admin calls.
 
 use std::io;
 use std::time::Duration;
 
-/// An administrative call that did not succeed. Never contains the secret key.
+/// A failed admin call. Never contains the secret key.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AdminError {
-    /// The name servers are not given as addresses.
+    /// A name server address is malformed.
     #[error(
-        "name server {value:?} is not an address, write host:port and separate several with semicolons (the port is \
-         9876 unless configured otherwise)"
+        "invalid name server address {value:?}: write host:port (the default port is 9876), and separate \
+         several addresses with semicolons"
     )]
     Address {
-        /// The value as given.
+        /// The malformed value.
         value: String,
     },
-    /// Nothing listens there, or the connection broke before it was usable.
-    #[error("{address} cannot be reached ({cause}), start the server or correct its address")]
+    /// The connection could not be established.
+    #[error("cannot connect to {address} ({cause}): start the server or correct its address")]
     Unreachable {
-        /// Host and port.
+        /// The server's `host:port`.
         address: String,
         cause: io::Error,
     },
-    /// No secure connection was made, and nothing was sent.
+    /// TLS could not be set up, so nothing was sent.
     #[error(
-        "no secure connection to {address}: {reason}; its certificate must name this address and come from an authority \
-         that is trusted here, or administration must be allowed in plain text"
+        "cannot establish TLS with {address}: {reason}; use a certificate for this address from a trusted \
+         authority, or turn off TLS for administration"
     )]
     Insecure {
-        /// Host and port.
+        /// The server's `host:port`.
         address: String,
-        /// What the files or the handshake came to.
+        /// The error from loading the TLS files or from the handshake.
         reason: String,
     },
-    /// The call took longer than its deadline. What it asked for may have happened.
-    #[error("{address} did not answer {call} within {deadline:?}, raise the deadline or look at the server")]
+    /// The call timed out. The server may still have executed it.
+    #[error(
+        "{address} did not answer the request {call} within {deadline:?}: check the server or raise the \
+         deadline"
+    )]
     TimedOut {
-        /// Host and port.
+        /// The server's `host:port`.
         address: String,
         call: &'static str,
-        /// The deadline of a call.
+        /// The timeout that expired.
         deadline: Duration,
     },
-    /// The connection broke before the answer. What the call asked for may have happened.
+    /// The connection was lost before the response. The server may still have executed the call.
     #[error(
-        "the connection to {address} broke when it was asked {call} ({cause}), look at the server, and whether this is the \
-         remoting port of a name server, broker or proxy"
+        "lost the connection to {address} during the request {call} ({cause}): check that the server is \
+         running and that this is the remoting port of a name server, broker or proxy"
     )]
     Broken {
-        /// Host and port.
+        /// The server's `host:port`.
         address: String,
         call: &'static str,
         cause: io::Error,
     },
-    /// The answer is not what the protocol says.
+    /// The response violates the protocol.
     #[error(
-        "{address} answered {call} with something else than the remoting protocol of RocketMQ 5: {reason}, check \
-         that the address is the remoting port of a name server, broker or proxy"
+        "{address} sent an invalid response to the request {call}: {reason}; check that this is the \
+         remoting port of a RocketMQ 5 name server, broker or proxy"
     )]
     Malformed {
-        /// Host and port.
+        /// The server's `host:port`.
         address: String,
         call: &'static str,
-        /// What did not fit.
+        /// The decoding error.
         reason: String,
     },
-    /// The server understood the call and refused it.
-    #[error("{address} refused {call} with code {code}: {remark}{}", advice(.remark))]
+    /// The server returned an error code.
+    #[error("{address} rejected the request {call} with code {code}: {remark}{}", advice(.remark))]
     Refused {
-        /// Host and port.
+        /// The server's `host:port`.
         address: String,
         call: &'static str,
         code: i32,
         remark: String,
     },
-    /// The name server knows no broker to administrate.
+    /// No master broker is registered with the name server.
     #[error(
-        "the name server knows no master broker{}, start one or correct the cluster",
+        "the name server lists no master broker{}: start a broker or correct the cluster name",
         cluster.as_ref().map(|name| format!(" of cluster {name:?}")).unwrap_or_default()
     )]
     NoBroker {
-        /// The cluster asked for; `None` is any.
+        /// The requested cluster, or `None` for any cluster.
         cluster: Option<String>,
     },
 }
 
-/// What to do about a refusal whose words do not say it.
+/// Returns a suggested fix for server errors that do not include one.
 fn advice(remark: &str) -> &'static str {
     if remark.contains("MIXED message type is not supported") {
         "; use a topic of another type, or set enableMixedMessageType=true at the broker"
@@ -96,7 +99,7 @@ fn advice(remark: &str) -> &'static str {
 }
 
 impl AdminError {
-    /// Whether the server refused with that response code.
+    /// Returns whether the server rejected the call with this response code.
     pub fn is_refusal(&self, wanted: i32) -> bool {
         matches!(self, Self::Refused { code, .. } if *code == wanted)
     }

@@ -1,20 +1,16 @@
-//! The JSON of RocketMQ's servers, which leaves numbers bare where they are names: `{"brokerAddrs":{0:"host:1"}}`.
+//! Parses RocketMQ's JSON dialect, which leaves numeric keys unquoted: `{"brokerAddrs":{0:"host:1"}}`.
 
 use serde::de::DeserializeOwned;
 
-/// Reads a body.
-///
-/// # Errors
-/// What does not fit, in words.
 pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     let text = std::str::from_utf8(body).map_err(|error| format!("the body is not UTF-8: {error}"))?;
-    serde_json::from_str(&quoted(text)).map_err(|error| format!("the body is not the JSON expected: {error}"))
+    serde_json::from_str(&quoted(text)).map_err(|error| format!("the body is not the expected JSON: {error}"))
 }
 
-/// The same text with bare names in quotes.
+/// Adds quotes around unquoted keys.
 fn quoted(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 16);
-    // Whether a name may follow: right behind `{`, or behind `,` within an object.
+    // A key may follow `{`, or `,` inside an object.
     let mut name_follows = false;
     let mut nested: Vec<char> = Vec::new();
     let mut rest = text;
@@ -48,7 +44,7 @@ fn quoted(text: &str) -> String {
     out
 }
 
-/// The length of the string that `text` begins with, quotes included; the whole text when it does not end.
+/// Returns the length of the leading string including its quotes, or of all of `text` if it is unterminated.
 fn string_length(text: &str) -> usize {
     let mut escaped = false;
     for (at, byte) in text.bytes().enumerate().skip(1) {
@@ -62,7 +58,7 @@ fn string_length(text: &str) -> usize {
     text.len()
 }
 
-/// The length of the bare name that `text` begins with.
+/// Returns the length of the leading unquoted key.
 fn bare_length(text: &str) -> usize {
     text.find(|next: char| next == ':' || next.is_whitespace()).unwrap_or(text.len())
 }

@@ -1,4 +1,4 @@
-//! Everything that reads what a name server or broker, or somebody in its place, answers.
+//! Fuzz tests for the decoders of name server and broker responses.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ fn command(source: &mut Source) -> Command {
     }
 }
 
-/// A command comes back as it was written, and a damaged frame is an error or another command.
+/// A command survives encoding and decoding, and a damaged frame never causes a panic.
 #[test]
 fn remoting_frames() {
     run("remoting_frames", |source| {
@@ -34,12 +34,12 @@ fn remoting_frames() {
 
         let damaged = source.mutated(&frame[4..]);
         if let Ok(other) = Command::decode(&damaged.clone().into()) {
-            assert!(other.body.len() + 4 <= damaged.len(), "a body larger than its frame");
+            assert!(other.body.len() + 4 <= damaged.len(), "the body is larger than its frame");
         }
     });
 }
 
-/// Messages come back as they were stored, and what a damaged one says fits into what came.
+/// Stored messages decode correctly, and damaged input never yields more bytes than it contains.
 #[test]
 fn stored_messages() {
     run("stored_messages", |source| {
@@ -47,12 +47,12 @@ fn stored_messages() {
         let topic = &topic[..topic.floor_char_boundary(255)];
         let properties = [("UNIQ_KEY", "01AB"), ("REAL_TOPIC", topic), ("TRANSACTION_CHECK_TIMES", "5")];
         let body = source.bytes(60);
-        // One more bit than there are flags.
+        // The range covers every flag bit that the decoder uses.
         let flags = u32::try_from(source.below(64)).expect("small");
         let written = Written { topic, properties: &properties, body: &body, flags, queue_offset: 7 };
         let bytes = [written.bytes(), written.bytes()].concat();
 
-        let messages = StoredMessage::decode_all(bytes.clone().into()).expect("as a broker writes them");
+        let messages = StoredMessage::decode_all(bytes.clone().into()).expect("valid messages decode");
         assert_eq!(messages.len(), 2);
         for message in messages {
             assert_eq!((message.topic.as_str(), &message.body[..], message.checks()), (topic, &body[..], 5));
@@ -60,8 +60,9 @@ fn stored_messages() {
 
         let damaged = source.mutated(&bytes);
         if let Ok(others) = StoredMessage::decode_all(damaged.clone().into()) {
-            let told: usize = others.iter().map(|message| message.body.len() + message.topic.len()).sum();
-            assert!(told <= damaged.len(), "more than came");
+            let decoded_bytes: usize =
+                others.iter().map(|message| message.body.len() + message.topic.len()).sum();
+            assert!(decoded_bytes <= damaged.len(), "decoded more bytes than the input has");
         }
     });
 }
@@ -82,7 +83,7 @@ fn value(source: &mut Source, depth: u64) -> Value {
     }
 }
 
-/// The same text with bare numbers where they are names.
+/// Serializes `value` with unquoted numeric keys.
 fn bare(value: &Value) -> String {
     match value {
         Value::Array(items) => format!("[{}]", items.iter().map(bare).collect::<Vec<_>>().join(",")),
@@ -101,7 +102,7 @@ fn bare(value: &Value) -> String {
     }
 }
 
-/// Standard JSON means what it meant, with and without quotes about numbers that are names.
+/// JSON parses to the same value whether or not its numeric keys are quoted.
 #[test]
 fn bare_names() {
     run("bare_names", |source| {

@@ -1,24 +1,24 @@
-//! Reading stored messages.
+//! Admin calls that read stored messages.
 
 use super::command::Command;
 use super::connection::Connection;
 use super::stored::StoredMessage;
-use super::{Admin, AdminError, missing_as_none, number, refused, request, response};
+use super::{Admin, AdminError, missing_as_none, number, rejection, request, response};
 
-/// Messages of one queue, from an offset on.
+/// One page of messages from a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pulled {
-    /// The messages, in the order of the queue; empty also when some were skipped.
+    /// The messages in queue order. May be empty even if `more` is true, when offsets were skipped.
     pub messages: Vec<StoredMessage>,
-    /// Where to go on.
+    /// The offset for the next pull.
     pub next_offset: u64,
-    /// Whether more may be there now.
+    /// Whether more messages may be available.
     pub more: bool,
 }
 
 impl Admin {
-    /// Reads at most `limit` messages of a queue from `offset` on, without waiting and without moving any group.
-    /// `group` must exist; it is only who asks. A topic that does not exist (yet) is empty.
+    /// Reads up to `limit` messages from `offset`, without waiting and without changing any group's offset.
+    /// `group` must exist, but only identifies the caller. A missing topic is treated as empty.
     pub async fn pull(
         &self,
         address: &str,
@@ -29,7 +29,7 @@ impl Admin {
         limit: u32,
     ) -> Result<Pulled, AdminError> {
         const CALL: &str = "for messages";
-        /// The request brings its subscription with it.
+        /// Marks a request that includes its subscription.
         const WITH_SUBSCRIPTION: u32 = 4;
         let request = Command::request(request::PULL_MESSAGE)
             .with("consumerGroup", group)
@@ -51,13 +51,13 @@ impl Admin {
             response::TOPIC_NOT_EXIST => {
                 return Ok(Pulled { messages: Vec::new(), next_offset: offset, more: false });
             }
-            _ => return Err(refused(address, CALL, answer)),
+            _ => return Err(rejection(address, CALL, answer)),
         };
         Ok(Pulled { messages, next_offset: number(address, CALL, &answer, "nextBeginOffset")?, more })
     }
 
-    /// The copies of a message that are visible in a topic of the broker at `address`, found by the id its producer
-    /// gave it. The index behind it is written shortly after the message.
+    /// Finds all visible copies of a message on the broker at `address` by its message id. The broker indexes
+    /// a message shortly after storing it.
     pub async fn copies(
         &self,
         address: &str,
@@ -67,8 +67,8 @@ impl Admin {
         self.copies_over(&mut self.connection(address), topic, message_id).await
     }
 
-    /// Whether the broker at `address` holds each of these messages, given by topic and id, as [`Self::copies`] tells. Asked
-    /// one after the other over one connection; a call that fails fails alone.
+    /// Checks for each `(topic, message id)` whether [`Self::copies`] finds it. The queries share one
+    /// connection, and each has its own result.
     pub async fn holds(&self, address: &str, sought: &[(&str, &str)]) -> Vec<Result<bool, AdminError>> {
         let mut connection = self.connection(address);
         let mut answers = Vec::with_capacity(sought.len());
@@ -98,13 +98,13 @@ impl Admin {
             return Ok(Vec::new());
         };
         let mut copies = decoded(connection.address(), CALL, &answer)?;
-        // The index holds hashes: other messages may stand under the same one.
+        // The index is keyed by hash, so it may also return other messages.
         copies.retain(|copy| copy.message_id() == Some(message_id) && copy.topic == topic);
         Ok(copies)
     }
 
-    /// Asks the broker at `address` to check a discarded half message again, from the first check on. `copy_id` is
-    /// [`StoredMessage::copy_id`]. The discarded copy stays where it is.
+    /// Makes the broker at `address` restart the status checks of a discarded half message. `copy_id` is
+    /// [`StoredMessage::copy_id`]. The discarded copy is not removed.
     pub async fn resume_checks(&self, address: &str, copy_id: &str) -> Result<(), AdminError> {
         let request = Command::request(request::RESUME_CHECK_HALF_MESSAGE).with("msgId", copy_id);
         self.call(address, "to resume the checks of a half message", request).await.map(drop)

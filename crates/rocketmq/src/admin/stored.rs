@@ -1,4 +1,4 @@
-//! Messages as a broker stores them, in the bytes of its commit log.
+//! Decodes messages in the format of a broker's commit log.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -7,16 +7,16 @@ use std::time::{Duration, SystemTime};
 
 use bytes::{Buf, Bytes};
 
-/// The first number of a message with a short topic name.
+/// The magic number of a message whose topic name has at most 127 bytes.
 const MAGIC: u32 = 0xdaa3_20a7;
-/// The first number of a message with a topic name of more than 127 bytes.
+/// The magic number of a message with a longer topic name.
 const MAGIC_LONG_TOPIC: u32 = 0xdaa3_20ab;
 
 const COMPRESSED: u32 = 1;
 const BORN_HOST_V6: u32 = 1 << 4;
 const STORE_HOST_V6: u32 = 1 << 5;
 
-/// The names that RocketMQ keeps for itself, sorted.
+/// Property names reserved by RocketMQ, sorted for binary search.
 const SYSTEM_PROPERTIES: [&str; 66] = [
     "1ST_POP_TIME",
     "ARRIVE_TIME",
@@ -86,42 +86,42 @@ const SYSTEM_PROPERTIES: [&str; 66] = [
     "__transactionId__",
 ];
 
-/// Whether RocketMQ keeps this name of a property for itself. Not all of them are refused by a proxy: some would make
-/// another message of it.
+/// Returns whether RocketMQ reserves this property name. Proxies do not reject all reserved names, and some
+/// of them change how the message is treated.
 pub fn is_system_property(name: &str) -> bool {
     SYSTEM_PROPERTIES.binary_search(&name).is_ok() || name.starts_with("__RMQ.TRANSIENT.")
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredMessage {
-    /// The topic it is stored in; a system topic for half and discarded messages.
+    /// The topic that holds the message. For half and discarded messages, this is a system topic.
     pub topic: String,
-    /// The queue it is stored in.
+    /// The queue that holds the message.
     pub queue_id: u32,
-    /// Its place in the queue.
+    /// The offset in the queue.
     pub queue_offset: u64,
-    /// Its place in the broker's commit log.
+    /// The offset in the broker's commit log.
     pub log_offset: u64,
-    /// When its producer made it, by the producer's clock.
+    /// The creation time, by the producer's clock.
     pub born_at: SystemTime,
-    /// When the broker stored it, by the broker's clock.
+    /// The storage time, by the broker's clock.
     pub stored_at: SystemTime,
-    /// The broker that stored it.
+    /// The address of the broker that stored the message.
     pub store_host: SocketAddr,
-    /// Whether the body is compressed. It is not decompressed here: consign sends bodies as they are.
+    /// Whether `body` is compressed. It is not decompressed here, because consign never compresses bodies.
     pub compressed: bool,
     pub body: Bytes,
-    /// The properties, the system's own among them.
+    /// All properties, including system properties.
     pub properties: BTreeMap<String, String>,
 }
 
 impl StoredMessage {
-    /// The id its producer gave it, the same for all copies.
+    /// Returns the producer-assigned id, which all copies of the message share.
     pub fn message_id(&self) -> Option<&str> {
         self.property("UNIQ_KEY")
     }
 
-    /// The id of this copy: where it is stored.
+    /// Returns the id of this copy, which encodes its broker and log offset.
     pub fn copy_id(&self) -> String {
         let address: Vec<u8> = match self.store_host.ip() {
             IpAddr::V4(address) => address.octets().to_vec(),
@@ -130,12 +130,12 @@ impl StoredMessage {
         let port = u32::from(self.store_host.port()).to_be_bytes();
         let bytes = address.into_iter().chain(port).chain(self.log_offset.to_be_bytes());
         bytes.fold(String::new(), |mut text, byte| {
-            write!(text, "{byte:02X}").expect("a text takes what is written to it");
+            write!(text, "{byte:02X}").expect("writing to a string cannot fail");
             text
         })
     }
 
-    /// The topic that its producer named, when it is stored in a system topic.
+    /// Returns the original topic of a message that is stored in a system topic.
     pub fn real_topic(&self) -> Option<&str> {
         self.property("REAL_TOPIC")
     }
@@ -148,17 +148,17 @@ impl StoredMessage {
         self.property("KEYS").unwrap_or_default().split(' ').filter(|key| !key.is_empty())
     }
 
-    /// The producer group of a half message; over the proxy it is the topic.
+    /// Returns a half message's producer group. For a message sent through a proxy, this is the topic name.
     pub fn producer_group(&self) -> Option<&str> {
         self.property("PGROUP")
     }
 
-    /// How often the producer was asked about this half message.
+    /// Returns the number of status checks that the broker has made for this half message.
     pub fn checks(&self) -> u32 {
         self.property("TRANSACTION_CHECK_TIMES").and_then(|times| times.parse().ok()).unwrap_or(0)
     }
 
-    /// The properties that its producer set, without those of RocketMQ itself.
+    /// Returns the properties set by the producer, without system properties.
     pub fn user_properties(&self) -> impl Iterator<Item = (&str, &str)> {
         self.properties
             .iter()
@@ -166,22 +166,23 @@ impl StoredMessage {
             .filter(|(name, _)| !is_system_property(name))
     }
 
-    /// A property by its name.
+    /// Returns the property with this name.
     pub fn property(&self, name: &str) -> Option<&str> {
         self.properties.get(name).map(String::as_str)
     }
 
-    /// All messages in the body of an answer.
-    ///
-    /// # Errors
-    /// What does not fit, in words. Never contains payloads.
+    /// Decodes all messages in a response body. Errors never contain payloads.
     pub(super) fn decode_all(mut bytes: Bytes) -> Result<Vec<Self>, String> {
         let mut messages = Vec::new();
         while !bytes.is_empty() {
-            let length = bytes.clone().try_get_u32().map_err(|_| "a message without a length".to_owned())?;
-            let length = usize::try_from(length).map_err(|_| "a message longer than memory".to_owned())?;
+            let length = bytes
+                .clone()
+                .try_get_u32()
+                .map_err(|_| "a message's length field is truncated".to_owned())?;
+            let length =
+                usize::try_from(length).map_err(|_| "a message is too large for this platform".to_owned())?;
             if length < 4 || length > bytes.len() {
-                return Err(format!("a message of {length} bytes in {} bytes", bytes.len()));
+                return Err(format!("invalid message length {length} (remaining length {})", bytes.len()));
             }
             let number = messages.len();
             let message = bytes.split_to(length);
@@ -193,7 +194,7 @@ impl StoredMessage {
 
 fn decode(mut bytes: Bytes) -> Result<StoredMessage, String> {
     read(&mut bytes).map_err(|error| match error {
-        Malformed::Short => "it ends too early".to_owned(),
+        Malformed::Short => "the data is truncated".to_owned(),
         Malformed::Value(reason) => reason,
     })
 }
@@ -213,7 +214,7 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
     let _total = bytes.try_get_u32()?;
     let magic = bytes.try_get_u32()?;
     if magic != MAGIC && magic != MAGIC_LONG_TOPIC {
-        return Err(Malformed::Value(format!("it begins with {magic:#x}, which no message does")));
+        return Err(Malformed::Value(format!("unknown magic number {magic:#x}")));
     }
     let _body_checksum = bytes.try_get_u32()?;
     let queue_id = bytes.try_get_u32()?;
@@ -251,7 +252,7 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
 fn date(milliseconds: u64) -> Result<SystemTime, Malformed> {
     SystemTime::UNIX_EPOCH
         .checked_add(Duration::from_millis(milliseconds))
-        .ok_or_else(|| Malformed::Value(format!("{milliseconds} milliseconds are no date")))
+        .ok_or_else(|| Malformed::Value(format!("timestamp {milliseconds} is out of range")))
 }
 
 fn host(bytes: &mut Bytes, v6: bool) -> Result<SocketAddr, Malformed> {
@@ -261,7 +262,7 @@ fn host(bytes: &mut Bytes, v6: bool) -> Result<SocketAddr, Malformed> {
         Ipv4Addr::from(bytes.try_get_u32()?).into()
     };
     let port = bytes.try_get_u32()?;
-    let port = u16::try_from(port).map_err(|_| Malformed::Value(format!("{port} is no port")))?;
+    let port = u16::try_from(port).map_err(|_| Malformed::Value(format!("port {port} is out of range")))?;
     Ok(SocketAddr::new(address, port))
 }
 
@@ -274,10 +275,10 @@ fn piece(bytes: &mut Bytes, length: u32) -> Result<Bytes, Malformed> {
 }
 
 fn text(bytes: Bytes, what: &str) -> Result<String, Malformed> {
-    String::from_utf8(bytes.into()).map_err(|_| Malformed::Value(format!("the {what} are not UTF-8")))
+    String::from_utf8(bytes.into()).map_err(|_| Malformed::Value(format!("invalid UTF-8 in the {what}")))
 }
 
-/// Names end with byte 1, values with byte 2; the last value may be unended.
+/// Byte 1 terminates a name and byte 2 a value. The last terminator is optional.
 fn split_properties(text: &str) -> BTreeMap<String, String> {
     let pair = |pair: &str| {
         let (name, value) = pair.split_once('\u{1}')?;

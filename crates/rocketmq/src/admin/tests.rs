@@ -1,4 +1,4 @@
-//! The protocol against a scripted peer.
+//! Tests the admin client against a scripted server.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -9,15 +9,15 @@ use std::collections::BTreeMap;
 use super::stored::tests::Written;
 use super::*;
 
-/// What the peer does with one connection.
+/// The scripted server's action for one connection.
 enum Turn {
-    /// Answers with this code, these fields, this remark and this body.
+    /// Responds with this code, fields, remark and body.
     Answer(i32, &'static [(&'static str, &'static str)], Option<&'static str>, Vec<u8>),
     /// Writes these bytes and closes.
     Raw(Vec<u8>),
-    /// Closes without a word.
+    /// Closes the connection without responding.
     Close,
-    /// Keeps the connection open and says nothing.
+    /// Keeps the connection open without responding.
     Silence,
 }
 
@@ -29,7 +29,7 @@ fn refusal(code: i32, remark: &'static str) -> Turn {
     Turn::Answer(code, &[], Some(remark), Vec::new())
 }
 
-/// A peer that takes one connection per turn; its task ends with the requests it read.
+/// Starts a server that accepts one connection per turn. Its task returns the requests that it received.
 async fn peer(turns: Vec<Turn>) -> (Admin, JoinHandle<Vec<Command>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -137,12 +137,12 @@ async fn a_missing_topic_or_group_is_none_and_other_refusals_are_errors() {
     let error = admin.topic(&address, "t").await.unwrap_err();
     assert!(error.is_refusal(16));
     let text = error.to_string();
-    assert!(text.contains("refused for a topic with code 16: topic closed"), "{text}");
+    assert!(text.contains("rejected the request for a topic with code 16: topic closed"), "{text}");
     assert!(!text.contains("java"), "{text}");
 }
 
 #[tokio::test]
-async fn what_the_broker_keeps_is_read() {
+async fn topics_groups_routes_and_settings_are_decoded() {
     let route = r#"{"brokerDatas":[{"brokerAddrs":{"0":"127.0.0.1:10911"},"brokerName":"a","cluster":"one"}],
         "filterServerTable":{},"queueDatas":[
         {"brokerName":"b","perm":6,"readQueueNums":1,"topicSysFlag":0,"writeQueueNums":1},
@@ -186,7 +186,7 @@ fn group_json(name: &str) -> String {
     )
 }
 
-/// A page of a broker that says it has three groups.
+/// Returns one page of a listing with three groups in total.
 fn page(names: &[&str]) -> Turn {
     let groups: Vec<String> = names.iter().map(|name| group_json(name)).collect();
     let body = format!(
@@ -196,9 +196,9 @@ fn page(names: &[&str]) -> Turn {
     Turn::Answer(0, &[("totalGroupNum", "3")], None, body.into_bytes())
 }
 
-/// Seen on RocketMQ 5.5.0, on the first page, too: "Index 137 out of bounds for length 137".
+/// RocketMQ 5.5.0 can fail even on the first page, with "Index 137 out of bounds for length 137".
 #[tokio::test]
-async fn groups_are_asked_for_anew_when_one_was_made_or_deleted_meanwhile() {
+async fn listing_groups_restarts_after_a_concurrent_change() {
     let beyond = || refusal(1, "Index 2 out of bounds for length 2");
     let turns = vec![beyond(), page(&["a", "b"]), beyond(), page(&["a", "d", "e"])];
     let (admin, asked) = peer(turns).await;
@@ -211,13 +211,13 @@ async fn groups_are_asked_for_anew_when_one_was_made_or_deleted_meanwhile() {
 }
 
 #[tokio::test]
-async fn groups_told_in_pages_are_put_together() {
+async fn pages_of_groups_are_combined() {
     let (admin, asked) = peer(vec![page(&["a", "b"]), page(&["c"]), page(&["a"]), page(&[])]).await;
     let address = server(&admin);
 
     let groups = admin.groups(&address).await.unwrap();
     assert_eq!(groups.into_keys().collect::<Vec<_>>(), ["a", "b", "c"]);
-    // A page without anything new ends it, whatever the total says.
+    // A page with no new groups ends the listing, regardless of the total.
     assert_eq!(admin.groups(&address).await.unwrap().len(), 1);
 
     let requests = asked.await.unwrap();
@@ -229,7 +229,7 @@ async fn groups_told_in_pages_are_put_together() {
 }
 
 #[tokio::test]
-async fn a_pull_tells_where_to_go_on_and_whether_more_may_be_there() {
+async fn a_pull_returns_the_next_offset_and_whether_more_may_follow() {
     const NEXT: &[(&str, &str)] = &[("nextBeginOffset", "8"), ("minOffset", "0"), ("maxOffset", "8")];
     let written =
         Written { topic: "t", properties: &[("UNIQ_KEY", "01")], body: b"x", flags: 0, queue_offset: 7 }
@@ -258,7 +258,7 @@ async fn a_pull_tells_where_to_go_on_and_whether_more_may_be_there() {
 }
 
 #[tokio::test]
-async fn the_consumers_of_a_group_are_told_with_its_subscriptions() {
+async fn group_members_are_returned_with_their_subscriptions() {
     let connected = r#"{"connectionSet":[{"clientAddr":"127.0.0.1:5","clientId":"b","language":"RUST","version":1},
         {"clientAddr":"127.0.0.1:4","clientId":"a","language":"RUST","version":1}],
         "consumeFromWhere":"CONSUME_FROM_LAST_OFFSET","subscriptionTable":{
@@ -290,7 +290,8 @@ async fn copies_are_only_those_with_that_id_in_that_topic() {
     assert_eq!(admin.copies(&address, "t", "01").await.unwrap(), []);
 }
 
-/// A page of thousands of messages must not cost a connection each; a connection that breaks costs one answer.
+/// Looking up thousands of messages must not open a connection for each. A lost connection fails only one
+/// lookup.
 #[tokio::test]
 async fn many_messages_are_asked_for_over_one_connection_until_it_breaks() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -337,7 +338,7 @@ async fn the_signature_covers_all_fields_in_the_order_of_their_names_and_the_bod
     assert_eq!(request.fields.get("AccessKey").map(String::as_str), Some("key"));
     assert!(!format!("{admin:?}").contains("Jefe"));
 
-    // The content of RFC 2202's second test, spread over two fields and the body.
+    // The input of RFC 2202 test case 2, split across two fields and the body.
     let spread = Command::request(1).with("B", "o ya want ").with_body(&b"for nothing?"[..]);
     let signed =
         spread.signed(&Credentials { access_key: "what d".to_owned(), secret_key: "Jefe".to_owned() });
@@ -345,7 +346,7 @@ async fn the_signature_covers_all_fields_in_the_order_of_their_names_and_the_bod
 }
 
 #[tokio::test]
-async fn a_peer_that_closes_or_speaks_something_else_is_told_apart() {
+async fn closed_connections_and_malformed_responses_are_distinct_errors() {
     let http = b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec();
     let header_too_long = [&12_u32.to_be_bytes()[..], &99_u32.to_be_bytes(), b"{}      "].concat();
     let other_serialization = [&8_u32.to_be_bytes()[..], &[1, 0, 0, 0], b"    "].concat();
@@ -372,7 +373,7 @@ async fn a_peer_that_closes_or_speaks_something_else_is_told_apart() {
 
 #[tokio::test]
 async fn a_silent_peer_costs_the_deadline_and_the_next_name_server_is_asked() {
-    // A peer hangs up after its last turn.
+    // The extra turn keeps the server open, because it closes its connections after the last one.
     let (silent, _) = peer(vec![Turn::Silence, Turn::Silence, Turn::Silence]).await;
     let (answering, _) = peer(vec![json(r#"{"brokerAddrTable":{}}"#)]).await;
     let deadline = Duration::from_millis(100);

@@ -1,4 +1,4 @@
-//! Topics, as a broker keeps them, and their routes.
+//! Topic configs and routes.
 
 use std::collections::BTreeMap;
 
@@ -13,32 +13,32 @@ const MESSAGE_TYPE: &str = "message.type";
 /// Readable and writable.
 const READ_AND_WRITE: u32 = 6;
 
-/// A topic on one broker.
+/// A topic's config on one broker.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicConfig {
     #[serde(rename = "topicName")]
     pub name: String,
-    /// How many queues consumers read.
+    /// Number of queues that consumers read.
     #[serde(rename = "readQueueNums")]
     pub read_queues: u32,
-    /// How many queues producers write.
+    /// Number of queues that producers write to.
     #[serde(rename = "writeQueueNums")]
     pub write_queues: u32,
-    /// What may be done with it: 4 read, 2 write, 6 both.
+    /// Permission bits: 4 for read and 2 for write.
     #[serde(rename = "perm")]
     pub permission: u32,
-    /// Whether a name server with `orderMessageEnable` tells clients which queues there should be. It keeps no message group in
-    /// its queue while a broker is away.
+    /// Whether a name server with `orderMessageEnable` reports the expected queues to clients. This does not
+    /// keep a message group on its queue while a broker is unavailable.
     #[serde(default)]
     pub order: bool,
-    /// Its attributes, `message.type` among them.
+    /// The topic's attributes, including `message.type`.
     #[serde(default)]
     pub attributes: BTreeMap<String, String>,
 }
 
 impl TopicConfig {
-    /// A readable and writable topic. FIFO topics are ordered.
+    /// Creates the config of a readable and writable topic. `order` is set for FIFO topics.
     pub fn new(name: impl Into<String>, kind: &TopicKind, queues: u32) -> Self {
         Self {
             name: name.into(),
@@ -50,22 +50,22 @@ impl TopicConfig {
         }
     }
 
-    /// Its kind; topics without the attribute are [`TopicKind::Normal`].
+    /// Returns the `message.type` attribute, which defaults to [`TopicKind::Normal`].
     pub fn kind(&self) -> TopicKind {
         self.attributes.get(MESSAGE_TYPE).map_or(TopicKind::Normal, |name| TopicKind::new(name))
     }
 
-    /// Whether consumers may read it.
+    /// Returns whether consumers may read the topic.
     pub const fn readable(&self) -> bool {
         self.permission & 4 != 0
     }
 
-    /// Whether producers may write it.
+    /// Returns whether producers may write to the topic.
     pub const fn writable(&self) -> bool {
         self.permission & 2 != 0
     }
 
-    /// The attributes in the form in which a broker adds them.
+    /// Formats the attributes as the `+name=value` list that adds them on a broker.
     pub(super) fn attributes_added(&self) -> String {
         let added: Vec<String> =
             self.attributes.iter().map(|(name, value)| format!("+{name}={value}")).collect();
@@ -73,25 +73,25 @@ impl TopicConfig {
     }
 }
 
-/// Where the queues of a topic are.
+/// The locations of a topic's queues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
-    /// The brokers that hold queues of it.
+    /// One entry per broker name.
     pub queues: Vec<RouteQueues>,
 }
 
-/// The queues of a topic on the brokers of one name.
+/// A topic's queues on one master and its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouteQueues {
-    /// The name of the brokers.
+    /// The broker name.
     pub broker: String,
-    /// Host and port of the master; `None` while there is none.
+    /// The master's `host:port`, or `None` while there is no master.
     pub master: Option<String>,
-    /// How many queues consumers read.
+    /// Number of queues that consumers read.
     pub read_queues: u32,
-    /// How many queues producers write.
+    /// Number of queues that producers write to.
     pub write_queues: u32,
-    /// What may be done with them: 4 read, 2 write, 6 both.
+    /// Permission bits: 4 for read and 2 for write.
     pub permission: u32,
 }
 

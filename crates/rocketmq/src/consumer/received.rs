@@ -1,4 +1,4 @@
-//! A message received, and the handle it is settled by.
+//! Received messages and their receipt handles.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,23 +14,23 @@ use crate::options::Address;
 use crate::route::Broker;
 use crate::transport::Link;
 
-/// The right to settle one delivery of one message, until its invisible time is over. Settling takes it by value; a
-/// settlement that was not proven gives it back.
+/// The receipt handle of one delivery, valid until its invisible duration ends. Calls such as `ack` consume
+/// the handle and return it if they fail.
 #[derive(Debug)]
 #[must_use = "a delivery that is not settled comes again"]
 pub struct Handle {
     pub(super) origin: Arc<Origin>,
     pub(super) message_id: String,
     pub(super) receipt: String,
-    /// When it was given out, at the latest.
+    /// When the handle was received. The broker issued it no later than this.
     pub(super) given: Instant,
 }
 
-/// Where deliveries came from.
+/// The topic and proxies that a delivery came from.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(super) struct Origin {
     pub(super) topic: Resource,
-    /// The proxies that lead to the broker, first the one the delivery came through.
+    /// The broker's proxies, starting with the one that made the delivery.
     pub(super) addresses: Vec<Address>,
 }
 
@@ -40,45 +40,45 @@ impl Handle {
         &self.message_id
     }
 
-    /// The broker's text of the handle; it differs with each delivery.
+    /// Returns the receipt handle as a string. It differs for each delivery.
     pub fn as_str(&self) -> &str {
         &self.receipt
     }
 }
 
-/// A message received.
+/// A received message.
 #[derive(Debug)]
 pub struct Received {
     pub topic: String,
-    /// The id its producer gave it; the same for all copies.
+    /// The producer-assigned id, which all copies of the message share.
     pub message_id: String,
     pub tag: Option<String>,
     pub keys: Vec<String>,
     /// The message group.
     pub group: Option<String>,
-    /// The body, decompressed; as it arrived when `undecodable` says why.
+    /// The decompressed body, or the raw body if `undecodable` is set.
     pub body: Bytes,
-    /// Why the body could not be read: a digest that does not fit, a compression nobody knows.
+    /// The reason why decoding the body failed, such as a digest mismatch or an unsupported compression.
     pub undecodable: Option<String>,
     /// User properties.
     pub properties: BTreeMap<String, String>,
-    /// Trace context that travelled with the message.
+    /// The trace context sent with the message.
     pub trace_context: Option<String>,
-    /// When the message was born, by the clock of who sent it.
+    /// The creation time, by the producer's clock.
     pub born_at: Option<SystemTime>,
-    /// When the broker stored it; a redelivery was stored anew.
+    /// The storage time on the broker. A redelivered message is stored again.
     pub stored_at: Option<SystemTime>,
-    /// Which delivery this is, the first is 1.
+    /// The number of this delivery, starting at 1.
     pub delivery_attempt: u32,
-    /// Name of the broker it lies at.
+    /// The name of the broker that holds the message.
     pub broker: String,
-    /// Queue at the broker.
+    /// The queue on that broker.
     pub queue_id: i32,
     /// Offset in the queue.
     pub offset: i64,
-    /// For a message of a dead-letter topic: the topic it came from.
+    /// The original topic, if the message was read from a dead-letter topic.
     pub dead_letter_topic: Option<String>,
-    /// The right to settle this delivery.
+    /// The handle for acknowledging this delivery.
     pub handle: Handle,
 }
 

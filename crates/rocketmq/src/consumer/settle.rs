@@ -1,4 +1,4 @@
-//! Settling deliveries: acknowledge, change the invisible time, dead-letter.
+//! Acknowledges, postpones, releases and dead-letters deliveries.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -18,40 +18,40 @@ use crate::options::Address;
 use crate::status::check;
 use crate::transport::Stub;
 
-/// How old a handle must be before its time is changed: more than a millisecond, whatever the rounding of clocks.
+/// Minimum age of a handle before its invisible duration is changed. Exceeds 1 ms even with clock rounding.
 const CHANGE_AFTER: Duration = Duration::from_millis(2);
 
-/// A settlement that is not proven, with the handle it was tried with. `INVALID_RECEIPT_HANDLE` means that the
-/// invisible time is over: somebody else may have the message, and this handle is good for nothing.
+/// An unconfirmed operation on a delivery, with the handle for a retry. After `INVALID_RECEIPT_HANDLE`, the
+/// handle is useless: the invisible duration has ended and another consumer may have the message.
 #[derive(Debug, thiserror::Error)]
-#[error("message {} is not settled: {error}", handle.message_id())]
+#[error("the broker did not confirm the operation on message {}: {error}", handle.message_id())]
 pub struct HandleKept {
     pub handle: Handle,
-    /// What the call came to.
+    /// The error from the call.
     pub error: CallError,
 }
 
 impl Consumer {
     pub async fn ack(&self, handle: Handle, deadline: Instant) -> Result<(), HandleKept> {
         let mut acked = self.ack_many(vec![handle], deadline).await;
-        acked.pop().expect("one handle makes one result")
+        acked.pop().expect("one handle has one result")
     }
 
-    /// Acknowledges deliveries, each with a result of its own, in the order given: one call per topic and proxy, all at
-    /// once. An acknowledgement is not durable: a broker that crashes may deliver again.
+    /// Acknowledges deliveries with one concurrent call per topic and proxy, and returns the results in input
+    /// order. Acknowledgements are not durable: a broker may redeliver after a crash.
     pub async fn ack_many(&self, handles: Vec<Handle>, deadline: Instant) -> Vec<Result<(), HandleKept>> {
         let mut results: Vec<Option<Result<(), CallError>>> = handles.iter().map(|_| None).collect();
         let mut batches: HashMap<&Origin, Vec<usize>> = HashMap::new();
-        for (place, handle) in handles.iter().enumerate() {
-            batches.entry(&*handle.origin).or_default().push(place);
+        for (index, handle) in handles.iter().enumerate() {
+            batches.entry(&*handle.origin).or_default().push(index);
         }
-        let calls = batches.into_values().map(|places| {
-            let handles: Vec<&Handle> = places.iter().map(|place| &handles[*place]).collect();
-            async move { (places, self.ack_batch(handles, deadline).await) }
+        let calls = batches.into_values().map(|indexes| {
+            let handles: Vec<&Handle> = indexes.iter().map(|index| &handles[*index]).collect();
+            async move { (indexes, self.ack_batch(handles, deadline).await) }
         });
-        for (places, batch) in futures_util::future::join_all(calls).await {
-            for (place, result) in places.into_iter().zip(batch) {
-                results[place] = Some(result);
+        for (indexes, batch) in futures_util::future::join_all(calls).await {
+            for (index, result) in indexes.into_iter().zip(batch) {
+                results[index] = Some(result);
             }
         }
         let settled = handles.into_iter().zip(results).map(|(handle, result)| match result {
@@ -59,7 +59,7 @@ impl Consumer {
             Some(Err(error)) => Err(HandleKept { handle, error }),
             None => Err(HandleKept {
                 handle,
-                error: CallError::unknown("the answer has no entry of this handle"),
+                error: CallError::unknown("the response has no entry for this receipt handle"),
             }),
         });
         settled.collect()
@@ -86,29 +86,29 @@ impl Consumer {
             Err(error) => return vec![Err(error); handles.len()],
         };
         if response.entries.is_empty() {
-            // The request failed as a whole. A whole that is OK without entries proves nothing of any of them.
+            // Without entries, even an OK status does not confirm any handle.
             let error = check(response.status.as_ref()).err();
-            let error = error.unwrap_or_else(|| CallError::unknown("the answer has no entries"));
+            let error = error.unwrap_or_else(|| CallError::unknown("the response has no entries"));
             return vec![Err(error); handles.len()];
         }
         let entries: BTreeMap<&str, &AckMessageResultEntry> =
             response.entries.iter().map(|entry| (entry.receipt_handle.as_str(), entry)).collect();
         let results = handles.iter().map(|handle| match entries.get(handle.receipt.as_str()) {
             Some(entry) => check(entry.status.as_ref()),
-            None => Err(CallError::unknown("the answer has no entry of this handle")),
+            None => Err(CallError::unknown("the response has no entry for this receipt handle")),
         });
         results.collect()
     }
 
-    /// Makes a delivery invisible for this long from now on. The new handle replaces the old one, which is given back
-    /// unless the server said OK (apache/rocketmq#9515).
+    /// Hides a delivery for `invisible` from now and returns its new handle. Unless the server responds with
+    /// OK, the error contains the old handle (apache/rocketmq#9515).
     ///
-    /// The broker counts this as a delivery: it moves the message to the group's retry topic when the time is over
-    /// (apache/rocketmq-clients#951). Do not extend in a loop.
+    /// Do not extend in a loop. The broker counts each change as a delivery and moves the message to the
+    /// group's retry topic when the duration ends (apache/rocketmq-clients#951).
     ///
-    /// Waits until the handle is two milliseconds old. A broker keeps what it handed out under topic, group, queue, offset
-    /// and the *millisecond* (`PopReviveService` of apache/rocketmq 5.5.0): changed within the same one, the new record
-    /// and the acknowledgement of the old one fall together, and the message never comes again.
+    /// Waits until the handle is 2 ms old. A broker keys deliveries by topic, group, queue, offset and
+    /// *millisecond* (`PopReviveService` in apache/rocketmq 5.5.0). Within the same millisecond,
+    /// acknowledging the old record also cancels the new one, and the message is never redelivered.
     pub async fn change_invisible(
         &self,
         handle: Handle,
@@ -122,8 +122,8 @@ impl Consumer {
         self.change(handle, request, deadline).await
     }
 
-    /// Gives back a delivery that nobody tried: the message comes again at once, and this delivery does not count. Brokers
-    /// before 5.5 count it all the same, and so does an ordered group. Waits as [`Self::change_invisible`] does.
+    /// Releases an unprocessed delivery for immediate redelivery, without counting it as an attempt. Ordered
+    /// groups and brokers before 5.5 still count it. Waits like [`Self::change_invisible`].
     pub async fn release(&self, handle: Handle, deadline: Instant) -> Result<(), HandleKept> {
         let request = ChangeInvisibleDurationRequest {
             invisible_duration: Some(duration(Duration::ZERO)),
@@ -133,7 +133,6 @@ impl Consumer {
         self.change(handle, request, deadline).await.map(drop)
     }
 
-    /// Asks for a change of the delivery of this handle.
     async fn change(
         &self,
         handle: Handle,
@@ -156,7 +155,8 @@ impl Consumer {
             Ok(response.receipt_handle)
         });
         match changed {
-            // "Server may generate a new receipt handle": without one the old one stays good.
+            // The protocol says "Server may generate a new receipt handle". Otherwise the old one stays
+            // valid.
             Ok(receipt) if receipt.is_empty() => Ok(handle),
             Ok(receipt) => Ok(Handle { receipt, given: Instant::now(), ..handle }),
             Err(error) => Err(HandleKept { handle, error }),
@@ -190,7 +190,7 @@ impl Consumer {
         }
     }
 
-    /// Calls the first of the proxies that connects.
+    /// Calls the first proxy that accepts a connection.
     async fn call<Q: Clone, A, F>(
         &self,
         addresses: &[Address],
@@ -202,7 +202,7 @@ impl Consumer {
         F: Future<Output = Result<Response<A>, Status>>,
     {
         let shared = self.inner.session.shared();
-        let mut failure = CallError::not_sent("the handle names no proxy");
+        let mut failure = CallError::not_sent("the receipt handle has no proxy address");
         for link in addresses.iter().map(|address| shared.link(address)) {
             match link.call(request.clone(), deadline, &rpc).await {
                 Err(error @ CallError::NotSent { .. }) => failure = error,

@@ -1,4 +1,5 @@
-//! Half messages: sending, ending, and answering the broker's checks.
+//! Transactional messages: sends half messages, commits or rolls them back, and answers the broker's status
+//! checks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,12 +22,12 @@ use crate::session::Recovered;
 use crate::status::check;
 use crate::transport::Link;
 
-/// How a half message ends.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolution {
-    /// Consumers get it.
+    /// Deliver the message to consumers.
     Commit,
-    /// Nobody does.
+    /// Discard the message.
     Rollback,
 }
 
@@ -39,17 +40,18 @@ impl Resolution {
     }
 }
 
-/// That an end was taken by the proxy. It proves nothing: the proxy answers before the broker has acted, and passes the
-/// end on one-way (`ClusterMessageService.endTransactionOneway` of apache/rocketmq).
+/// Confirms only that the proxy received a commit or rollback. The proxy responds before the broker acts, and
+/// forwards the request one-way (`ClusterMessageService.endTransactionOneway` in apache/rocketmq).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndSent {
     pub(crate) _private: (),
 }
 
-/// A stored half message that awaits its end. It remembers the proxy that took it, since only that one knows where in
-/// the broker it is, and only for about 30 seconds (`TransactionDataManager` of apache/rocketmq).
+/// A stored half message awaiting commit or rollback. It is tied to the proxy that accepted it: only that
+/// proxy knows its location on the broker, for about 30 seconds (`TransactionDataManager` in
+/// apache/rocketmq).
 ///
-/// Dropping it leaves the decision to the broker's checks.
+/// If it is dropped, the broker's status checks resolve the transaction.
 #[must_use = "a half message awaits its end; dropped, it waits for the broker's check"]
 pub struct Half {
     receipt: Receipt,
@@ -60,12 +62,12 @@ pub struct Half {
 }
 
 impl Half {
-    /// The proof that the broker has it.
+    /// Returns the broker's confirmation that the half message is stored.
     pub fn receipt(&self) -> &Receipt {
         &self.receipt
     }
 
-    /// The id the broker knows the transaction by.
+    /// Returns the broker's id for the transaction.
     pub fn transaction_id(&self) -> &str {
         &self.transaction_id
     }
@@ -87,24 +89,25 @@ impl std::fmt::Debug for Half {
 }
 
 impl Producer {
-    /// Sends a half message: stored, and visible to nobody before its end. Its kind must be [`Kind::Normal`].
+    /// Sends a half message, which consumers cannot see until it is committed. Its kind must be
+    /// [`Kind::Normal`].
     ///
-    /// A half message that is stored without the configured durability
-    /// ([`Code::is_stored_not_safe`](crate::Code::is_stored_not_safe)) is rolled back at once and reported as
-    /// [`CallError::Answered`]: no local transaction must depend on it (`DefaultMQProducerImpl` of apache/rocketmq does
-    /// the same). The proxies known so far keep no transaction of such a send, so the rollback may find nothing; then
-    /// the broker's check finds no marker and is answered with a rollback.
+    /// If it is stored without the configured durability
+    /// ([`Code::is_stored_not_safe`](crate::Code::is_stored_not_safe)), no local transaction may depend on
+    /// it. It is rolled back and reported as [`CallError::Answered`], as in `DefaultMQProducerImpl` of
+    /// apache/rocketmq. Current proxies do not track such a send, so that rollback may have no effect. The
+    /// broker's status check then finds no transaction record and gets a rollback.
     pub async fn send_half(&self, message: Message, deadline: Instant) -> Result<Half, CallError> {
         if message.kind != Kind::Normal {
-            return Err(CallError::not_sent("a half message has neither group nor delivery time"));
+            return Err(CallError::not_sent("a half message cannot have a message group or a delivery time"));
         }
         let trace_context = message.trace_context.clone().unwrap_or_default();
         let topic = resource(&message.topic);
         let message_id = message.message_id.clone();
         let (mut entry, link) = self.send_one(message, Stage::Half, deadline).await?;
         let status = check(entry.status.as_ref());
-        // The broker takes the message id for the transaction's (`SendMessageProcessor` of apache/rocketmq), and the
-        // three statuses come without it.
+        // The "stored but not durable" statuses carry no transaction id. The broker uses the message id for
+        // it (`SendMessageProcessor` in apache/rocketmq).
         let transaction_id = Some(std::mem::take(&mut entry.transaction_id)).filter(|id| !id.is_empty());
         let transaction_id = transaction_id.unwrap_or_else(|| message_id.clone());
         let receipt = receipt(message_id, &entry, &link);
@@ -113,14 +116,15 @@ impl Producer {
         if error.code().is_some_and(crate::Code::is_stored_not_safe) {
             let deadline = Instant::now() + self.session.shared().options.request_timeout;
             if let Err(error) = self.end(half, Resolution::Rollback, deadline).await {
-                tracing::debug!(%error, "the rollback of an unsafe half message was not taken");
+                tracing::debug!(%error, "cannot roll back a half message that was not stored durably");
             }
         }
         Err(error)
     }
 
-    /// Ends a half message at the proxy that took it. Whatever comes back, only evidence from elsewhere (the message
-    /// itself, or that no check comes) tells that the broker has done it; after an error the broker's check decides.
+    /// Commits or rolls back a half message through the proxy that accepted it. Success does not prove that
+    /// the broker acted: only seeing the message, or no status check, does. After an error, the status check
+    /// resolves it.
     pub async fn end(
         &self,
         half: Half,
@@ -138,8 +142,8 @@ impl Producer {
         end(&half.link, request, deadline).await
     }
 
-    /// The checks of half messages, for any producer of their topics. Clones, and several calls, share one queue: each
-    /// check comes to one of them.
+    /// Returns the broker's status checks for half messages in this producer's topics, whichever producer
+    /// sent them. All clones and callers share one queue, so each check is received once.
     pub fn orphans(&self) -> Orphans {
         Orphans { recovered: self.orphans.clone(), readiness: self.readiness() }
     }
@@ -152,7 +156,7 @@ async fn end(link: &Link, request: EndTransactionRequest, deadline: Instant) -> 
     Ok(EndSent { _private: () })
 }
 
-/// A stream of checks.
+/// A stream of the broker's transaction status checks.
 #[derive(Clone)]
 pub struct Orphans {
     recovered: Arc<Mutex<mpsc::Receiver<Recovered>>>,
@@ -160,7 +164,7 @@ pub struct Orphans {
 }
 
 impl Orphans {
-    /// The next check; `None` when the producer was closed. Dropping the future loses nothing.
+    /// Returns the next status check, or `None` once the producer is closed. This method is cancel safe.
     pub async fn next(&self) -> Option<Orphan> {
         let mut readiness = self.readiness.clone();
         loop {
@@ -169,7 +173,7 @@ impl Orphans {
                 recovered = async { self.recovered.lock().await.recv().await } => recovered?,
                 _ = readiness.wait_for(|readiness| *readiness == Readiness::Closed) => return None,
             };
-            // A command without a message names nothing that could be answered.
+            // A check without a message cannot be answered.
             if let Some(orphan) = Orphan::new(recovered) {
                 return Some(orphan);
             }
@@ -177,12 +181,12 @@ impl Orphans {
     }
 }
 
-/// A half message whose end the broker asks for. The same one may come several times, also after its end was sent
-/// (apache/rocketmq#1517).
+/// The broker's status check for an unresolved half message. A check may be repeated, even after a commit or
+/// rollback was sent (apache/rocketmq#1517).
 #[derive(Clone)]
 pub struct Orphan {
     pub topic: String,
-    /// Our own id of the message.
+    /// The producer-assigned message id.
     pub message_id: String,
     /// The broker's id of the transaction.
     pub transaction_id: String,
@@ -191,11 +195,11 @@ pub struct Orphan {
     /// User properties.
     pub properties: BTreeMap<String, String>,
     pub body: Bytes,
-    /// When the message was born, by the clock of who sent it.
+    /// The creation time, by the producer's clock.
     pub born_at: Option<SystemTime>,
-    /// When the broker stored this copy; each check is stored anew.
+    /// The storage time of this copy. The broker stores the message again for each check.
     pub stored_at: Option<SystemTime>,
-    /// The proxy that asks.
+    /// The proxy that sent the check.
     pub endpoint: Address,
     resource: Resource,
     trace_context: String,
@@ -226,8 +230,8 @@ impl Orphan {
         })
     }
 
-    /// Answers the check, at the proxy that asked. When nothing is decided there is nothing to answer: the broker counts
-    /// the check by itself and asks again, up to its maximum.
+    /// Answers the check through the proxy that sent it. If the outcome is still unknown, do not answer: the
+    /// broker repeats the check up to its configured maximum.
     pub async fn answer(&self, resolution: Resolution, deadline: Instant) -> Result<EndSent, CallError> {
         let request = EndTransactionRequest {
             topic: Some(self.resource.clone()),

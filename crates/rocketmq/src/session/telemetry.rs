@@ -1,4 +1,4 @@
-//! The tasks per proxy: the telemetry stream with this client's settings, and heartbeats.
+//! The per-proxy tasks: the telemetry stream, which carries the client's settings, and heartbeats.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,30 +20,30 @@ use crate::message::duration;
 use crate::status::check;
 use crate::transport::Link;
 
-/// Time between heartbeats; proxies forget a client after two minutes without one.
+/// The heartbeat interval. Proxies drop a client after two minutes without a heartbeat.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
-/// How often settings are sent again on a stream that lives: a proxy that lost them may never say so
+/// The interval for resending settings. A proxy that lost them may never report it
 /// (apache/rocketmq-clients#1137).
 const SETTINGS_EVERY: Duration = Duration::from_mins(5);
-/// First and longest pause before a stream is opened again.
+/// The initial delay before reopening a stream.
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
-/// A stream that lived this long was a good one: the next pause is the first again.
+/// A stream that stays open this long resets the backoff.
 const GOOD_AFTER: Duration = Duration::from_secs(10);
 
-/// A check of a half message, and the proxy that asked.
+/// A transaction status check and the proxy that sent it.
 pub(crate) struct Recovered {
     pub(crate) command: RecoverOrphanedTransactionCommand,
     pub(crate) link: Arc<Link>,
 }
 
-/// Keeps this client known to one proxy, for as long as it is polled.
-pub(super) async fn attend(shared: Arc<Shared>, link: Arc<Link>) {
+/// Keeps the client registered with one proxy until the future is dropped.
+pub(super) async fn keep_registered(shared: Arc<Shared>, link: Arc<Link>) {
     let known = Notify::new();
-    tokio::join!(keep_stream(&shared, &link, &known), beat(&shared, &link, &known));
+    tokio::join!(keep_stream(&shared, &link, &known), send_heartbeats(&shared, &link, &known));
 }
 
-/// Opens the stream again whenever it ends (apache/rocketmq-clients#903).
+/// Reopens the telemetry stream whenever it ends (apache/rocketmq-clients#903).
 async fn keep_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) {
     let mut pause = BACKOFF;
     loop {
@@ -63,17 +63,18 @@ async fn keep_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) {
     }
 }
 
-/// One stream from its opening to its end.
+/// Runs one telemetry stream until it ends.
 async fn stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(), CallError> {
     let deadline = Instant::now() + shared.options.connection_timeout + shared.options.request_timeout;
     let (commands, outgoing) = mpsc::channel(4);
-    // The server answers the stream's headers only after the first command.
+    // The server sends its response headers only after the first command.
     let first = commands.try_send(settings(shared));
-    first.map_err(|_| CallError::not_sent("the settings do not fit in the stream"))?;
+    first.map_err(|_| CallError::not_sent("cannot queue the client's settings"))?;
     let mut incoming = link.telemetry(ReceiverStream::new(outgoing), deadline).await?;
     let answer = timeout_at(deadline, next(&mut incoming)).await;
-    let answer =
-        answer.unwrap_or_else(|_| Err(CallError::unknown("the settings were not answered in time")))?;
+    let answer = answer.unwrap_or_else(|_| {
+        Err(CallError::unknown("timed out waiting for the proxy to accept the client's settings"))
+    })?;
     let Some(answer) = answer else { return Ok(()) };
     handle(shared, link, answer)?;
     shared.proxies.known(link.address());
@@ -88,7 +89,7 @@ async fn stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(),
                 None => return Ok(()),
             },
             () = async { tokio::select! { () = link.settings_wanted() => {}, _ = repeat.tick() => {} } } => {
-                // A queue that is full holds settings that are not sent yet.
+                // If the queue is full, it already holds unsent settings.
                 drop(commands.try_send(settings(shared)));
             }
         }
@@ -100,34 +101,37 @@ async fn next(incoming: &mut Streaming<TelemetryCommand>) -> Result<Option<Telem
     next.map_err(|status| CallError::unknown(format!("{} {}", status.code(), status.message())))
 }
 
-/// What the proxy wants. Never waits: the stream and the heartbeats go on.
+/// Handles a command from the proxy. Never blocks, so that the stream and heartbeats keep running.
 fn handle(shared: &Shared, link: &Arc<Link>, command: TelemetryCommand) -> Result<(), CallError> {
     if command.status.is_some() {
         check(command.status.as_ref())?;
     }
     match command.command {
         Some(Command::Settings(settings)) => {
-            shared.told.send_replace(Some(GroupSettings::new(&settings)));
+            shared.group_settings.send_replace(Some(GroupSettings::new(&settings)));
         }
         Some(Command::RecoverOrphanedTransactionCommand(command)) => {
             if let Some(orphans) = &shared.role.orphans {
                 let recovered = Recovered { command, link: link.clone() };
                 if orphans.try_send(recovered).is_err() {
-                    // The broker asks again in its next round.
-                    tracing::warn!("a check of a half message is dropped, too many wait for an answer");
+                    // The broker repeats the check in its next round.
+                    tracing::warn!(
+                        "dropped a transaction status check because too many are queued; the broker will \
+                         repeat it"
+                    );
                 }
             }
         }
-        // The commands for diagnosis are not for this client, and a newer protocol may have more of them.
+        // Ignore diagnostic commands and any that a newer protocol adds.
         Some(_) | None => {}
     }
     Ok(())
 }
 
-async fn beat(shared: &Shared, link: &Link, known: &Notify) {
+async fn send_heartbeats(shared: &Shared, link: &Link, known: &Notify) {
     let mut ticks = interval(HEARTBEAT_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    // Before the settings are taken the proxy does not know whose heartbeat it is.
+    // The proxy cannot attribute a heartbeat until it has the client's settings.
     ticks.reset();
     loop {
         tokio::select! { () = known.notified() => ticks.reset(), _ = ticks.tick() => {} }
@@ -140,9 +144,10 @@ async fn beat(shared: &Shared, link: &Link, known: &Notify) {
             link.call(request, deadline, |mut stub, request| async move { stub.heartbeat(request).await });
         match answered.await.and_then(|response| check(response.status.as_ref())) {
             Ok(()) => {}
-            // UNRECOGNIZED_CLIENT_TYPE says that the settings are lost; a proxy that failed may have lost them, too.
+            // UNRECOGNIZED_CLIENT_TYPE means that the proxy lost the settings. Other errors may mean the
+            // same.
             Err(CallError::Answered { code, message }) => {
-                tracing::debug!(%code, message, "heartbeat was not taken, settings are sent again");
+                tracing::debug!(%code, message, "the proxy rejected a heartbeat; resending the client's settings");
                 link.want_settings();
             }
             Err(error) => tracing::debug!(%error, "heartbeat failed"),
@@ -150,13 +155,12 @@ async fn beat(shared: &Shared, link: &Link, known: &Notify) {
     }
 }
 
-/// This client's settings.
 fn settings(shared: &Shared) -> TelemetryCommand {
     let settings = Settings {
         client_type: Some(shared.role.client_type.into()),
         access_point: Some(shared.access_point()),
-        // Sending again belongs to the caller: one attempt, no more. In a consumer's settings the same number would say after how
-        // many deliveries a message goes to the dead-letter topic, which is for the group to say.
+        // A producer makes one attempt, because retrying is up to the caller. A consumer must omit the
+        // policy: there it would set the delivery limit before dead-lettering, which is the group's setting.
         backoff_policy: shared
             .role
             .group

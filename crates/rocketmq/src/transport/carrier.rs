@@ -1,4 +1,4 @@
-//! What carries one call over an established connection, and knows whether the call left.
+//! Runs one gRPC call on an established connection and tracks whether its request was sent.
 
 use std::error::Error;
 use std::pin::Pin;
@@ -53,7 +53,7 @@ impl GrpcService<Body> for Carrier {
         let answer = self.sender.try_send_request(request);
         Box::pin(async move {
             answer.await.map_err(|mut error| {
-                // Given back means that it was never written.
+                // hyper returns the request only if it was never written.
                 let given_back = error.take_message().is_some();
                 let error = error.into_error();
                 if given_back || refused_unprocessed(&error) {
@@ -65,8 +65,8 @@ impl GrpcService<Body> for Carrier {
     }
 }
 
-/// Whether the server reset the stream with REFUSED_STREAM, which promises that it processed nothing of it
-/// (RFC 9113, section 8.7).
+/// Returns whether the server reset the stream with REFUSED_STREAM, which guarantees that the request was not
+/// processed (RFC 9113, section 8.7).
 fn refused_unprocessed(error: &hyper::Error) -> bool {
     let reset = error.source().and_then(|source| source.downcast_ref::<h2::Error>());
     reset.is_some_and(|reset| {

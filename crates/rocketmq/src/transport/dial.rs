@@ -1,4 +1,4 @@
-//! Opening a connection: TCP without delay, TLS over it, and the HTTP/2 handshake.
+//! Opens connections: TCP with `TCP_NODELAY`, optional TLS, and the HTTP/2 handshake.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use tonic::body::Body;
 use crate::error::StartError;
 use crate::options::{Address, Options};
 
-/// Quiet time after which a connection is asked for a sign of life. Longer than the time between heartbeats, so that a
-/// healthy connection is never pinged: a proxy counts pings without calls against the client
-/// (apache/rocketmq-clients#872 is what happens without them).
+/// Idle time before a keepalive ping, which detects dead connections (apache/rocketmq-clients#872). It
+/// exceeds the heartbeat interval so that a healthy connection is never pinged, because proxies penalize
+/// pings without calls.
 const PING_AFTER: Duration = Duration::from_secs(15);
-/// Time a ping may take before the connection is given up.
+/// The connection is closed if a ping is not answered within this time.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
-/// How much one stream, and one connection, may have in flight towards us: a few messages of the largest size.
+/// HTTP/2 receive windows, sized for a few maximum-size messages.
 const STREAM_WINDOW: u32 = 8 << 20;
 const CONNECTION_WINDOW: u32 = 32 << 20;
 
@@ -30,7 +30,6 @@ pub(crate) struct Dialer {
 }
 
 impl Dialer {
-    /// A dialer with the files of the TLS settings read.
     pub(crate) async fn new(options: &Options) -> Result<Self, StartError> {
         let tls = match &options.tls {
             None => None,
@@ -45,11 +44,11 @@ impl Dialer {
         self.tls.is_some()
     }
 
-    /// A connection ready for calls, or why there is none. Takes at most the connection timeout.
+    /// Opens a connection within the connection timeout.
     pub(super) async fn dial(&self, address: &Address) -> Result<SendRequest<Body>, String> {
         let dialed = tokio::time::timeout(self.timeout, self.open(address)).await;
         dialed
-            .unwrap_or_else(|_| Err(format!("no connection within {:?}", self.timeout)))
+            .unwrap_or_else(|_| Err(format!("connecting timed out after {:?}", self.timeout)))
             .map_err(|reason| format!("{address}: {reason}"))
     }
 
@@ -61,18 +60,18 @@ impl Dialer {
         match &self.tls {
             Some(tls) => {
                 let secured = tls.secure(&address.host, stream).await;
-                shake(secured.map_err(|error| format!("tls failed: {error}"))?).await
+                handshake(secured.map_err(|error| format!("tls failed: {error}"))?).await
             }
-            None => shake(stream).await,
+            None => handshake(stream).await,
         }
     }
 }
 
-async fn shake<S>(stream: S) -> Result<SendRequest<Body>, String>
+async fn handshake<S>(stream: S) -> Result<SendRequest<Body>, String>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let shaken = Builder::new(TokioExecutor::new())
+    let result = Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
@@ -81,7 +80,7 @@ where
         .keep_alive_while_idle(true)
         .handshake(TokioIo::new(stream))
         .await;
-    let (sender, connection) = shaken.map_err(|error| format!("http/2 handshake failed: {error}"))?;
+    let (sender, connection) = result.map_err(|error| format!("http/2 handshake failed: {error}"))?;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
             tracing::debug!(%error, "connection to a proxy ended");

@@ -1,4 +1,4 @@
-//! The way to one proxy: connects on demand, makes calls, and sorts what they came to.
+//! The link to one proxy: connects on demand, makes calls and classifies their errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,15 +19,14 @@ use crate::generated::service::messaging_service_client::MessagingServiceClient;
 use crate::identity::Identity;
 use crate::options::Address;
 
-/// How long a failed attempt to connect answers for the next ones: calls fail at once instead of queueing up.
-const FAILURE_STANDS: Duration = Duration::from_millis(250);
-/// Largest answer accepted: a message of the largest size a broker can be set to, with room.
-const ANSWER_BYTES_MAX: usize = 128 << 20;
+/// How long a connection failure is cached, so that calls fail fast instead of queueing.
+const FAILURE_TTL: Duration = Duration::from_millis(250);
+/// Maximum response size: enough for the largest message that a broker can be configured to allow.
+const RESPONSE_BYTES_MAX: usize = 128 << 20;
 
-/// The client of one call.
+/// A gRPC client for a single call.
 pub(crate) type Stub = MessagingServiceClient<Carrier>;
 
-/// The way to one proxy.
 pub(crate) struct Link {
     address: Address,
     origin: Uri,
@@ -47,7 +46,7 @@ impl Link {
     pub(crate) fn new(address: Address, dialer: Dialer, identity: Arc<Identity>) -> Self {
         let scheme = if dialer.is_secure() { "https" } else { "http" };
         let origin = Uri::builder().scheme(scheme).authority(address.to_string()).path_and_query("/").build();
-        // Nothing of an address that is no authority ever becomes a connection.
+        // An invalid address fails to connect, so this placeholder is never used.
         let origin = origin.unwrap_or_else(|_| Uri::from_static("http://invalid/"));
         Self { address, origin, dialer, identity, state: Mutex::default(), settings_wanted: Notify::new() }
     }
@@ -56,7 +55,7 @@ impl Link {
         &self.address
     }
 
-    /// The proxy seems to have lost this client's settings: they must be sent again.
+    /// Requests that the client's settings be resent, because the proxy seems to have lost them.
     pub(crate) fn want_settings(&self) {
         self.settings_wanted.notify_one();
     }
@@ -66,15 +65,15 @@ impl Link {
         self.settings_wanted.notified().await;
     }
 
-    /// Whether the last connection is still there, as far as this side knows.
+    /// Returns whether the connection is open, as far as the client knows.
     pub(crate) fn is_connected(&self) -> bool {
-        // Somebody who holds the lock is about to connect.
+        // A held lock means that another task is about to connect.
         self.state
             .try_lock()
             .is_ok_and(|state| state.sender.as_ref().is_some_and(|sender| !sender.is_closed()))
     }
 
-    /// An established connection.
+    /// Returns the open connection, connecting first if necessary.
     async fn connected(&self, deadline: Instant) -> Result<SendRequest<Body>, CallError> {
         let connecting = async {
             let mut state = self.state.lock().await;
@@ -83,7 +82,7 @@ impl Link {
             }
             state.sender = None;
             if let Some((at, reason)) = &state.failure
-                && at.elapsed() < FAILURE_STANDS
+                && at.elapsed() < FAILURE_TTL
             {
                 return Err(CallError::not_sent(reason.clone()));
             }
@@ -98,12 +97,13 @@ impl Link {
                 }
             }
         };
-        let late =
-            || Err(CallError::not_sent(format!("{}: no connection before the deadline", self.address)));
-        timeout_at(deadline, connecting).await.unwrap_or_else(|_| late())
+        let timed_out =
+            || Err(CallError::not_sent(format!("{}: the deadline expired while connecting", self.address)));
+        timeout_at(deadline, connecting).await.unwrap_or_else(|_| timed_out())
     }
 
-    /// Makes one call with one answer. Dropping the future resets the stream; the server may have acted all the same.
+    /// Makes a unary call. Dropping the future resets the stream, but the server may still process the
+    /// request.
     pub(crate) async fn call<Q, A, F>(
         &self,
         request: Q,
@@ -117,12 +117,12 @@ impl Link {
         let request = self.identity.request(request, Some(deadline));
         match timeout_at(deadline, rpc(stub, request)).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
-            Ok(Err(status)) => Err(self.sort(&status, &departure)),
-            Err(_) => Err(self.late(&departure)),
+            Ok(Err(status)) => Err(self.classify(&status, &departure)),
+            Err(_) => Err(self.timed_out(&departure)),
         }
     }
 
-    /// Asks for messages; what comes out is read with [`Messages::next`].
+    /// Starts a receive call. Read its responses with [`Messages::next`].
     pub(crate) async fn receive(
         &self,
         request: ReceiveMessageRequest,
@@ -132,8 +132,8 @@ impl Link {
         let request = self.identity.request(request, Some(deadline));
         match timeout_at(deadline, stub.receive_message(request)).await {
             Ok(Ok(answer)) => Ok(Messages { stream: answer.into_inner(), deadline }),
-            Ok(Err(status)) => Err(self.sort(&status, &departure)),
-            Err(_) => Err(self.late(&departure)),
+            Ok(Err(status)) => Err(self.classify(&status, &departure)),
+            Err(_) => Err(self.timed_out(&departure)),
         }
     }
 
@@ -147,29 +147,29 @@ impl Link {
         let request = self.identity.request(commands, None);
         match timeout_at(deadline, stub.telemetry(request)).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
-            Ok(Err(status)) => Err(self.sort(&status, &departure)),
-            Err(_) => Err(self.late(&departure)),
+            Ok(Err(status)) => Err(self.classify(&status, &departure)),
+            Err(_) => Err(self.timed_out(&departure)),
         }
     }
 
     async fn stub(&self, deadline: Instant) -> Result<(Stub, Departure), CallError> {
         let (carrier, departure) = Carrier::new(self.connected(deadline).await?);
         let stub = MessagingServiceClient::with_origin(carrier, self.origin.clone());
-        Ok((stub.max_decoding_message_size(ANSWER_BYTES_MAX), departure))
+        Ok((stub.max_decoding_message_size(RESPONSE_BYTES_MAX), departure))
     }
 
-    fn late(&self, departure: &Departure) -> CallError {
-        let reason = format!("{}: no answer before the deadline", self.address);
+    fn timed_out(&self, departure: &Departure) -> CallError {
+        let reason = format!("{}: no response before the deadline", self.address);
         if departure.may_have_left() { CallError::unknown(reason) } else { CallError::not_sent(reason) }
     }
 
-    fn sort(&self, status: &Status, departure: &Departure) -> CallError {
+    fn classify(&self, status: &Status, departure: &Departure) -> CallError {
         let reason = format!("{}: {} {}", self.address, status.code(), status.message());
         if !departure.may_have_left() {
             return CallError::not_sent(reason);
         }
         match status.code() {
-            // Whoever refuses a caller by these two has not let the call through, be it the proxy or a gateway.
+            // With these two codes, the proxy or a gateway rejected the call without processing it.
             tonic::Code::Unauthenticated => {
                 CallError::Answered { code: Code::UNAUTHORIZED, message: status.message().to_owned() }
             }
@@ -181,17 +181,17 @@ impl Link {
     }
 }
 
-/// The answers to one receive.
+/// The response stream of one receive call.
 pub(crate) struct Messages {
     stream: Streaming<ReceiveMessageResponse>,
     deadline: Instant,
 }
 
 impl Messages {
-    /// The next answer, or `None` at the end.
+    /// Returns the next response, or `None` at the end of the stream.
     pub(crate) async fn next(&mut self) -> Result<Option<ReceiveMessageResponse>, CallError> {
         let next = timeout_at(self.deadline, self.stream.message()).await;
-        let next = next.map_err(|_| CallError::unknown("the messages did not end before the deadline"))?;
+        let next = next.map_err(|_| CallError::unknown("the deadline expired while receiving messages"))?;
         next.map_err(|status| CallError::unknown(format!("{} {}", status.code(), status.message())))
     }
 }

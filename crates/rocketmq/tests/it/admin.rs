@@ -1,4 +1,4 @@
-//! Administration of a real cluster.
+//! Tests the admin client against a real cluster.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use consign_rocketmq::admin::{Admin, AdminError, AdminOptions, DISCARDED_TOPIC, 
 
 use crate::remoting::{send, send_expired_half};
 
-/// How long a server may take for what it does by itself. The check rounds of the test cluster are a second apart.
+/// The timeout for the server's background work. The test cluster checks transactions once a second.
 const PATIENCE: Duration = Duration::from_mins(1);
 
 const VARIABLE: &str = "CONSIGN_TEST_ROCKETMQ_NAMESRV";
@@ -20,28 +20,27 @@ fn admin() -> Admin {
     Admin::new(AdminOptions { deadline: PATIENCE, ..options })
 }
 
-/// A name nobody else uses.
 fn unique(what: &str) -> String {
     let mut bits = [0; 8];
     getrandom::fill(&mut bits).unwrap();
     format!("consign-test-{what}-{:016x}", u64::from_le_bytes(bits))
 }
 
-/// The one master of the test cluster.
+/// Returns the address of the test cluster's only master.
 async fn master(admin: &Admin) -> String {
     let masters = admin.masters().await.unwrap();
     assert_eq!(masters.len(), 1, "{masters:?}");
     masters[0].address.clone()
 }
 
-/// Asks until there is an answer.
+/// Polls until `ask` returns a value.
 async fn eventually<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(found) = ask().await {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "{what} did not come within {PATIENCE:?}");
+        assert!(start.elapsed() < PATIENCE, "timed out after {PATIENCE:?} waiting for {what}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -81,7 +80,7 @@ async fn groups_keep_their_order_flag_retries_and_offsets() {
     admin.create_topic(&topic, TopicKind::Fifo, 1).await.unwrap();
     assert_eq!(admin.group_offset(&broker, &group, &topic, 0).await.unwrap(), None);
     assert_eq!(admin.group(&broker, &group).await.unwrap(), None);
-    assert_eq!(admin.group(&broker, &group).await.unwrap(), None, "asking made it");
+    assert_eq!(admin.group(&broker, &group).await.unwrap(), None, "the query must not create the group");
 
     admin.create_group(&group, true, 3).await.unwrap();
 
@@ -95,7 +94,7 @@ async fn groups_keep_their_order_flag_retries_and_offsets() {
 }
 
 #[tokio::test]
-async fn a_broker_tells_its_settings_its_release_and_how_full_its_disk_is() {
+async fn a_broker_reports_its_settings_version_and_disk_usage() {
     let admin = admin();
     let broker = master(&admin).await;
 
@@ -153,7 +152,7 @@ async fn a_message_is_found_by_its_id_and_pulled_from_its_queue() {
 }
 
 #[tokio::test]
-async fn a_half_message_that_the_broker_gave_up_is_found_and_can_be_asked_about_again() {
+async fn a_discarded_half_message_is_found_and_its_checks_can_be_resumed() {
     let admin = admin();
     let broker = master(&admin).await;
     let (topic, id) = (unique("half"), unique("id"));
@@ -161,14 +160,14 @@ async fn a_half_message_that_the_broker_gave_up_is_found_and_can_be_asked_about_
 
     send_expired_half(&broker, &topic, &id, b"order 1").await;
 
-    let given_up = |wanted: usize| {
+    let discarded = |wanted: usize| {
         let (admin, broker, id) = (&admin, &broker, &id);
         async move || {
             let copies = admin.copies(broker, DISCARDED_TOPIC, id).await.unwrap();
             Some(copies).filter(|copies| copies.len() == wanted)
         }
     };
-    let copies = eventually("the discarded message", given_up(1)).await;
+    let copies = eventually("the discarded message", discarded(1)).await;
     assert_eq!(copies[0].topic, DISCARDED_TOPIC);
     assert_eq!(copies[0].real_topic(), Some(topic.as_str()));
     assert_eq!(copies[0].producer_group(), Some(topic.as_str()));
@@ -176,9 +175,9 @@ async fn a_half_message_that_the_broker_gave_up_is_found_and_can_be_asked_about_
     assert_eq!(&copies[0].body[..], b"order 1");
     assert_eq!(admin.copies(&broker, &topic, &id).await.unwrap(), [], "a discarded message is not visible");
 
-    // It is as old as before, so it is given up a second time: proof that it was a half message again.
+    // The message is still expired, so it is discarded again. That proves that its checks were resumed.
     admin.resume_checks(&broker, &copies[0].copy_id()).await.unwrap();
-    eventually("the discarded message again", given_up(2)).await;
+    eventually("the discarded message again", discarded(2)).await;
     admin.delete_topic(&topic).await.unwrap();
 }
 

@@ -1,5 +1,4 @@
-//! Against a real Apache RocketMQ, named by the environment. Without it these tests fail: a test that passes because it
-//! did not run proves nothing.
+//! Tests against the real RocketMQ cluster given in the environment. Without one they fail rather than skip.
 
 use std::time::Duration;
 
@@ -9,12 +8,12 @@ use consign_rocketmq::{
 };
 use tokio::time::{Instant, timeout};
 
-/// The kind of proxy that a test speaks to.
+/// The deployment mode of the proxy under test.
 #[derive(Clone, Copy, Debug)]
 enum Mode {
     /// Proxy and broker in one process.
     Local,
-    /// A process by itself, as several share a cluster. It keeps groups, clients and half messages in other ways.
+    /// A standalone proxy, which tracks groups, clients and half messages differently.
     Cluster,
 }
 
@@ -22,12 +21,12 @@ tokio::task_local! {
     static MODE: Mode;
 }
 
-/// The local kind, unless the test is one of [`through_both_proxies`].
+/// Defaults to local mode for tests outside [`through_both_proxies`].
 fn mode() -> Mode {
     MODE.try_with(|mode| *mode).unwrap_or(Mode::Local)
 }
 
-/// Makes a test of each behaviour for each kind of proxy.
+/// Generates one test per listed function and proxy mode.
 macro_rules! through_both_proxies {
     (@$mode:ident in $module:ident: $($behaviour:ident),*) => {
         mod $module {
@@ -46,16 +45,15 @@ macro_rules! through_both_proxies {
 }
 
 mod consuming;
-mod losses;
+mod redelivery;
 mod secure;
 mod sending;
 mod transactions;
 
 const NAME_SERVERS: &str = "CONSIGN_TEST_ROCKETMQ_NAMESRV";
 
-/// Longest wait for anything that must happen.
+/// The timeout for any expected event.
 const PATIENCE: Duration = Duration::from_mins(1);
-/// How long a message may stay unsettled in these tests.
 const INVISIBLE: Duration = Duration::from_secs(30);
 
 fn environment(variable: &str) -> String {
@@ -72,7 +70,7 @@ fn options() -> Options {
     options_from(variable)
 }
 
-/// With time limits that a stalled server does not reach.
+/// Reads options from a variable, with timeouts long enough for an overloaded server.
 fn options_from(variable: &str) -> Options {
     let options = environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
     let long = Duration::from_secs(20);
@@ -87,12 +85,12 @@ fn admin() -> Admin {
     Admin::new(AdminOptions { deadline: PATIENCE, ..AdminOptions::new(&environment(NAME_SERVERS)).unwrap() })
 }
 
-/// A name of this test run.
+/// Returns a name that is unique to this test run.
 fn unique(purpose: &str) -> String {
     format!("consign_client_{purpose}_{:?}_{}", mode(), std::process::id())
 }
 
-/// A fresh topic that every proxy can see.
+/// Creates a topic and waits until the proxy has a route for it.
 async fn topic(purpose: &str, kind: TopicKind) -> String {
     let name = unique(purpose);
     admin().create_topic(&name, kind.clone(), 4).await.unwrap();
@@ -114,16 +112,16 @@ async fn producer(topic: &str) -> Producer {
 
 async fn connected(mut readiness: tokio::sync::watch::Receiver<Readiness>) {
     let waited = timeout(PATIENCE, readiness.wait_for(|readiness| *readiness == Readiness::Connected)).await;
-    waited.expect("a proxy takes the settings").unwrap();
+    waited.expect("a proxy should accept the settings").unwrap();
 }
 
-/// A consumer that sees what is sent from now on: a new group begins at the end, and only once it has asked.
+/// Starts a consumer that receives every later message. A new group's offset is set only by its first poll.
 async fn consumer(topic: &str, group: &str, ordered: bool) -> Consumer {
     admin().create_group(group, ordered, 3).await.unwrap();
     let subscription = Subscription { topic: topic.to_owned(), filter: Filter::All };
     let consumer = Consumer::start(&options(), group, vec![subscription]).await.unwrap();
     connected(consumer.readiness()).await;
-    // Each of the queues must have been asked once; the broker asks all of them in one poll.
+    // One poll initializes the offsets of all queues on the broker.
     let first = eventually("an empty poll", async || {
         consumer.receive(1, INVISIBLE, Duration::from_secs(1)).await.ok()
     });
@@ -131,7 +129,7 @@ async fn consumer(topic: &str, group: &str, ordered: bool) -> Consumer {
     consumer
 }
 
-/// Asks until there is an answer, with a pause too short to matter.
+/// Polls until `ask` returns a value.
 async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
     let asked = async {
         loop {
@@ -141,10 +139,12 @@ async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(PATIENCE, asked).await.unwrap_or_else(|_| panic!("{what} did not come within {PATIENCE:?}"))
+    timeout(PATIENCE, asked)
+        .await
+        .unwrap_or_else(|_| panic!("timed out after {PATIENCE:?} waiting for {what}"))
 }
 
-/// Receives until there are as many messages.
+/// Receives at least `count` messages.
 async fn receive(consumer: &Consumer, count: usize) -> Vec<Received> {
     let mut received = Vec::new();
     let enough = async {
@@ -152,7 +152,9 @@ async fn receive(consumer: &Consumer, count: usize) -> Vec<Received> {
             received.extend(consumer.receive(16, INVISIBLE, Duration::from_secs(5)).await.unwrap());
         }
     };
-    timeout(PATIENCE, enough).await.unwrap_or_else(|_| panic!("{count} messages did not come"));
+    timeout(PATIENCE, enough)
+        .await
+        .unwrap_or_else(|_| panic!("timed out waiting for messages (expected {count})"));
     received
 }
 

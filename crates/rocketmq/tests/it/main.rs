@@ -1,6 +1,5 @@
-//! The client against a scripted peer and against a real cluster, whose proxy and name server are named by
-//! `CONSIGN_TEST_ROCKETMQ_URL` and `CONSIGN_TEST_ROCKETMQ_NAMESRV`. Without them these tests fail: a test that passes
-//! because it did not run proves nothing.
+//! Tests the client against a scripted proxy and a real cluster. The cluster tests fail rather than skip if
+//! `CONSIGN_TEST_ROCKETMQ_URL` or `CONSIGN_TEST_ROCKETMQ_NAMESRV` is not set.
 
 mod admin;
 mod broker;

@@ -1,4 +1,4 @@
-//! A scripted proxy: it answers as a test says, and tells the test what came in.
+//! A scripted proxy that sends the responses a test configures and records the requests it receives.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -16,15 +16,15 @@ use tonic::{Request, Response, Status as GrpcStatus, Streaming};
 use crate::messages::*;
 use crate::service::messaging_service_server::{MessagingService, MessagingServiceServer};
 
-/// Longest wait for anything that must happen.
+/// The timeout for any expected event.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Waits for something that must happen.
+/// Awaits `future` and panics on timeout.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("{what} did not happen within {PATIENCE:?}"))
 }
 
-/// A deadline no test reaches.
+/// Returns a deadline that no test reaches.
 pub fn far() -> Instant {
     Instant::now() + Duration::from_mins(1)
 }
@@ -40,25 +40,24 @@ pub enum Event {
     Heartbeat,
     Sent(MetadataMap),
     Ended(EndTransactionRequest),
-    /// A poll began.
+    /// A long poll started.
     Receiving,
     Acked(AckMessageRequest),
     Changed(ChangeInvisibleDurationRequest),
     Terminated,
 }
 
-/// What a call gets.
+/// The scripted response to a call.
 pub enum Reply<T> {
     Answer(T),
-    /// A gRPC status instead of an answer.
+    /// Fail with a gRPC status.
     Fails(GrpcStatus),
-    /// Nothing, ever.
+    /// Never respond.
     Silence,
 }
 
 type Script<Q, A> = Mutex<Box<dyn FnMut(&Q) -> Reply<A> + Send>>;
 
-/// What the peer does.
 struct Scripts {
     events: mpsc::UnboundedSender<Event>,
     route: Mutex<Vec<MessageQueue>>,
@@ -66,13 +65,13 @@ struct Scripts {
     send: Script<SendMessageRequest, SendMessageResponse>,
     change: Script<ChangeInvisibleDurationRequest, ChangeInvisibleDurationResponse>,
     receive: Mutex<Vec<ReceiveMessageResponse>>,
-    /// Polls wait while this is true.
+    /// Long polls block while this is true.
     polls_wait: watch::Sender<bool>,
-    /// The open telemetry streams, for what the peer has to say there.
+    /// The senders of the open telemetry streams.
     streams: Mutex<Vec<mpsc::UnboundedSender<Result<TelemetryCommand, GrpcStatus>>>>,
 }
 
-/// A scripted proxy. Dropping it ends it.
+/// A scripted proxy. It stops when dropped.
 pub struct Peer {
     scripts: Arc<Scripts>,
     events: mpsc::UnboundedReceiver<Event>,
@@ -82,7 +81,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// A peer that says OK to everything and routes all topics to itself.
+    /// Starts a proxy that accepts every request and routes all topics to itself.
     pub async fn start() -> Self {
         let (sender, events) = mpsc::unbounded_channel();
         let ok = |entries| SendMessageResponse { status: status(20000), entries };
@@ -110,7 +109,7 @@ impl Peer {
         let incoming = tonic::transport::server::TcpIncoming::from(inner);
         let server = tonic::transport::Server::builder().add_service(server).serve_with_incoming(incoming);
         tasks.spawn(async move { server.await.unwrap() });
-        // A wire of our own between client and server can be cut.
+        // Forward connections through a TCP relay, so that tests can cut them.
         let wires = Arc::new(Mutex::new(JoinSet::new()));
         let cut = wires.clone();
         tasks.spawn(async move {
@@ -132,7 +131,7 @@ impl Peer {
         Options { addresses, connection_timeout: PATIENCE, request_timeout: PATIENCE, ..Options::default() }
     }
 
-    /// Routes every topic to brokers behind these proxies, one each.
+    /// Routes every topic to one broker per given proxy.
     pub fn route(&self, addresses: &[&Address]) {
         let queues = addresses.iter().enumerate().map(|(index, address)| {
             let address =
@@ -171,32 +170,30 @@ impl Peer {
         *self.scripts.change.lock().unwrap() = Box::new(script);
     }
 
-    /// What each receive gets.
+    /// Sets the responses to every receive call.
     pub fn on_receive(&self, answers: Vec<ReceiveMessageResponse>) {
         *self.scripts.receive.lock().unwrap() = answers;
     }
 
-    /// Lets polls wait for messages, or ends their wait.
+    /// Blocks or unblocks long polls.
     pub fn let_polls_wait(&self, wait: bool) {
         self.scripts.polls_wait.send_replace(wait);
     }
 
-    /// Says this on the open streams.
-    pub fn tell(&self, command: &TelemetryCommand) {
+    /// Sends a command on all open telemetry streams.
+    pub fn emit(&self, command: &TelemetryCommand) {
         self.scripts.streams.lock().unwrap().retain(|stream| stream.send(Ok(command.clone())).is_ok());
     }
 
-    /// Ends the open streams.
     pub fn end_streams(&self) {
         self.scripts.streams.lock().unwrap().clear();
     }
 
-    /// Cuts all connections.
     pub fn cut(&self) {
         self.wires.lock().unwrap().abort_all();
     }
 
-    /// The next thing that came in and is wanted.
+    /// Waits for the next event for which `wanted` returns a value.
     pub async fn next<T>(&mut self, what: &str, mut wanted: impl FnMut(Event) -> Option<T>) -> T {
         let next = async {
             loop {
@@ -209,7 +206,6 @@ impl Peer {
         soon(what, next).await
     }
 
-    /// The next settings.
     pub async fn settings(&mut self) -> Settings {
         self.next(
             "settings",
@@ -218,13 +214,16 @@ impl Peer {
         .await
     }
 
-    /// The next end of a transaction.
+    /// Waits for the next commit or rollback.
     pub async fn end(&mut self) -> EndTransactionRequest {
-        self.next("an end", |event| if let Event::Ended(end) = event { Some(end) } else { None }).await
+        self.next(
+            "a commit or rollback",
+            |event| if let Event::Ended(end) = event { Some(end) } else { None },
+        )
+        .await
     }
 }
 
-/// An entry with that code.
 pub fn entry(code: i32) -> SendResultEntry {
     SendResultEntry {
         status: status(code),
@@ -238,7 +237,7 @@ pub fn entry(code: i32) -> SendResultEntry {
 struct Service(Arc<Scripts>);
 
 impl Service {
-    fn tell(&self, event: Event) {
+    fn emit(&self, event: Event) {
         // The test may be over.
         drop(self.0.events.send(event));
     }
@@ -271,7 +270,7 @@ impl MessagingService for Service {
         &self,
         request: Request<HeartbeatRequest>,
     ) -> Result<Response<HeartbeatResponse>, GrpcStatus> {
-        self.tell(Event::Heartbeat);
+        self.emit(Event::Heartbeat);
         let scripted = (self.0.heartbeat.lock().unwrap())(request.get_ref());
         reply(scripted).await
     }
@@ -281,7 +280,7 @@ impl MessagingService for Service {
         request: Request<SendMessageRequest>,
     ) -> Result<Response<SendMessageResponse>, GrpcStatus> {
         let scripted = (self.0.send.lock().unwrap())(request.get_ref());
-        self.tell(Event::Sent(request.into_parts().0));
+        self.emit(Event::Sent(request.into_parts().0));
         reply(scripted).await
     }
 
@@ -289,7 +288,7 @@ impl MessagingService for Service {
         &self,
         _: Request<ReceiveMessageRequest>,
     ) -> Result<Response<Self::ReceiveMessageStream>, GrpcStatus> {
-        self.tell(Event::Receiving);
+        self.emit(Event::Receiving);
         self.0.polls_wait.subscribe().wait_for(|wait| !wait).await.unwrap();
         let answers = self.0.receive.lock().unwrap().clone();
         Ok(Response::new(Box::pin(tokio_stream::iter(answers.into_iter().map(Ok)))))
@@ -300,8 +299,8 @@ impl MessagingService for Service {
         request: Request<AckMessageRequest>,
     ) -> Result<Response<AckMessageResponse>, GrpcStatus> {
         let request = request.into_inner();
-        self.tell(Event::Acked(request.clone()));
-        // Every other handle has expired.
+        self.emit(Event::Acked(request.clone()));
+        // Report every second handle as expired.
         let entries = request.entries.into_iter().enumerate().map(|(index, entry)| AckMessageResultEntry {
             message_id: entry.message_id,
             receipt_handle: entry.receipt_handle,
@@ -321,7 +320,7 @@ impl MessagingService for Service {
         &self,
         request: Request<EndTransactionRequest>,
     ) -> Result<Response<EndTransactionResponse>, GrpcStatus> {
-        self.tell(Event::Ended(request.into_inner()));
+        self.emit(Event::Ended(request.into_inner()));
         Ok(Response::new(EndTransactionResponse { status: status(20000) }))
     }
 
@@ -351,7 +350,7 @@ impl MessagingService for Service {
         &self,
         _: Request<NotifyClientTerminationRequest>,
     ) -> Result<Response<NotifyClientTerminationResponse>, GrpcStatus> {
-        self.tell(Event::Terminated);
+        self.emit(Event::Terminated);
         Ok(Response::new(NotifyClientTerminationResponse { status: status(20000) }))
     }
 
@@ -359,7 +358,7 @@ impl MessagingService for Service {
         &self,
         request: Request<ChangeInvisibleDurationRequest>,
     ) -> Result<Response<ChangeInvisibleDurationResponse>, GrpcStatus> {
-        self.tell(Event::Changed(request.get_ref().clone()));
+        self.emit(Event::Changed(request.get_ref().clone()));
         let scripted = (self.0.change.lock().unwrap())(request.get_ref());
         reply(scripted).await
     }

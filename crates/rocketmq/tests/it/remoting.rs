@@ -1,4 +1,4 @@
-//! Sending over the remoting protocol, written apart from the crate: no producer of consign sends this way.
+//! An independent sender for the remoting protocol. consign's own producers use only gRPC.
 
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -8,13 +8,13 @@ const SEND_MESSAGE: u32 = 10;
 /// The flag of a half message.
 const PREPARED: u32 = 4;
 
-/// Sends a message with that id, body and keys to queue 0.
+/// Sends a message to queue 0.
 pub async fn send(broker: &str, topic: &str, id: &str, body: &[u8]) {
     let properties = format!("UNIQ_KEY\u{1}{id}\u{2}KEYS\u{1}{id}-key\u{2}TAGS\u{1}paid\u{2}");
     sent(broker, topic, &properties, 0, body).await;
 }
 
-/// Sends a half message that was born at the beginning of 1970: the broker gives it up at its next round.
+/// Sends a half message dated 1970, which the broker discards in its next round of checks.
 pub async fn send_expired_half(broker: &str, topic: &str, id: &str, body: &[u8]) {
     let properties =
         format!("UNIQ_KEY\u{1}{id}\u{2}TRAN_MSG\u{1}true\u{2}PGROUP\u{1}{topic}\u{2}colour\u{1}red\u{2}");
@@ -30,11 +30,11 @@ async fn sent(broker: &str, topic: &str, properties: &str, flags: u32, body: &[u
     let header = json!({
         "code": SEND_MESSAGE, "language": "OTHER", "version": 473, "opaque": 7, "flag": 0, "extFields": fields,
     });
-    let answer = converse(broker, &header, body).await;
+    let answer = round_trip(broker, &header, body).await;
     assert_eq!(answer["code"], 0, "{answer}");
 }
 
-async fn converse(address: &str, header: &Value, body: &[u8]) -> Value {
+async fn round_trip(address: &str, header: &Value, body: &[u8]) -> Value {
     let header = serde_json::to_vec(header).unwrap();
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_u32(u32::try_from(4 + header.len() + body.len()).unwrap()).await.unwrap();

@@ -1,4 +1,4 @@
-//! What a send came to, at a scripted proxy.
+//! Tests the results of sends against a scripted proxy.
 
 use std::time::Duration;
 
@@ -51,9 +51,9 @@ async fn top_status_that_is_ok_does_not_hide_an_entry_that_is_not() {
     assert_eq!(error.code(), Some(Code::PROXY_TIMEOUT));
 }
 
-/// The published client ends the process here.
+/// The official Rust client aborts the process on an unknown code.
 #[tokio::test]
-async fn code_nobody_knows_is_an_answer_like_any_other() {
+async fn an_unknown_code_is_returned_as_a_server_error() {
     let peer = Peer::start().await;
     peer.on_send(|_| {
         Reply::Answer(SendMessageResponse { status: status(20000), entries: vec![entry(49_999)] })
@@ -143,12 +143,12 @@ async fn refused_connection_is_not_sent_and_another_broker_takes_the_message() {
     assert_eq!((first.endpoint, second.endpoint), (peer.address.clone(), peer.address.clone()));
 }
 
-/// Silence in the TLS handshake: the socket stands, but no call can be on it.
+/// The TLS handshake stalls, so the socket is connected but cannot carry a call.
 #[tokio::test]
-async fn deadline_before_the_connection_stands_is_not_sent() {
+async fn deadline_during_the_handshake_is_not_sent() {
     let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addresses = vec![Address::new("127.0.0.1", mute.local_addr().unwrap().port())];
-    let ca_file = Some(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/stranger-ca.pem").into());
+    let ca_file = Some(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/untrusted-ca.pem").into());
     let tls = Some(TlsOptions { ca_file, ..TlsOptions::default() });
     let options = Options { addresses, tls, ..Options::default() };
     let producer = producer(&options).await;
@@ -159,7 +159,7 @@ async fn deadline_before_the_connection_stands_is_not_sent() {
 }
 
 #[tokio::test]
-async fn every_call_is_signed_and_says_who_calls() {
+async fn every_call_is_signed_and_identifies_the_client() {
     let mut peer = Peer::start().await;
     let credentials = Credentials { access_key: "app".to_owned(), secret_key: "secret".to_owned() };
     let options = Options { credentials: Some(credentials), ..peer.options() };
@@ -181,7 +181,7 @@ async fn every_call_is_signed_and_says_who_calls() {
 }
 
 #[tokio::test]
-async fn closed_producer_says_goodbye() {
+async fn closing_a_producer_notifies_the_proxy() {
     let mut peer = Peer::start().await;
     let producer = producer(&peer.options()).await;
     let mut readiness = producer.readiness();
@@ -190,6 +190,6 @@ async fn closed_producer_says_goodbye() {
 
     producer.close().await;
 
-    peer.next("the goodbye", |event| matches!(event, Event::Terminated).then_some(())).await;
+    peer.next("the termination notice", |event| matches!(event, Event::Terminated).then_some(())).await;
     assert!(soon("the end of the checks", producer.orphans().next()).await.is_none());
 }

@@ -1,4 +1,4 @@
-//! What keeps a client known to a scripted proxy: streams, settings, heartbeats, checks and handles.
+//! Tests telemetry streams, heartbeats, status checks and receipt handles against a scripted proxy.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -27,7 +27,7 @@ async fn producer(peer: &Peer) -> Producer {
     producer
 }
 
-/// apache/rocketmq-clients#903 and #906: the published client never opens it again.
+/// apache/rocketmq-clients#903 and #906: the official client never reopens the stream.
 #[tokio::test]
 async fn stream_that_ends_is_opened_again_with_the_settings() {
     let mut peer = Peer::start().await;
@@ -48,7 +48,7 @@ async fn stream_that_ends_is_opened_again_with_the_settings() {
     drop(soon("the connection", connected).await.unwrap());
 }
 
-/// apache/rocketmq-clients#1137.
+/// apache/rocketmq-clients#1137: a proxy can lose a client's settings.
 #[tokio::test]
 async fn proxy_that_lost_the_settings_gets_them_again() {
     let mut peer = Peer::start().await;
@@ -82,7 +82,7 @@ async fn check_is_answered_while_a_heartbeat_is_under_way() {
     let producer = producer(&peer).await;
     peer.next("a heartbeat", |event| matches!(event, Event::Heartbeat).then_some(())).await;
 
-    peer.tell(&check("m-1"));
+    peer.emit(&check("m-1"));
     let orphan = soon("the check", producer.orphans().next()).await.unwrap();
     orphan.answer(Resolution::Commit, far()).await.unwrap();
 
@@ -93,13 +93,13 @@ async fn check_is_answered_while_a_heartbeat_is_under_way() {
 }
 
 #[tokio::test]
-async fn checks_nobody_answers_do_not_stop_the_stream() {
+async fn unanswered_checks_do_not_block_the_stream() {
     let mut peer = Peer::start().await;
     let producer = producer(&peer).await;
     peer.settings().await;
 
     for _ in 0..2000 {
-        peer.tell(&check("m-1"));
+        peer.emit(&check("m-1"));
     }
     peer.end_streams();
 
@@ -107,7 +107,7 @@ async fn checks_nobody_answers_do_not_stop_the_stream() {
     assert!(soon("a check", producer.orphans().next()).await.is_some());
 }
 
-/// apache/rocketmq#9431: only the proxy that took the half message knows where it is.
+/// apache/rocketmq#9431: only the proxy that accepted a half message knows its location.
 #[tokio::test]
 async fn end_goes_to_the_proxy_that_took_the_half_message() {
     let (mut one, mut other) = (Peer::start().await, Peer::start().await);
@@ -126,7 +126,7 @@ async fn end_goes_to_the_proxy_that_took_the_half_message() {
     }
 }
 
-/// apache/rocketmq#1390.
+/// apache/rocketmq#1390: a local transaction must not depend on a half message that is not durable.
 #[tokio::test]
 async fn half_message_that_is_stored_and_not_safe_is_rolled_back() {
     for code in [50002, 50401, 50402] {
@@ -164,7 +164,7 @@ async fn consumer(peer: &Peer) -> Consumer {
     Consumer::start(&peer.options(), "g", vec![subscription]).await.unwrap()
 }
 
-/// apache/rocketmq#9515: flow control while the time is changed.
+/// apache/rocketmq#9515: the server may throttle a change of the invisible duration.
 #[tokio::test]
 async fn changed_handle_replaces_the_old_one_only_when_the_server_said_ok() {
     let peer = Peer::start().await;
@@ -188,10 +188,10 @@ async fn changed_handle_replaces_the_old_one_only_when_the_server_said_ok() {
     assert_eq!(changed.as_str(), "changed");
 }
 
-/// A proxy gives back at once what a cancelled poll brings, and a broker of 5.5.0 loses what is given back in the
-/// millisecond it was taken.
+/// A proxy immediately releases the messages of a cancelled poll, and a 5.5.0 broker loses a message that is
+/// released in the millisecond of its delivery.
 #[tokio::test]
-async fn poll_whose_caller_is_gone_is_not_cancelled_and_gives_back_what_it_brings() {
+async fn a_dropped_poll_finishes_and_releases_its_messages() {
     let mut peer = Peer::start().await;
     peer.on_receive(vec![delivery("1")]);
     peer.let_polls_wait(true);
@@ -205,20 +205,21 @@ async fn poll_whose_caller_is_gone_is_not_cancelled_and_gives_back_what_it_bring
     peer.let_polls_wait(false);
 
     let changed = |event| if let Event::Changed(request) = event { Some(request) } else { None };
-    let changed = peer.next("the message given back", changed).await;
+    let changed = peer.next("the release of the message", changed).await;
     assert_eq!(changed.receipt_handle, "handle-1");
     assert_eq!(changed.invisible_duration.unwrap().seconds, 0);
-    assert_eq!(changed.suspend, Some(true), "nobody saw it, so that it does not count");
+    assert_eq!(changed.suspend, Some(true), "an unprocessed delivery must not count as an attempt");
 }
 
-/// The broker's record of the new time would have the key of the old one (`PopReviveService` of apache/rocketmq 5.5.0).
+/// The broker's new record would have the same key as the old one (`PopReviveService` in apache/rocketmq
+/// 5.5.0).
 #[tokio::test]
 async fn no_handle_is_changed_in_the_millisecond_it_was_given_out() {
     const CHANGES: usize = 20;
     let peer = Peer::start().await;
     peer.on_receive(vec![delivery("1")]);
-    let came = Arc::new(Mutex::new(Vec::new()));
-    let seen = came.clone();
+    let arrivals = Arc::new(Mutex::new(Vec::new()));
+    let seen = arrivals.clone();
     peer.on_change(move |_| {
         seen.lock().unwrap().push(Instant::now());
         let receipt_handle = "changed".to_owned();
@@ -232,10 +233,10 @@ async fn no_handle_is_changed_in_the_millisecond_it_was_given_out() {
         handle = consumer.change_invisible(handle, wait, far()).await.unwrap();
     }
 
-    let came = came.lock().unwrap();
-    assert_eq!(came.len(), CHANGES);
-    // Each handle was given out after the change before it had come in.
-    let shortest = came.windows(2).map(|pair| pair[1] - pair[0]).min().unwrap();
+    let arrivals = arrivals.lock().unwrap();
+    assert_eq!(arrivals.len(), CHANGES);
+    // Each handle was issued after the previous change arrived.
+    let shortest = arrivals.windows(2).map(|pair| pair[1] - pair[0]).min().unwrap();
     assert!(shortest > Duration::from_millis(1), "{shortest:?} between two changes");
 }
 

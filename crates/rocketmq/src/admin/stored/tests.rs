@@ -2,7 +2,7 @@ use bytes::BufMut;
 
 use super::*;
 
-/// The bytes of a message as a broker writes them.
+/// Builds a message in the commit log format.
 pub(in crate::admin) struct Written<'a> {
     pub topic: &'a str,
     pub properties: &'a [(&'a str, &'a str)],
@@ -73,7 +73,7 @@ fn discarded() -> Written<'static> {
 }
 
 #[test]
-fn a_discarded_half_message_tells_its_id_topic_and_checks() {
+fn a_discarded_half_message_has_its_id_topic_and_check_count() {
     let bytes = [discarded().bytes(), discarded().bytes()].concat();
 
     let messages = StoredMessage::decode_all(bytes.into()).unwrap();
@@ -97,7 +97,7 @@ fn a_discarded_half_message_tells_its_id_topic_and_checks() {
 const DISCARDED: &str = crate::admin::DISCARDED_TOPIC;
 
 #[test]
-fn names_are_found_only_while_their_list_is_sorted() {
+fn system_properties_are_sorted_for_binary_search() {
     assert!(SYSTEM_PROPERTIES.is_sorted());
 }
 
@@ -126,7 +126,7 @@ fn no_cut_or_changed_byte_makes_the_reader_panic() {
     for length in 0..whole.len() {
         let cut = Bytes::copy_from_slice(&whole[..length]);
         assert_eq!(StoredMessage::decode_all(cut).is_ok(), length == 0, "{length} bytes");
-        // The length says what is there, so the cut is found inside.
+        // Correct the length field, so that decoding fails inside the message.
         let mut shorter = whole[..length].to_vec();
         if let Some(head) = shorter.first_chunk_mut::<4>() {
             *head = u32::try_from(length).unwrap().to_be_bytes();

@@ -9,12 +9,12 @@ use super::{
 };
 
 through_both_proxies!(
-    changed_invisible_time_makes_a_new_handle_and_the_old_one_is_good_for_nothing,
+    changing_the_invisible_duration_issues_a_new_handle_that_expires,
     forwarded_message_is_found_in_the_dead_letter_topic,
     filter_lets_only_its_tags_through,
 );
 
-async fn changed_invisible_time_makes_a_new_handle_and_the_old_one_is_good_for_nothing() {
+async fn changing_the_invisible_duration_issues_a_new_handle_that_expires() {
     let topic = topic("invisible", TopicKind::Normal).await;
     let consumer = consumer(&topic, &unique("invisible_group"), false).await;
     producer(&topic).await.send(message(&topic, "1"), soon()).await.unwrap();

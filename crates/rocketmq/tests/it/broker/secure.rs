@@ -1,4 +1,4 @@
-//! TLS to a real proxy.
+//! TLS connections to a real cluster.
 
 use consign_rocketmq::admin::{Admin, AdminError, AdminOptions};
 use consign_rocketmq::{CallError, Options, Producer, Readiness, TopicKind};
@@ -11,9 +11,9 @@ const TLS_CA: &str = "CONSIGN_TEST_ROCKETMQ_TLS_CA";
 
 fn secure(ca_file: &str) -> Options {
     let mut options = options_from(TLS_URL);
-    let tls = options.tls.as_mut().expect("the url says rocketmqs://");
+    let tls = options.tls.as_mut().expect("the URL should use rocketmqs://");
     tls.ca_file = Some(ca_file.into());
-    // The route names the proxy by its address, the certificate by its name.
+    // The route has the proxy's IP address, but the certificate has its host name.
     tls.server_name = Some("localhost".to_owned());
     options
 }
@@ -22,23 +22,23 @@ fn secure(ca_file: &str) -> Options {
 async fn own_authority_is_trusted_and_another_one_is_not() {
     let topic = topic("tls", TopicKind::Normal).await;
     let right = Producer::start(&secure(&environment(TLS_CA)), [topic.clone()]).await.unwrap();
-    let stranger = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/stranger-ca.pem");
-    let wrong = Producer::start(&secure(stranger), [topic.clone()]).await.unwrap();
+    let untrusted_ca = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/untrusted-ca.pem");
+    let wrong = Producer::start(&secure(untrusted_ca), [topic.clone()]).await.unwrap();
 
     connected(right.readiness()).await;
     right.send(message(&topic, "1"), soon()).await.unwrap();
-    let refused = wrong.send(message(&topic, "2"), soon()).await.unwrap_err();
+    let error = wrong.send(message(&topic, "2"), soon()).await.unwrap_err();
 
-    assert!(matches!(&refused, CallError::NotSent { reason } if reason.contains("tls failed")), "{refused}");
+    assert!(matches!(&error, CallError::NotSent { reason } if reason.contains("tls failed")), "{error}");
     let mut readiness = wrong.readiness();
     let waited = readiness.wait_for(|readiness| matches!(readiness, Readiness::NotConnected(_)));
-    drop(timeout(PATIENCE, waited).await.expect("it is said that there is no connection").unwrap());
+    drop(timeout(PATIENCE, waited).await.expect("readiness should report the failure").unwrap());
 }
 
-mod strangers {
+mod administration {
     use super::*;
 
-    /// X7: the access key, signed commands and whole messages went to name server and broker in plain text.
+    /// Without TLS, the access key, commands and messages would reach name servers and brokers in plain text.
     #[tokio::test]
     async fn administration_is_encrypted_and_trusts_its_own_authority_alone() {
         let admin = |ca_file: &str| {
@@ -46,13 +46,13 @@ mod strangers {
             Admin::new(AdminOptions { tls: secure(ca_file).tls, deadline: PATIENCE, ..plain })
         };
         let right = admin(&environment(TLS_CA));
-        let stranger = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/stranger-ca.pem");
+        let untrusted_ca = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/untrusted-ca.pem");
 
         let masters = right.masters().await.unwrap();
         let settings = right.settings(&masters[0].address).await.unwrap();
-        let refused = admin(stranger).masters().await.unwrap_err();
+        let error = admin(untrusted_ca).masters().await.unwrap_err();
 
         assert_eq!(settings.text("brokerName"), Some(masters[0].name.as_str()));
-        assert!(matches!(&refused, AdminError::Insecure { .. }), "{refused}");
+        assert!(matches!(&error, AdminError::Insecure { .. }), "{error}");
     }
 }

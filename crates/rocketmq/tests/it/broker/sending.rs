@@ -12,14 +12,14 @@ through_both_proxies!(
     batch_is_answered_for_each_message_under_its_own_id,
     messages_of_a_group_arrive_in_their_order,
     delayed_message_waits_for_its_time,
-    what_the_proxy_refuses_has_its_code,
+    each_rejection_by_the_proxy_has_its_code,
 );
 
-/// What the broker answered, with the words.
+/// Returns the code and message of a rejected call.
 fn code(result: Result<impl std::fmt::Debug, CallError>) -> (Code, String) {
     match result {
         Err(CallError::Answered { code, message }) => (code, message),
-        other => panic!("{other:?} is no answer"),
+        other => panic!("expected an error from the server, got {other:?}"),
     }
 }
 
@@ -87,7 +87,7 @@ async fn messages_of_a_group_arrive_in_their_order() {
 
     let mut seen: Vec<(String, String)> = Vec::new();
     while seen.len() < 30 {
-        // An ordered queue gives more only when what it gave is settled.
+        // An ordered queue delivers more only after the previous messages are acknowledged.
         for received in receive(&consumer, 1).await {
             seen.push((received.group.unwrap(), received.message_id));
             consumer.ack(received.handle, soon()).await.unwrap();
@@ -104,12 +104,12 @@ async fn messages_of_a_group_arrive_in_their_order() {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the delivery time of a message is a date")]
+#[expect(clippy::disallowed_methods, reason = "a message's delivery time is a wall-clock time")]
 async fn delayed_message_waits_for_its_time() {
     let topic = topic("delay", TopicKind::Delay).await;
     let consumer = consumer(&topic, &unique("delay_group"), false).await;
     let producer = producer(&topic).await;
-    // Only a message whose time has not come when the broker takes it can be recalled.
+    // The broker issues a recall handle only if the delivery time is still in the future.
     let distant = Kind::Delay { deliver_at: SystemTime::now() + Duration::from_hours(1) };
     let distant = Message { kind: distant, ..message(&topic, "distant") };
     let receipt = producer.send(distant, soon()).await.unwrap();
@@ -122,12 +122,12 @@ async fn delayed_message_waits_for_its_time() {
 
     assert!(receipt.recall_handle.is_some());
     assert_eq!(received.message_id, "later");
-    // The broker rounds to its precision, a second at most.
-    assert!(started.elapsed() > Duration::from_secs(2), "it came after {:?}", started.elapsed());
+    // The broker rounds delivery times by up to a second.
+    assert!(started.elapsed() > Duration::from_secs(2), "delivered after only {:?}", started.elapsed());
     consumer.ack(received.handle, soon()).await.unwrap();
 }
 
-async fn what_the_proxy_refuses_has_its_code() {
+async fn each_rejection_by_the_proxy_has_its_code() {
     let normal = topic("refused", TopicKind::Normal).await;
     let fifo = topic("refused_fifo", TopicKind::Fifo).await;
     let producer = producer(&normal).await;

@@ -1,4 +1,4 @@
-//! Half messages at a real broker.
+//! Transactional messages on a real broker.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use super::{PATIENCE, consumer, message, producer, receive, soon, topic, unique}
 
 through_both_proxies!(
     committed_half_message_arrives_and_rolled_back_one_does_not,
-    half_message_nobody_ends_is_asked_for_until_it_is_answered,
+    an_unresolved_half_message_is_checked_until_answered,
 );
 
-/// The next check of this message.
+/// Waits for the next status check of the message `id`.
 async fn check(orphans: &Orphans, id: &str) -> Orphan {
     let checked = async {
         loop {
@@ -22,7 +22,9 @@ async fn check(orphans: &Orphans, id: &str) -> Orphan {
             }
         }
     };
-    timeout(PATIENCE, checked).await.unwrap_or_else(|_| panic!("no check of {id}"))
+    timeout(PATIENCE, checked)
+        .await
+        .unwrap_or_else(|_| panic!("timed out waiting for a status check of {id}"))
 }
 
 async fn committed_half_message_arrives_and_rolled_back_one_does_not() {
@@ -36,13 +38,13 @@ async fn committed_half_message_arrives_and_rolled_back_one_does_not() {
     assert_eq!((through.receipt().message_id.as_str(), through.topic()), ("through", topic.as_str()));
     producer.end(through, Resolution::Commit, soon()).await.unwrap();
 
-    // The one rolled back was first, so it would have come by now.
+    // The rolled-back message was sent first, so it would have arrived by now.
     let received = receive(&consumer, 1).await;
     let ids: Vec<_> = received.iter().map(|received| received.message_id.as_str()).collect();
     assert_eq!(ids, ["through"]);
 }
 
-async fn half_message_nobody_ends_is_asked_for_until_it_is_answered() {
+async fn an_unresolved_half_message_is_checked_until_answered() {
     let topic = topic("checked", TopicKind::Transaction).await;
     let consumer = consumer(&topic, &unique("checked_group"), false).await;
     let producer = producer(&topic).await;
@@ -56,7 +58,7 @@ async fn half_message_nobody_ends_is_asked_for_until_it_is_answered() {
     drop(half);
 
     let first = check(&orphans, "checked").await;
-    // No answer: it comes again.
+    // An unanswered check is repeated.
     let second = check(&orphans, "checked").await;
     second.answer(Resolution::Commit, soon()).await.unwrap();
 
@@ -79,7 +81,7 @@ async fn check_answered_with_rollback_comes_no_more() {
 
     check(&orphans, "undone").await.answer(Resolution::Rollback, soon()).await.unwrap();
 
-    // Another one is asked for later, and the first is neither delivered nor asked for beside it.
+    // While a later message is checked, the first must be neither delivered nor checked again.
     drop(producer.send_half(message(&topic, "after"), soon()).await.unwrap());
     let mut undone = 0;
     let mut answered = false;
@@ -91,8 +93,8 @@ async fn check_answered_with_rollback_comes_no_more() {
             answered = true;
         }
     }
-    // A check that was under way when the answer came is allowed.
-    assert!(undone <= 2, "asked {undone} times");
+    // Allow for checks that were already in flight when the rollback arrived.
+    assert!(undone <= 2, "checked {undone} times after the rollback");
     assert_eq!(receive(&consumer, 1).await[0].message_id, "after");
 }
 
@@ -102,18 +104,19 @@ async fn half_message_with_a_group_is_not_sent() {
     let producer = producer(&topic).await;
     let kind = Kind::Fifo { group: "g".to_owned() };
 
-    let refused = producer.send_half(Message { kind, ..message(&topic, "1") }, soon()).await.unwrap_err();
+    let error = producer.send_half(Message { kind, ..message(&topic, "1") }, soon()).await.unwrap_err();
 
-    assert!(matches!(refused, CallError::NotSent { .. }), "{refused}");
+    assert!(matches!(error, CallError::NotSent { .. }), "{error}");
     assert!(timeout(Duration::from_millis(1), producer.orphans().next()).await.is_err());
 }
 
-mod strangers {
+mod failover {
     use super::*;
 
     through_both_proxies!(check_is_answered_by_another_producer_of_the_topic);
 
-    /// apache/rocketmq#9431: the proxy's record of the half message is in its memory, and goes with the first end.
+    /// apache/rocketmq#9431: the proxy tracks a half message only in memory, until the first commit or
+    /// rollback.
     async fn check_is_answered_by_another_producer_of_the_topic() {
         let topic = topic("other", TopicKind::Transaction).await;
         let consumer = consumer(&topic, &unique("other_group"), false).await;

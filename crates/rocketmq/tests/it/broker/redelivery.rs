@@ -1,4 +1,4 @@
-//! Ways in which messages were lost: what a proxy and a broker are told of a consumer and its deliveries.
+//! Redelivery must not lose messages.
 
 use std::time::Duration;
 
@@ -8,9 +8,9 @@ use super::{INVISIBLE, admin, consumer, eventually, message, producer, receive, 
 
 through_both_proxies!(a_message_that_comes_again_while_the_proxy_cannot_read_the_group_is_no_dead_letter,);
 
-/// While a proxy cannot read a group it goes by the consumer's own settings, and moves every message that was delivered as
-/// often as they say to the dead-letter topic (`GrpcClientSettingsManager`, `PopMessageResultFilterImpl` of
-/// apache/rocketmq). A group that was deleted is one that cannot be read, until the next poll has made it anew.
+/// When a proxy cannot read a group's config, it dead-letters messages by the consumer's own delivery limit
+/// (`GrpcClientSettingsManager` and `PopMessageResultFilterImpl` in apache/rocketmq). The test makes the
+/// group unreadable by deleting it, which lasts until the next poll recreates it.
 async fn a_message_that_comes_again_while_the_proxy_cannot_read_the_group_is_no_dead_letter() {
     let topic = topic("unread", TopicKind::Normal).await;
     let group = unique("unread_group");
@@ -24,7 +24,7 @@ async fn a_message_that_comes_again_while_the_proxy_cannot_read_the_group_is_no_
     eventually("the message in the retry topic", waits).await;
 
     admin.delete_group(&group).await.unwrap();
-    // The broker forgot with the group how far it had come, so that the message may come from its topic once more, too.
+    // Deleting the group also deleted its offsets, so the original message may be delivered again too.
     let second = async || {
         let mut attempts = Vec::new();
         for received in consumer.receive(16, INVISIBLE, Duration::from_secs(5)).await.ok()? {
