@@ -16,7 +16,7 @@ services:
     volumes:
       - mysql:/var/lib/mysql
     healthcheck:
-      # Over TCP: the server that only initialises the data listens on its socket alone.
+      # Check over TCP, because the temporary server that initialises the data listens only on a Unix socket.
       test: ["CMD", "mysqladmin", "ping", "--host=127.0.0.1", "--user=root", "--silent"]
       interval: 2s
       timeout: 5s
@@ -24,7 +24,7 @@ services:
 
   rabbitmq:
     image: rabbitmq:4-management
-    # The node's data is kept under its host name.
+    # RabbitMQ stores its data under the host name, so keep the name stable.
     hostname: rabbitmq
     ports:
       - "127.0.0.1:5672:5672"

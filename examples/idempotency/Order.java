@@ -1,5 +1,5 @@
-// An idempotent request: docs/guides/idempotent-apis.md. Arguments: host, port, database, user; MYSQL_PWD has the password.
-// Each line of input is a request: caller, key, method, target, content type and body, separated by tabs.
+// An idempotent API handler (docs/guides/idempotent-apis.md). Arguments: host, port, database, user. Password: $MYSQL_PWD.
+// Reads one request per input line: caller, key, method, target, content type and body, separated by tabs.
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -51,7 +51,7 @@ public class Order {
         return statement;
     }
 
-    /** The next value among the tokens of valid JSON. A service walks the tree of its own parser instead. */
+    /** Returns the next JSON value in canonical form. A real service would walk the tree from its JSON parser. */
     static String canonical(Deque<String> tokens) {
         var token = tokens.pop();
         switch (token.charAt(0)) {

@@ -1,5 +1,5 @@
-// An idempotent request: docs/guides/idempotent-apis.md. Arguments: host, port, database, user; MYSQL_PWD has the password.
-// Each line of input is a request: caller, key, method, target, content type and body, separated by tabs.
+// An idempotent API handler (docs/guides/idempotent-apis.md). Arguments: host, port, database, user. Password: $MYSQL_PWD.
+// Reads one request per input line: caller, key, method, target, content type and body, separated by tabs.
 package main
 
 import (

@@ -1,6 +1,6 @@
 <?php
-// An idempotent request: docs/guides/idempotent-apis.md. Arguments: host, port, database, user; MYSQL_PWD has the password.
-// Each line of input is a request: caller, key, method, target, content type and body, separated by tabs.
+// An idempotent API handler (docs/guides/idempotent-apis.md). Arguments: host, port, database, user. Password: $MYSQL_PWD.
+// Reads one request per input line: caller, key, method, target, content type and body, separated by tabs.
 
 function run(PDO $db, string $sql, array $values): PDOStatement
 {
@@ -40,7 +40,7 @@ function once(PDO $db, string $caller, string $token, string $fingerprint): stri
     }
 }
 
-// The next value among the tokens, the last of which comes first. json_decode would round numbers.
+// Returns the next JSON value in canonical form. $tokens is in reverse order. json_decode would round numbers.
 function canonical(array &$tokens): string
 {
     [$token, $items] = [array_pop($tokens), []];

@@ -1,6 +1,6 @@
-"""An idempotent request: docs/guides/idempotent-apis.md. Arguments: host, port, database, user; MYSQL_PWD has the password.
+"""An idempotent API handler (docs/guides/idempotent-apis.md). Arguments: host, port, database, user. Password: $MYSQL_PWD.
 
-Each line of input is a request: caller, key, method, target, content type and body, separated by tabs.
+Reads one request per input line: caller, key, method, target, content type and body, separated by tabs.
 """
 import hashlib
 import json

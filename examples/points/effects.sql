@@ -1,4 +1,4 @@
--- Two refunds and a text message. May be run again: what exists is left alone.
+-- Inserts two refunds and a text message. Safe to run again: existing tables and rows are kept.
 
 CREATE TABLE IF NOT EXISTS outbox_event (
     event_id     VARCHAR(64) NOT NULL PRIMARY KEY,
@@ -15,7 +15,8 @@ CREATE TABLE IF NOT EXISTS outbox_event (
 
 CREATE TABLE IF NOT EXISTS order_history (order_id BIGINT NOT NULL, what VARCHAR(64) NOT NULL);
 
--- The shop writes these in its business transactions. A payload is the provider's request; `quirks` tell the stub how to misbehave.
+-- The shop would insert these in its business transactions. Each payload is the request body for the
+-- provider, and `quirks` selects the failures that the stub simulates.
 INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status) VALUES
     ('refund-42', 42, 'RefundRequested', '{"order":42,"amount":100,"quirks":["hang-up"]}', 'NEW'),
     ('refund-43', 43, 'RefundRequested', '{"order":43,"amount":100,"quirks":["decline"]}', 'NEW'),

@@ -1,7 +1,7 @@
--- The points story on SQLite. May be run again: what exists is left alone.
--- Dates are text in UTC with microseconds, so that they sort by time; text keys compare byte by byte.
+-- Tables for the loyalty points example on SQLite. Safe to run again. Timestamps are UTC text with
+-- microseconds, so they sort by time. Text keys compare byte by byte.
 
--- consign's contract tables. A payload declared BLOB keeps its text as it was written.
+-- The outbox and inbox tables. The payload is a BLOB so that SQLite stores it unchanged.
 
 CREATE TABLE IF NOT EXISTS outbox_event (
     event_id     VARCHAR(64) NOT NULL PRIMARY KEY,
@@ -34,7 +34,7 @@ CREATE TABLE IF NOT EXISTS purchase_order (
     status VARCHAR(16) NOT NULL
 );
 
--- The consumers' tables. sms_message has no unique key on purpose: a doubled effect would show.
+-- The consumers' tables. sms_message deliberately has no unique key, so that a duplicate would be visible.
 
 CREATE TABLE IF NOT EXISTS points_account (
     user_id BIGINT NOT NULL PRIMARY KEY,

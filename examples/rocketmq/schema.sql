@@ -1,8 +1,8 @@
--- The points story on MySQL 8.0.17 and later. May be run again: what exists is left alone.
--- On MariaDB write utf8mb4_nopad_bin for utf8mb4_0900_bin.
+-- Tables for the loyalty points example on MySQL 8.0.17 or later. Safe to run again. On MariaDB, replace
+-- utf8mb4_0900_bin with utf8mb4_nopad_bin.
 
--- consign's contract tables, as people have them already. The collation compares keys byte by byte and does not
--- ignore trailing spaces: `Order:42`, `order:42` and `order:42 ` are three different keys.
+-- The outbox and inbox tables, as an application may already have them. The collation compares keys byte by
+-- byte, including trailing spaces: `Order:42`, `order:42` and `order:42 ` are three different keys.
 
 CREATE TABLE IF NOT EXISTS outbox_event (
     event_id     VARCHAR(64)  NOT NULL,
@@ -19,8 +19,8 @@ CREATE TABLE IF NOT EXISTS outbox_event (
     KEY idx_pending (status, available_at, event_id)
 ) ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_0900_bin;
 
--- user_id and amount are the comparison columns: they tell a repeat from a conflict. The sms consumer compares
--- user_id only, so amount may be NULL.
+-- consign compares user_id and amount to distinguish a duplicate from a conflict. The sms consumer compares
+-- only user_id, so amount may be NULL.
 CREATE TABLE IF NOT EXISTS consumed_operation (
     consumer_name VARCHAR(64)  NOT NULL,
     business_key  VARCHAR(128) NOT NULL,
@@ -38,7 +38,7 @@ CREATE TABLE IF NOT EXISTS purchase_order (
     PRIMARY KEY (id)
 ) ENGINE = InnoDB DEFAULT CHARSET = utf8mb4;
 
--- The consumers' tables. sms_message has no unique key on purpose: a doubled effect would show.
+-- The consumers' tables. sms_message deliberately has no unique key, so that a duplicate would be visible.
 
 CREATE TABLE IF NOT EXISTS points_account (
     user_id BIGINT NOT NULL,
