@@ -15,7 +15,7 @@ use super::url::ConnectionUrl;
 
 mod embedded;
 pub mod http;
-mod rabbitmq;
+pub mod rabbitmq;
 mod rocketmq;
 
 pub use embedded::EmbeddedConfig;

@@ -8,15 +8,13 @@ use anyhow::Context;
 use consign::adapters::{AnyDestination, AnySource, EMBEDDED_LEASE};
 use consign::clock::ProcessClock;
 use consign_broker::embedded;
-use consign_broker::rabbitmq::{self, ConnectOptions, RabbitMqDestination, RabbitMqSource, TlsOptions};
+use consign_broker::rabbitmq::{self, RabbitMqDestination, RabbitMqSource};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
 
-use crate::{
-    Config, ConnectionUrl, ConsumerConfig, DestinationConfig, EmbeddedConfig, RabbitMqConfig, TlsFiles,
-    topology,
-};
+use crate::destination::rabbitmq::errors;
+use crate::{Config, ConsumerConfig, DestinationConfig, EmbeddedConfig, RabbitMqConfig};
 
 mod filter;
 pub(crate) mod providers;
@@ -25,6 +23,7 @@ pub mod rocketmq;
 pub mod running;
 mod store;
 
+pub use crate::destination::rabbitmq::connect_options;
 pub use filter::AnyFilter;
 pub use providers::Providers;
 pub use queues::{AnyQueueCounter, QueueNumbers};
@@ -50,7 +49,7 @@ impl Broker {
             let content_type = config.written.content_type(name.as_str());
             let destination = match destination {
                 DestinationConfig::RabbitMq(broker) => {
-                    for Finding { subject, text, fix, .. } in topology::rabbitmq::errors(name, broker) {
+                    for Finding { subject, text, fix, .. } in errors(name, broker) {
                         tracing::error!(destination = %name, subject, text, fix, "the destination is misconfigured");
                     }
                     AnyDestination::RabbitMq(Box::new(rabbitmq_destination(
@@ -162,35 +161,4 @@ fn rabbitmq_destination(
     options.source = source_name(name).into();
     options.message_bytes_max = config.message_bytes_max;
     Ok(RabbitMqDestination::new(options, clock.origin()))
-}
-
-/// Converts a RabbitMQ URL to client options. Fails if the query is invalid.
-pub fn connect_options(url: &ConnectionUrl, tls: &TlsFiles) -> anyhow::Result<ConnectOptions> {
-    let encrypted = url.scheme == "amqps";
-    let mut options = ConnectOptions {
-        host: url.host.clone(),
-        port: url.port.unwrap_or(if encrypted { 5671 } else { 5672 }),
-        user: url.user.clone().unwrap_or_else(|| "guest".into()),
-        password: url.password.as_ref().map_or("guest".into(), |secret| secret.expose().into()),
-        virtual_host: url.path.clone().unwrap_or_else(|| "/".into()),
-        ..ConnectOptions::default()
-    };
-    if encrypted {
-        options.tls = Some(TlsOptions {
-            ca_file: tls.ca.clone(),
-            client_cert: tls.client_cert.clone(),
-            client_key: tls.client_key.clone(),
-            server_name: None,
-        });
-    }
-    for (key, value) in &url.query {
-        // Errors must not quote the query: it may be the rest of a password with an unescaped `?`.
-        anyhow::ensure!(
-            matches!(key.as_str(), "heartbeat" | "connection_timeout"),
-            "the URL has an unknown query parameter: use heartbeat or connection_timeout"
-        );
-        let taken = options.set(key, value.clone());
-        anyhow::ensure!(taken.is_ok(), "{key} in the URL is not a whole number of seconds up to 65535");
-    }
-    Ok(options)
 }

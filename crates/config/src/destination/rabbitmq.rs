@@ -10,11 +10,13 @@ use toml::Value;
 
 use super::{DestinationConfig, TlsFiles, check_short_string, check_tls, tls_files};
 use crate::checker::Checker;
-use crate::parts::connect_options;
 use crate::raw::{RawExchange, RawQueue, RawRabbitMq};
 use crate::url::ConnectionUrl;
 
 mod binding;
+mod connect;
+
+pub use connect::{connect_options, errors, timeout_in_milliseconds};
 
 /// A RabbitMQ broker and the topology it must have.
 #[derive(Clone, Debug)]
