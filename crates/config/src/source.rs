@@ -178,7 +178,7 @@ fn index(value: &Spanned<DeValue<'_>>, path: String, places: &mut BTreeMap<Strin
 
 /// Rewrites a serde error in TOML terms, without Rust type names.
 fn wrong_type(message: &str) -> String {
-    let message = redact(message);
+    let message = redact(message).replace("` as i128", "`").replace("` as u128", "`");
     let Some((found, expected)) = message.rsplit_once(", expected ") else { return message };
     let found = match found {
         "invalid type: map" => "wrong type: a table".into(),

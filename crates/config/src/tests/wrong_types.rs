@@ -50,3 +50,12 @@ fn no_error_names_a_rust_type() {
     assert_eq!(leaks, [""; 0]);
     assert!(wrong > 300, "{wrong}");
 }
+
+#[test]
+fn an_integer_beyond_64_bits_names_no_rust_type() {
+    for number in ["18446744073709551616", "-18446744073709551616", &u128::MAX.to_string()] {
+        let errors = super::error_messages(&format!("{}[relay]\nwindow = {number}\n", super::LEAST));
+        let expected = format!("integer `{number}`, expected a whole number from 0 up");
+        assert!(matches!(&errors[..], [only] if only.ends_with(&expected)), "{errors:?}");
+    }
+}
