@@ -12,7 +12,7 @@ pub fn finding(key: &str, path: &Path) -> Option<Finding> {
             "secret-readable",
             key,
             format!("{shown} contains a secret and is readable by every user on this machine"),
-            format!("run `chmod o-rwx {shown}`; for a Kubernetes secret, set defaultMode to 0440"),
+            format!("chmod o-rwx {shown}; for a Kubernetes secret, set defaultMode to 0440"),
         )
     })
 }

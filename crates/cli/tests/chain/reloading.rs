@@ -87,7 +87,7 @@ async fn an_invalid_config_and_one_that_needs_a_restart_are_refused_and_the_old_
     logged(&world, &relay, "reload refused, the old config goes on").await;
     let log = relay.log();
     assert!(log.contains("relay.window: 0 is out of range: use 1 to 100000"), "{log}");
-    assert!(log.contains("route[0].destination: \"nowhere\" is unknown"), "{log}");
+    assert!(log.contains("route[0].destination: unknown name \"nowhere\""), "{log}");
 
     let elsewhere = world.config().set("relay.window", "9").set("relay.name", "\"other\"");
     elsewhere.broker("amqp://guest:s3cr3t@127.0.0.1:1/%2f").write("consign.toml");

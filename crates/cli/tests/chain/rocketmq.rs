@@ -171,7 +171,7 @@ async fn the_topology_is_checked_made_and_found_as_configured() {
         "{}",
         first.stderr
     );
-    assert!(second.stderr.contains("0 and 0 of them new"), "{}", second.stderr);
+    assert!(second.stderr.contains("newly created: 0 topics and 0 groups"), "{}", second.stderr);
     assert!(!made.iter().any(|code| code.ends_with("-missing")), "{made:?}");
     site.clean().await;
 }
