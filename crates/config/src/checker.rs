@@ -47,7 +47,6 @@ pub struct Checker<'a> {
     owner: Owner,
 }
 
-/// The service that a config belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
     /// This process.
@@ -57,7 +56,6 @@ pub enum Owner {
 }
 
 impl<'a> Checker<'a> {
-    /// Creates a checker that resolves relative paths against `directory`.
     pub fn new(
         source: &'a Source<'a>,
         environment: &'a Environment,
@@ -68,7 +66,6 @@ impl<'a> Checker<'a> {
         Self { source, environment, directory, problems, findings: Vec::new(), inline_secret: None, owner }
     }
 
-    /// Returns the fatal errors and the non-fatal findings.
     pub fn into_reports(self) -> (Vec<Problem>, Vec<Finding>) {
         (self.problems, self.findings)
     }
@@ -94,7 +91,6 @@ impl<'a> Checker<'a> {
         }
     }
 
-    /// Warns if a secret file is world-readable.
     pub fn check_secret(&mut self, key: &str, path: &Path) {
         if let Some(finding) = file_permissions::finding(key, path) {
             self.add_finding(finding);
@@ -133,7 +129,6 @@ impl<'a> Checker<'a> {
         }
     }
 
-    /// Requires `number` to be in `range`.
     pub fn within<N>(&mut self, key: &str, number: u64, range: RangeInclusive<N>) -> N
     where
         N: TryFrom<u64> + PartialOrd + Copy + Display,
@@ -156,7 +151,6 @@ impl<'a> Checker<'a> {
         Duration::from_millis(self.within(key, milliseconds, range))
     }
 
-    /// Returns the value that `choices` maps `word` to.
     pub fn choice<T: Clone>(&mut self, key: &str, word: &str, choices: &[(&str, T)]) -> Option<T> {
         let found = choices.iter().find(|(known, _)| *known == word).map(|(_, choice)| choice.clone());
         if found.is_none() {
@@ -309,7 +303,6 @@ impl<'a> Checker<'a> {
         Some(Secret::new(whole))
     }
 
-    /// Reads a secret from a file.
     pub fn secret(&mut self, key: &str, path: &str) -> Option<Secret> {
         let path = self.path(path);
         match text::read(&path, Limit::SECRET) {
@@ -333,7 +326,6 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// The kind of object that an SQL identifier names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Named {
     /// A table, optionally qualified as `schema.table`.

@@ -8,7 +8,6 @@ use seeded_fuzz::{Source, run};
 use crate::{Config, ConnectionUrl, Environment};
 
 const SECRET: &str = "s3cr3tcanary";
-/// A config with every section.
 const WHOLE: &str = r#"[store]
 url = "mysql://app:s3cr3tcanary@db.example:3306/points"
 time_zone = "+09:00"

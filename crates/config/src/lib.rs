@@ -307,7 +307,6 @@ impl Config {
     }
 }
 
-/// Collects the publish targets of all routes and dead-letter settings.
 fn targets(routes: &[RawRoute], consumers: &[RawConsumer]) -> Vec<Target> {
     let routes = routes.iter().enumerate().map(|(index, route)| Target {
         key: format!("route[{index}].key"),

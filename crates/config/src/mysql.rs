@@ -123,7 +123,6 @@ fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl) {
     }
 }
 
-/// Suggests a replacement for an unknown query parameter.
 fn suggest_replacement(name: &str) -> String {
     let name = name.to_ascii_lowercase().replace('_', "-");
     match nearest_name(&name, QUERY_KEYS) {

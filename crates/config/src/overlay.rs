@@ -10,7 +10,6 @@ use super::shape::Shape;
 
 const PREFIX: &str = "CONSIGN__";
 
-/// One environment variable that overrides a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Override {
     pub name: String,
@@ -18,7 +17,6 @@ pub struct Override {
 }
 
 impl Override {
-    /// Returns the variables that start with `CONSIGN__`, sorted by name.
     pub fn among<'a>(variables: impl IntoIterator<Item = (&'a String, &'a String)>) -> Vec<Self> {
         let mut overrides: Vec<Self> = variables
             .into_iter()

@@ -54,7 +54,6 @@ pub struct Raw {
     pub setup: RawSetup,
 }
 
-/// `[setup]`
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawSetup {
@@ -62,7 +61,6 @@ pub struct RawSetup {
     pub sql_file: Option<String>,
 }
 
-/// `[store]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawStore {
@@ -76,7 +74,6 @@ pub struct RawStore {
     pub connections: u64,
 }
 
-/// `[[outbox]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawOutbox {
@@ -93,7 +90,6 @@ pub struct RawOutbox {
     pub retention_days: Option<u64>,
 }
 
-/// `[inbox]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawInbox {
@@ -104,7 +100,6 @@ pub struct RawInbox {
     pub stray_seconds: u64,
 }
 
-/// `[filter]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawFilter {
@@ -118,7 +113,6 @@ pub struct RawFilter {
     pub timeout_milliseconds: u64,
 }
 
-/// `[relay]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawRelay {
@@ -148,7 +142,6 @@ pub struct RawRelay {
     pub attempt_days: u64,
 }
 
-/// `[retry]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawRetry {
@@ -174,7 +167,6 @@ pub struct RawRetryPart {
     pub unroutable: Option<String>,
 }
 
-/// `[[route]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawRoute {

@@ -82,7 +82,6 @@ impl Measure {
     }
 }
 
-/// The validated config sections that checks refer to.
 type Context<'c> = (&'c [OutboxConfig], &'c [ConsumerConfig], &'c BTreeMap<String, Neighbour>);
 
 pub(crate) fn reconcile(

@@ -12,7 +12,6 @@ use super::raw::{
     RawStatement, RawStore, RawToken, RawTopic, RawTransaction, RawWhen,
 };
 
-/// The structure expected under a key.
 pub enum Shape {
     /// A value, or a table with arbitrary keys.
     Value,
@@ -82,7 +81,6 @@ impl Shape {
         ])
     }
 
-    /// Merges the keys of two tables.
     fn with(self, further: Self) -> Self {
         let (Self::Table(mut keys), Self::Table(further)) = (self, further) else {
             unreachable!("both are tables")

@@ -75,7 +75,6 @@ impl<'a> Source<'a> {
         &self.foreign
     }
 
-    /// Returns whether the key is set in the file or the environment.
     pub fn has(&self, key: &str) -> bool {
         self.places.contains_key(key)
     }
@@ -243,7 +242,6 @@ fn find<'v, 'i>(
     }
 }
 
-/// Removes the value with this span from its table or array.
 fn remove(value: &mut Spanned<DeValue<'_>>, span: &Range<usize>) -> bool {
     match value.get_mut() {
         DeValue::Table(table) => {

@@ -20,7 +20,6 @@ pub const INBOX_COLUMNS: [&str; 7] = [
     "aggregate_version",
 ];
 
-/// The `[store]` keys that do not apply to SQLite.
 const SERVER_KEYS: [&str; 6] =
     ["password_file", "time_zone", "tls", "tls_ca_file", "tls_client_cert_file", "tls_client_key_file"];
 

@@ -73,7 +73,6 @@ fn read(text: &str) -> Result<Config, ConfigError> {
     read_with(text, &[])
 }
 
-/// Returns the error messages for a config.
 fn error_messages(text: &str) -> Vec<String> {
     match read(text) {
         Ok(_) => Vec::new(),
@@ -81,7 +80,6 @@ fn error_messages(text: &str) -> Vec<String> {
     }
 }
 
-/// Returns `WHOLE` with the first `from` replaced by `to`.
 fn changed(from: &str, to: &str) -> String {
     assert!(WHOLE.contains(from), "{from:?} is not in the config");
     WHOLE.replacen(from, to, 1)

@@ -16,7 +16,6 @@ use super::raw::RawTransaction;
 /// The longest delay before the first status check that a proxy accepts (`recoverOrphanedTransaction`), in
 /// seconds.
 const FIRST_CHECK_MAX: u64 = 3600;
-/// The upper bound for `longest_local_seconds`: one day.
 const LOCAL_MAX: u64 = 86_400;
 /// Two years.
 const HOURS_MAX: u64 = 24 * 732;

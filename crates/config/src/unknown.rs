@@ -20,7 +20,6 @@ pub struct Unknown {
     pub is_foreign: bool,
 }
 
-/// The valid keys at one position in the tree.
 struct Known<'s> {
     shape: &'s Shape,
     /// The type of the enclosing destination, or empty outside destinations.

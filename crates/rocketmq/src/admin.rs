@@ -71,7 +71,6 @@ mod response {
     pub const CONSUMERS_NOT_ONLINE: i32 = 206;
 }
 
-/// The default timeout for a call.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Connection settings for [`Admin`].
@@ -261,7 +260,6 @@ impl Admin {
         parsed(address, call, &answer)
     }
 
-    /// Returns a lazily opened connection for a series of calls.
     fn connection<'a>(&'a self, address: &'a str) -> Connection<'a> {
         Connection::to(address, &self.security)
     }

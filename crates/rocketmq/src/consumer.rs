@@ -85,7 +85,6 @@ struct Inner {
     lost_attempts: Mutex<BTreeMap<(String, String), Vec<String>>>,
 }
 
-/// The topic and broker that one long poll reads from.
 enum PollTarget {
     Broker(Subscription, Broker),
     /// The topic has no route yet.

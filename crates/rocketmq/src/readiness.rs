@@ -22,7 +22,6 @@ pub enum Readiness {
     Closed,
 }
 
-/// The client's registration state at each proxy.
 #[derive(Default)]
 pub(crate) struct Proxies {
     proxies: watch::Sender<BTreeMap<Address, Result<(), String>>>,
@@ -57,7 +56,6 @@ impl Proxies {
         Err(CallError::not_sent(format!("no proxy has accepted this client's settings: {reason}")))
     }
 
-    /// Records that the proxy accepted the client's settings.
     pub(crate) fn known(&self, address: &Address) {
         self.proxies.send_modify(|proxies| drop(proxies.insert(address.clone(), Ok(()))));
         self.update_readiness(None);
@@ -70,7 +68,6 @@ impl Proxies {
         self.update_readiness(Some(reason.to_owned()));
     }
 
-    /// Removes a proxy that no longer appears in any route.
     pub(crate) fn gone(&self, address: &Address) {
         self.proxies.send_modify(|proxies| drop(proxies.remove(address)));
         self.update_readiness(Some(format!("{address} no longer appears in any route")));

@@ -29,7 +29,6 @@ pub(crate) struct Route {
     turn: AtomicUsize,
 }
 
-/// A broker and its proxies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Broker {
     pub(crate) name: String,
@@ -69,7 +68,6 @@ impl Route {
         Self { writable, readable, accepts, turn: AtomicUsize::new(0) }
     }
 
-    /// Replaces every broker's proxies with `addresses`.
     pub(crate) fn lead_to(&mut self, addresses: &[Address]) {
         for broker in self.writable.iter_mut().chain(&mut self.readable) {
             broker.addresses = addresses.to_vec();

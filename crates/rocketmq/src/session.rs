@@ -24,12 +24,9 @@ mod telemetry;
 
 pub(crate) use telemetry::Recovered;
 
-/// The interval between route refreshes.
 const ROUTES_EVERY: Duration = Duration::from_secs(30);
-/// The retry interval for a topic without a route.
 const ROUTES_MISSING_EVERY: Duration = Duration::from_secs(1);
 
-/// How long a failed route lookup is cached.
 const FAILURE_TTL: Duration = Duration::from_millis(250);
 
 /// A lock held during a topic's route lookup. It stores the most recent failure.
@@ -52,7 +49,6 @@ pub(crate) struct Session {
     tasks: Mutex<JoinSet<()>>,
 }
 
-/// The state shared by a session's tasks and calls.
 pub(crate) struct Shared {
     pub(crate) options: Options,
     pub(crate) identity: Arc<Identity>,
@@ -127,7 +123,6 @@ fn is_active(lookup: &RouteLookup) -> bool {
 }
 
 impl Shared {
-    /// Returns the link to a proxy, creating it if necessary.
     pub(crate) fn link(&self, address: &Address) -> Arc<Link> {
         let mut links = lock(&self.links);
         let link = links.entry(address.clone()).or_insert_with(|| {
@@ -150,7 +145,6 @@ impl Shared {
         links
     }
 
-    /// Returns a topic's cached route.
     pub(crate) fn known_route(&self, topic: &str) -> Option<Arc<Route>> {
         lock(&self.routes).get(topic).cloned()
     }
@@ -214,7 +208,6 @@ impl Shared {
         Err(CallError::not_sent(format!("cannot look up the route of topic {topic}: {reason}")))
     }
 
-    /// Removes a topic's route from the cache.
     pub(crate) fn evict_route(&self, topic: &str) {
         lock(&self.routes).remove(topic);
     }

@@ -67,7 +67,6 @@ pub fn template(
     }
 }
 
-/// The current comparison version and the comparisons of earlier versions.
 type History = (u32, Vec<EarlierDeclared>);
 
 fn history(

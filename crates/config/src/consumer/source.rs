@@ -15,7 +15,6 @@ use crate::raw::RawConsumer;
 /// The store's timeout for a consumer transaction.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Returns the source destination and the name of its queue or group.
 pub fn source(
     checker: &mut Checker<'_>,
     key: &str,

@@ -172,7 +172,6 @@ fn queue_of(
     Some(queue).filter(|queue| !queue.name.is_empty())
 }
 
-/// Converts TOML values to typed AMQP arguments.
 fn arguments(
     checker: &mut Checker<'_>,
     key: &str,

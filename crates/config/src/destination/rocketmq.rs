@@ -22,7 +22,6 @@ mod names;
 pub use cluster::{Target, check_relay};
 
 const PROXY_PORT: u16 = 8081;
-/// The default port of a proxy's remoting listener.
 const REMOTING_PORT: u16 = 8080;
 const NAME_SERVER_PORT: u16 = 9876;
 /// Maximum timeout in a URL, in seconds. Other clients use milliseconds, so larger values suggest a mix-up.
@@ -193,7 +192,6 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     })))
 }
 
-/// Rejects keys that have no effect without name servers.
 fn check_without_name_servers(checker: &mut Checker<'_>, key: &str) {
     for key in ["remoting_endpoints", "remoting_tls"].map(|name| format!("{key}.{name}")) {
         if checker.has(&key) {

@@ -61,7 +61,6 @@ pub async fn destination(
     typed_destination(source, config, consign_broker::envelope::JSON.into(), clock).await
 }
 
-/// Like [`destination`], with a custom default content type.
 pub(super) async fn typed_destination(
     source: String,
     config: &RocketMqConfig,

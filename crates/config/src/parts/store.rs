@@ -222,7 +222,6 @@ pub fn of_half<T: Default>(used: bool, answer: anyhow::Result<T>) -> anyhow::Res
     }
 }
 
-/// Returns `None` in competing mode.
 fn order_settings(config: &Config) -> Option<OrderSettings> {
     match config.relay.settings.order {
         Order::Competing => None,

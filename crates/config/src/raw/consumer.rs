@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{milliseconds, whole};
 
-/// `[[consumer]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawConsumer {
@@ -41,7 +40,6 @@ pub struct RawConsumer {
     pub statements: Option<String>,
 }
 
-/// `[[consumer.compare_history]]`
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawHistory {
@@ -50,7 +48,6 @@ pub struct RawHistory {
     pub fingerprint: Option<Vec<String>>,
 }
 
-/// `[consumer.guard]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawGuard {
@@ -63,7 +60,6 @@ pub struct RawGuard {
     pub allowed: Vec<String>,
 }
 
-/// `dead_letter = { … }` of a consumer.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawDeadLetter {
@@ -71,7 +67,6 @@ pub struct RawDeadLetter {
     pub key: Option<String>,
 }
 
-/// `bind.NAME = { … }` of a consumer.
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawBinding {
@@ -83,7 +78,6 @@ pub struct RawBinding {
     pub skip: Vec<String>,
 }
 
-/// `[[consumer.statement]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawStatement {

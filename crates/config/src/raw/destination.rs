@@ -26,7 +26,6 @@ pub enum RawBroker {
     Http(Box<RawHttp>),
 }
 
-/// `[destination.NAME]` of type embedded.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawEmbedded {
@@ -34,7 +33,6 @@ pub struct RawEmbedded {
     pub queue: Vec<RawEmbeddedQueue>,
 }
 
-/// `[[destination.NAME.queue]]` of type embedded.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawEmbeddedQueue {

@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use super::Word;
 
-/// `[destination.NAME]` of type http.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawHttp {
@@ -34,7 +33,6 @@ pub struct RawHttp {
     pub lookup: Option<RawLookup>,
 }
 
-/// `[[destination.NAME.answer]]`
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawAnswer {
@@ -45,7 +43,6 @@ pub struct RawAnswer {
     pub reference: Option<String>,
 }
 
-/// `when` in `[[destination.NAME.answer]]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawWhen {
@@ -53,7 +50,6 @@ pub struct RawWhen {
     pub is: Vec<Value>,
 }
 
-/// `[destination.NAME.lookup]`
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawLookup {
@@ -63,7 +59,6 @@ pub struct RawLookup {
     pub settled_seconds: Option<u64>,
 }
 
-/// `found` in `[destination.NAME.lookup]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawFound {
@@ -73,7 +68,6 @@ pub struct RawFound {
     pub event: Option<String>,
 }
 
-/// `absent` in `[destination.NAME.lookup]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawAbsent {
@@ -81,7 +75,6 @@ pub struct RawAbsent {
     pub equals: BTreeMap<String, Value>,
 }
 
-/// `[api]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawApi {

@@ -7,7 +7,6 @@ use serde::de::{Deserializer, Error, MapAccess, Visitor, value};
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-/// `[destination.NAME]` of type rabbitmq.
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawRabbitMq {
@@ -36,7 +35,6 @@ pub struct RawExchange {
     pub external: bool,
 }
 
-/// `[[destination.NAME.queue]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawQueue {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// `[database.NAME]`
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawDatabase {
@@ -14,7 +13,6 @@ pub struct RawDatabase {
     pub time_zone: Option<String>,
 }
 
-/// `[reconcile]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawReconcile {
@@ -27,7 +25,6 @@ pub struct RawReconcile {
     pub check: Vec<RawCheck>,
 }
 
-/// `[[reconcile.check]]`
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawCheck {
@@ -37,7 +34,6 @@ pub struct RawCheck {
     pub repair: Option<String>,
 }
 
-/// `left` or `right` in `[[reconcile.check]]`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawSide {

@@ -4,7 +4,6 @@ use consign::transaction::service::ServiceSettings;
 use consign_core::transaction::Spans;
 use serde::{Deserialize, Serialize};
 
-/// `[destination.NAME]` of type rocketmq.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawRocketMq {
@@ -27,7 +26,6 @@ pub struct RawRocketMq {
     pub group: Vec<RawGroup>,
 }
 
-/// `[[destination.NAME.topic]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawTopic {
@@ -37,7 +35,6 @@ pub struct RawTopic {
     pub queues: u64,
 }
 
-/// `[[destination.NAME.group]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawGroup {
@@ -51,7 +48,6 @@ pub struct RawGroup {
     pub invisible_seconds: u64,
 }
 
-/// `[transaction]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawTransaction {

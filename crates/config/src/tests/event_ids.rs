@@ -4,7 +4,6 @@ use consign_store::ids::UuidBytes;
 
 use super::*;
 
-/// Returns a config with two outboxes that have the given keys.
 fn outboxes(one: &str, other: &str) -> String {
     format!("{LEAST}[[outbox]]\nname = \"a\"\n{one}\n[[outbox]]\nname = \"b\"\ntable = \"b\"\n{other}\n")
 }

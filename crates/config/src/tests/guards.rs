@@ -7,7 +7,6 @@ use consign_core::guard::{Step, Transitions};
 
 use super::*;
 
-/// Returns `WHOLE` with the given guard and the bindings that guards need.
 fn bound(guard: &str) -> String {
     let bindings = "bind.version = { pointer = \"/version\", type = \"integer\" }\n\
                     bind.state = { pointer = \"/state\", type = \"string\" }\n\

@@ -50,7 +50,6 @@ mod declarations {
     use super::*;
     use crate::topology::rabbitmq::errors;
 
-    /// Returns the errors for a RabbitMQ destination with the given keys.
     fn rejections(keys: &str) -> Vec<String> {
         let text = format!("{LEAST}[destination.points]\ntype = \"rabbitmq\"\n{keys}");
         let problems = read(&text).unwrap_err().problems.into_iter();

@@ -13,7 +13,6 @@ use super::super::raw::{
 };
 use super::super::shape::defaults;
 
-/// A section's keys and their defaults, formatted as on the page.
 type Keys = BTreeMap<String, String>;
 
 /// spring-projects/spring-modulith#818: documented defaults can drift from the code.

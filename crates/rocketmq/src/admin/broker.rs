@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-/// The broker id of a master.
 pub(super) const MASTER: &str = "0";
 
 /// One broker process.
@@ -21,7 +20,6 @@ pub struct Broker {
     pub address: String,
 }
 
-/// The name server's response to `GET_CLUSTER_INFO`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ClusterInfo {
@@ -29,7 +27,6 @@ pub(super) struct ClusterInfo {
     broker_addr_table: BTreeMap<String, BrokerData>,
 }
 
-/// A master and its replicas.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct BrokerData {

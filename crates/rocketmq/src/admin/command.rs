@@ -21,7 +21,6 @@ const VERSION: i32 = 473;
 
 const RESPONSE_FLAG: i32 = 1;
 
-/// A request or a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Command {
     /// The request code, or the response code (0 for success).

@@ -17,7 +17,6 @@ use super::command::{Command, FRAME_BYTES_MAX};
 use super::error::AdminError;
 use crate::options::TlsOptions;
 
-/// Optional TLS settings. The files are loaded for the first connection.
 #[derive(Debug, Default)]
 pub(super) struct Security {
     options: Option<TlsOptions>,

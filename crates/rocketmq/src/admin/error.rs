@@ -89,7 +89,6 @@ pub enum AdminError {
     },
 }
 
-/// Returns a suggested fix for server errors that do not include one.
 fn advice(remark: &str) -> &'static str {
     if remark.contains("MIXED message type is not supported") {
         "; use a topic of another type, or set enableMixedMessageType=true at the broker"

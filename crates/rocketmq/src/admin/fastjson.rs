@@ -58,7 +58,6 @@ fn string_length(text: &str) -> usize {
     text.len()
 }
 
-/// Returns the length of the leading unquoted key.
 fn bare_length(text: &str) -> usize {
     text.find(|next: char| next == ':' || next.is_whitespace()).unwrap_or(text.len())
 }

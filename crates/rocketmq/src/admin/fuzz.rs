@@ -83,7 +83,6 @@ fn value(source: &mut Source, depth: u64) -> Value {
     }
 }
 
-/// Serializes `value` with unquoted numeric keys.
 fn bare(value: &Value) -> String {
     match value {
         Value::Array(items) => format!("[{}]", items.iter().map(bare).collect::<Vec<_>>().join(",")),

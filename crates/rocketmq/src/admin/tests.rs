@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use super::stored::tests::Written;
 use super::*;
 
-/// The scripted server's action for one connection.
 enum Turn {
     /// Responds with this code, fields, remark and body.
     Answer(i32, &'static [(&'static str, &'static str)], Option<&'static str>, Vec<u8>),

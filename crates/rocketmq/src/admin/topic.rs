@@ -7,10 +7,8 @@ use serde::Deserialize;
 use super::broker::BrokerData;
 use crate::TopicKind;
 
-/// The attribute that holds a topic's kind.
 const MESSAGE_TYPE: &str = "message.type";
 
-/// Readable and writable.
 const READ_AND_WRITE: u32 = 6;
 
 /// A topic's config on one broker.

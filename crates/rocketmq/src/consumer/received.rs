@@ -26,7 +26,6 @@ pub struct Handle {
     pub(super) given: Instant,
 }
 
-/// The topic and proxies that a delivery came from.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(super) struct Origin {
     pub(super) topic: Resource,

@@ -25,7 +25,6 @@ const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
 /// The interval for resending settings. A proxy that lost them may never report it
 /// (apache/rocketmq-clients#1137).
 const SETTINGS_EVERY: Duration = Duration::from_mins(5);
-/// The initial delay before reopening a stream.
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// A stream that stays open this long resets the backoff.
@@ -63,7 +62,6 @@ async fn keep_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) {
     }
 }
 
-/// Runs one telemetry stream until it ends.
 async fn stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(), CallError> {
     let deadline = Instant::now() + shared.options.connection_timeout + shared.options.request_timeout;
     let (commands, outgoing) = mpsc::channel(4);

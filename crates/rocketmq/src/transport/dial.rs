@@ -16,7 +16,6 @@ use crate::options::{Address, Options};
 /// exceeds the heartbeat interval so that a healthy connection is never pinged, because proxies penalize
 /// pings without calls.
 const PING_AFTER: Duration = Duration::from_secs(15);
-/// The connection is closed if a ping is not answered within this time.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// HTTP/2 receive windows, sized for a few maximum-size messages.
 const STREAM_WINDOW: u32 = 8 << 20;
@@ -44,7 +43,6 @@ impl Dialer {
         self.tls.is_some()
     }
 
-    /// Opens a connection within the connection timeout.
     pub(super) async fn dial(&self, address: &Address) -> Result<SendRequest<Body>, String> {
         let dialed = tokio::time::timeout(self.timeout, self.open(address)).await;
         dialed

@@ -60,12 +60,10 @@ impl Link {
         self.settings_wanted.notify_one();
     }
 
-    /// Waits until the settings must be sent again.
     pub(crate) async fn settings_wanted(&self) {
         self.settings_wanted.notified().await;
     }
 
-    /// Returns whether the connection is open, as far as the client knows.
     pub(crate) fn is_connected(&self) -> bool {
         // A held lock means that another task is about to connect.
         self.state
@@ -73,7 +71,6 @@ impl Link {
             .is_ok_and(|state| state.sender.as_ref().is_some_and(|sender| !sender.is_closed()))
     }
 
-    /// Returns the open connection, connecting first if necessary.
     async fn connected(&self, deadline: Instant) -> Result<SendRequest<Body>, CallError> {
         let connecting = async {
             let mut state = self.state.lock().await;
@@ -181,14 +178,12 @@ impl Link {
     }
 }
 
-/// The response stream of one receive call.
 pub(crate) struct Messages {
     stream: Streaming<ReceiveMessageResponse>,
     deadline: Instant,
 }
 
 impl Messages {
-    /// Returns the next response, or `None` at the end of the stream.
     pub(crate) async fn next(&mut self) -> Result<Option<ReceiveMessageResponse>, CallError> {
         let next = timeout_at(self.deadline, self.stream.message()).await;
         let next = next.map_err(|_| CallError::unknown("the deadline expired while receiving messages"))?;

@@ -26,14 +26,12 @@ fn unique(what: &str) -> String {
     format!("consign-test-{what}-{:016x}", u64::from_le_bytes(bits))
 }
 
-/// Returns the address of the test cluster's only master.
 async fn master(admin: &Admin) -> String {
     let masters = admin.masters().await.unwrap();
     assert_eq!(masters.len(), 1, "{masters:?}");
     masters[0].address.clone()
 }
 
-/// Polls until `ask` returns a value.
 async fn eventually<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
     let start = Instant::now();
     loop {

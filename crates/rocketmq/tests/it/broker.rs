@@ -8,7 +8,6 @@ use consign_rocketmq::{
 };
 use tokio::time::{Instant, timeout};
 
-/// The deployment mode of the proxy under test.
 #[derive(Clone, Copy, Debug)]
 enum Mode {
     /// Proxy and broker in one process.
@@ -52,7 +51,6 @@ mod transactions;
 
 const NAME_SERVERS: &str = "CONSIGN_TEST_ROCKETMQ_NAMESRV";
 
-/// The timeout for any expected event.
 const PATIENCE: Duration = Duration::from_mins(1);
 const INVISIBLE: Duration = Duration::from_secs(30);
 
@@ -85,7 +83,6 @@ fn admin() -> Admin {
     Admin::new(AdminOptions { deadline: PATIENCE, ..AdminOptions::new(&environment(NAME_SERVERS)).unwrap() })
 }
 
-/// Returns a name that is unique to this test run.
 fn unique(purpose: &str) -> String {
     format!("consign_client_{purpose}_{:?}_{}", mode(), std::process::id())
 }
@@ -129,7 +126,6 @@ async fn consumer(topic: &str, group: &str, ordered: bool) -> Consumer {
     consumer
 }
 
-/// Polls until `ask` returns a value.
 async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
     let asked = async {
         loop {
@@ -144,7 +140,6 @@ async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T
         .unwrap_or_else(|_| panic!("timed out after {PATIENCE:?} waiting for {what}"))
 }
 
-/// Receives at least `count` messages.
 async fn receive(consumer: &Consumer, count: usize) -> Vec<Received> {
     let mut received = Vec::new();
     let enough = async {

@@ -16,10 +16,8 @@ use tonic::{Request, Response, Status as GrpcStatus, Streaming};
 use crate::messages::*;
 use crate::service::messaging_service_server::{MessagingService, MessagingServiceServer};
 
-/// The timeout for any expected event.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Awaits `future` and panics on timeout.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("{what} did not happen within {PATIENCE:?}"))
 }
@@ -47,7 +45,6 @@ pub enum Event {
     Terminated,
 }
 
-/// The scripted response to a call.
 pub enum Reply<T> {
     Answer(T),
     /// Fail with a gRPC status.
@@ -170,17 +167,14 @@ impl Peer {
         *self.scripts.change.lock().unwrap() = Box::new(script);
     }
 
-    /// Sets the responses to every receive call.
     pub fn on_receive(&self, answers: Vec<ReceiveMessageResponse>) {
         *self.scripts.receive.lock().unwrap() = answers;
     }
 
-    /// Blocks or unblocks long polls.
     pub fn let_polls_wait(&self, wait: bool) {
         self.scripts.polls_wait.send_replace(wait);
     }
 
-    /// Sends a command on all open telemetry streams.
     pub fn emit(&self, command: &TelemetryCommand) {
         self.scripts.streams.lock().unwrap().retain(|stream| stream.send(Ok(command.clone())).is_ok());
     }
@@ -214,7 +208,6 @@ impl Peer {
         .await
     }
 
-    /// Waits for the next commit or rollback.
     pub async fn end(&mut self) -> EndTransactionRequest {
         self.next(
             "a commit or rollback",

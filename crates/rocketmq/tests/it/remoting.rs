@@ -8,7 +8,6 @@ const SEND_MESSAGE: u32 = 10;
 /// The flag of a half message.
 const PREPARED: u32 = 4;
 
-/// Sends a message to queue 0.
 pub async fn send(broker: &str, topic: &str, id: &str, body: &[u8]) {
     let properties = format!("UNIQ_KEY\u{1}{id}\u{2}KEYS\u{1}{id}-key\u{2}TAGS\u{1}paid\u{2}");
     sent(broker, topic, &properties, 0, body).await;

@@ -51,7 +51,7 @@ async fn top_status_that_is_ok_does_not_hide_an_entry_that_is_not() {
     assert_eq!(error.code(), Some(Code::PROXY_TIMEOUT));
 }
 
-/// The official Rust client aborts the process on an unknown code.
+/// The published client aborts the process on an unknown code.
 #[tokio::test]
 async fn an_unknown_code_is_returned_as_a_server_error() {
     let peer = Peer::start().await;

@@ -27,7 +27,7 @@ async fn producer(peer: &Peer) -> Producer {
     producer
 }
 
-/// apache/rocketmq-clients#903 and #906: the official client never reopens the stream.
+/// apache/rocketmq-clients#903 and #906: the published client never reopens the stream.
 #[tokio::test]
 async fn stream_that_ends_is_opened_again_with_the_settings() {
     let mut peer = Peer::start().await;

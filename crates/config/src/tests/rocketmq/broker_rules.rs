@@ -6,7 +6,6 @@ use super::*;
 const SECOND_GROUP: &str = "[[destination.points.group]]\nname = \"points\"\ntopic = \"award_points\"\n\n\
                             [[destination.points.topic]]\nname = \"award_points\"\n\n[[route]]";
 
-/// Applies several replacements to `CLUSTER`.
 fn altered_all(changes: &[(&str, &str)]) -> String {
     changes.iter().fold(CLUSTER.to_owned(), |text, (from, to)| {
         assert!(text.contains(from), "{from:?} is not in the config");

@@ -15,7 +15,6 @@ through_both_proxies!(
     each_rejection_by_the_proxy_has_its_code,
 );
 
-/// Returns the code and message of a rejected call.
 fn code(result: Result<impl std::fmt::Debug, CallError>) -> (Code, String) {
     match result {
         Err(CallError::Answered { code, message }) => (code, message),

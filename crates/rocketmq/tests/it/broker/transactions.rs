@@ -12,7 +12,6 @@ through_both_proxies!(
     an_unresolved_half_message_is_checked_until_answered,
 );
 
-/// Waits for the next status check of the message `id`.
 async fn check(orphans: &Orphans, id: &str) -> Orphan {
     let checked = async {
         loop {
