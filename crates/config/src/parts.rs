@@ -1,4 +1,4 @@
-//! The parts a config names: destinations and sources, and the store. Nothing here decides anything.
+//! Opens the stores, destinations and sources that a config describes. This module contains only wiring.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -8,15 +8,13 @@ use anyhow::Context;
 use consign::adapters::{AnyDestination, AnySource, EMBEDDED_LEASE};
 use consign::clock::ProcessClock;
 use consign_broker::embedded;
-use consign_broker::rabbitmq::{self, ConnectOptions, RabbitMqDestination, RabbitMqSource, TlsOptions};
+use consign_broker::rabbitmq::{self, RabbitMqDestination, RabbitMqSource};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
 use consign_store::Outbox;
 
-use crate::{
-    Config, ConnectionUrl, ConsumerConfig, DestinationConfig, EmbeddedConfig, RabbitMqConfig, TlsFiles,
-    topology,
-};
+use crate::destination::rabbitmq::errors;
+use crate::{Config, ConsumerConfig, DestinationConfig, EmbeddedConfig, RabbitMqConfig};
 
 mod filter;
 pub(crate) mod providers;
@@ -25,6 +23,7 @@ pub mod rocketmq;
 pub mod running;
 mod store;
 
+pub use crate::destination::rabbitmq::connect_options;
 pub use filter::AnyFilter;
 pub use providers::Providers;
 pub use queues::{AnyQueueCounter, QueueNumbers};
@@ -33,7 +32,7 @@ pub use store::{
     outbox_to_look,
 };
 
-/// Every destination of the config, connected or connecting.
+/// The clients for all configured destinations.
 pub struct Broker {
     destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
     files: BTreeMap<DestinationName, embedded::Queue>,
@@ -42,7 +41,7 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Opens queue files and starts connecting to brokers; a broker that is away is no failure.
+    /// Opens queue files and starts connecting to brokers. An unavailable broker is not an error.
     pub async fn open(config: &Config, clock: ProcessClock) -> anyhow::Result<Self> {
         let mut destinations = BTreeMap::new();
         let mut files = BTreeMap::new();
@@ -50,8 +49,8 @@ impl Broker {
             let content_type = config.written.content_type(name.as_str());
             let destination = match destination {
                 DestinationConfig::RabbitMq(broker) => {
-                    for Finding { subject, text, fix, .. } in topology::rabbitmq::errors(name, broker) {
-                        tracing::error!(destination = %name, subject, text, fix, "the destination does not do what the config seems to say");
+                    for Finding { subject, text, fix, .. } in errors(name, broker) {
+                        tracing::error!(destination = %name, subject, text, fix, "the destination is misconfigured");
                     }
                     AnyDestination::RabbitMq(Box::new(rabbitmq_destination(
                         name,
@@ -79,7 +78,7 @@ impl Broker {
         Ok(Self { destinations, files, providers: Providers::open(config).await?, clock })
     }
 
-    /// Brokers and providers, for the relay of an outbox.
+    /// Returns all brokers and HTTP providers, for use by the relay of `outbox`.
     pub fn destinations_of(&self, outbox: &Outbox) -> BTreeMap<DestinationName, Arc<AnyDestination>> {
         self.destinations.clone().into_iter().chain(self.providers.destinations(outbox, self.clock)).collect()
     }
@@ -88,12 +87,12 @@ impl Broker {
         &self.providers
     }
 
-    /// The brokers by name.
+    /// Returns the brokers by name.
     pub const fn destinations(&self) -> &BTreeMap<DestinationName, Arc<AnyDestination>> {
         &self.destinations
     }
 
-    /// The queue or group a consumer reads.
+    /// Opens the queue or group that `consumer` reads.
     pub async fn source(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<AnySource> {
         let place = format!("consumer {:?}", consumer.consumer.name());
         match config.destinations.get(&consumer.source) {
@@ -109,7 +108,8 @@ impl Broker {
                 Ok(AnySource::RocketMq(Box::new(source)))
             }
             Some(DestinationConfig::Embedded(_)) => {
-                let queue = self.files.get(&consumer.source).context("every queue file is open")?;
+                let queue =
+                    self.files.get(&consumer.source).context("the consumer's queue file was not opened")?;
                 let options = embedded::SourceOptions {
                     queue: consumer.queue.clone(),
                     prefetch: consumer.prefetch,
@@ -128,16 +128,16 @@ fn source_name(name: &DestinationName) -> String {
     format!("consign/{name}")
 }
 
-/// What to do about a queue file that cannot be opened.
-pub const QUEUE_FILE: &str =
-    "name in path a queue file or a new one, in a folder that exists and where this user may write";
+/// The suggested fix for a queue file that cannot be opened.
+pub const QUEUE_FILE: &str = "set path to an existing queue file or a new file, in a directory that exists and is writable by this \
+     user";
 
-/// Opens a queue file with its declared queues.
+/// Opens a queue file and declares its queues.
 pub async fn open_file(config: &EmbeddedConfig) -> anyhow::Result<embedded::Queue> {
     open_queues(config).await.map_err(|error| anyhow::anyhow!("{error}; {QUEUE_FILE}"))
 }
 
-/// The same, for who gives the advice elsewhere.
+/// Like [`open_file`], but the error does not include the suggested fix.
 pub async fn open_queues(config: &EmbeddedConfig) -> Result<embedded::Queue, embedded::QueueError> {
     let queue = embedded::Queue::open(&config.path).await?;
     for declared in &config.queues {
@@ -161,38 +161,4 @@ fn rabbitmq_destination(
     options.source = source_name(name).into();
     options.message_bytes_max = config.message_bytes_max;
     Ok(RabbitMqDestination::new(options, clock.origin()))
-}
-
-/// The client's options for a broker url.
-///
-/// # Errors
-/// What is wrong with its query, as something that is said of the url.
-pub fn connect_options(url: &ConnectionUrl, tls: &TlsFiles) -> anyhow::Result<ConnectOptions> {
-    let encrypted = url.scheme == "amqps";
-    let mut options = ConnectOptions {
-        host: url.host.clone(),
-        port: url.port.unwrap_or(if encrypted { 5671 } else { 5672 }),
-        user: url.user.clone().unwrap_or_else(|| "guest".into()),
-        password: url.password.as_ref().map_or("guest".into(), |secret| secret.expose().into()),
-        virtual_host: url.path.clone().unwrap_or_else(|| "/".into()),
-        ..ConnectOptions::default()
-    };
-    if encrypted {
-        options.tls = Some(TlsOptions {
-            ca_file: tls.ca.clone(),
-            client_cert: tls.client_cert.clone(),
-            client_key: tls.client_key.clone(),
-            server_name: None,
-        });
-    }
-    for (key, value) in &url.query {
-        // Neither keys nor values are shown: they may be the rest of a password that has a raw question mark.
-        anyhow::ensure!(
-            matches!(key.as_str(), "heartbeat" | "connection_timeout"),
-            "has an unknown key after its question mark: use heartbeat or connection_timeout"
-        );
-        let taken = options.set(key, value.clone());
-        anyhow::ensure!(taken.is_ok(), "has a {key} that is not a whole number of seconds up to 65535");
-    }
-    Ok(options)
 }

@@ -1,4 +1,4 @@
-//! `[[consumer]]` as written.
+//! The unvalidated `[[consumer]]` section.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{milliseconds, whole};
 
-/// `[[consumer]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawConsumer {
@@ -41,7 +40,6 @@ pub struct RawConsumer {
     pub statements: Option<String>,
 }
 
-/// `[[consumer.compare_history]]`
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawHistory {
@@ -50,7 +48,6 @@ pub struct RawHistory {
     pub fingerprint: Option<Vec<String>>,
 }
 
-/// `[consumer.guard]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawGuard {
@@ -63,7 +60,6 @@ pub struct RawGuard {
     pub allowed: Vec<String>,
 }
 
-/// `dead_letter = { … }` of a consumer.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawDeadLetter {
@@ -71,7 +67,6 @@ pub struct RawDeadLetter {
     pub key: Option<String>,
 }
 
-/// `bind.NAME = { … }` of a consumer.
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawBinding {
@@ -83,7 +78,6 @@ pub struct RawBinding {
     pub skip: Vec<String>,
 }
 
-/// `[[consumer.statement]]`
 #[derive(Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawStatement {
@@ -91,7 +85,7 @@ pub struct RawStatement {
     pub expect_rows: RawRows,
 }
 
-/// `compare`: binding names, or marker columns and the bindings they hold.
+/// `compare`: a list of binding names, or a table that maps inbox columns to bindings.
 #[derive(Serialize)]
 #[serde(untagged)]
 pub enum RawCompare {
@@ -104,7 +98,7 @@ pub enum RawCompare {
 pub struct RawRows(pub String);
 
 impl Default for RawConsumer {
-    /// The library's own defaults, so that they are written down once.
+    /// Uses the library's defaults, so that they are defined in one place.
     fn default() -> Self {
         let settings = ConsumerSettings::default();
         Self {
