@@ -1,4 +1,4 @@
-//! What a producer may append: checked against the table before any SQL, so that nothing is cut or dropped.
+//! Validates an event against the outbox table, so that no field is truncated or dropped on insert.
 
 use bytes::Bytes;
 use consign_core::event::{EventId, InvalidEvent, NewEvent};
@@ -11,7 +11,7 @@ use crate::settling::micros;
 /// Why an event was not appended. After any error the producer's transaction must be rolled back.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
-    /// No broker could publish it.
+    /// The event is invalid: no broker could publish it.
     #[error(transparent)]
     Invalid(#[from] InvalidEvent),
     /// The table has no column for a field that is set.
@@ -19,38 +19,41 @@ pub enum AppendError {
         "the outbox table has no column for {field}: add it with `consign migrate` or leave the field empty"
     )]
     NoColumn {
-        /// The contract's column.
+        /// The standard name of the column.
         field: &'static str,
     },
     /// The field is longer than its column.
-    #[error("{field} is {length} long and its column holds {limit}: shorten it or widen the column")]
+    #[error(
+        "{field} has length {length}, but its column allows at most {limit}: shorten the value or widen the \
+         column"
+    )]
     TooLong {
-        /// The contract's column.
+        /// The standard name of the column.
         field: &'static str,
         /// The field's length in the column's unit.
         length: u64,
-        /// What the column holds.
+        /// The maximum length that the column allows.
         limit: u64,
     },
     /// The field does not fit its column's type.
     #[error("{field} does not fit its column: {problem}")]
     Unfit {
-        /// The contract's column.
+        /// The standard name of the column.
         field: &'static str,
         problem: String,
     },
     /// An event with this id is already in the outbox.
     #[error("event {0} is already in the outbox: give every event its own id")]
     Duplicate(EventId),
-    /// The store failed.
+    /// The database operation failed.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
-/// An event that fits the table, ready to be bound.
+/// A validated event, ready to be bound to an INSERT.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Appended {
-    /// The id, drawn when the producer gave none.
+    /// The event id, generated if the producer supplied none.
     pub id: EventId,
     pub aggregate_type: Option<String>,
     pub aggregate_id: Option<String>,
@@ -62,22 +65,19 @@ pub struct Appended {
     pub headers: Option<String>,
     pub destination: Option<String>,
     pub route_key: Option<String>,
-    /// The wait before it is due, in microseconds.
+    /// The delay before the event is due, in microseconds.
     pub delay_micros: i64,
 }
 
 impl Appended {
-    /// Checks `event` against the table.
-    ///
-    /// # Errors
-    /// Names the field, its length or type, and the fix.
+    /// Validates `event` against the columns of the table.
     pub fn new(event: NewEvent, shape: &TableShape) -> Result<Self, AppendError> {
         let headers = headers::write(&event.headers).map_err(|name| AppendError::Unfit {
             field: "headers",
             problem: format!("two headers are named {name:?}"),
         })?;
         let appended = Self {
-            id: event.id.unwrap_or_else(|| EventId::stored(drawn())),
+            id: event.id.unwrap_or_else(|| EventId::stored(generate_id())),
             aggregate_type: event.aggregate.kind,
             aggregate_id: event.aggregate.id,
             aggregate_version: event.aggregate.version,
@@ -93,7 +93,7 @@ impl Appended {
         Ok(appended)
     }
 
-    /// Bytes it takes in a statement, roughly.
+    /// Returns the approximate size of the event in an INSERT, in bytes.
     pub fn weight(&self) -> usize {
         const REST_BYTES: usize = 1024;
         self.payload.as_ref().map_or(0, Bytes::len)
@@ -129,7 +129,7 @@ impl Appended {
             Some(id) if integer && id.parse::<i64>().is_err() && id.parse::<u64>().is_err() => {
                 Err(AppendError::Unfit {
                     field: "aggregate_id",
-                    problem: format!("{id:?} is not a whole number and the column is one"),
+                    problem: format!("{id:?} is not an integer, but the column has an integer type"),
                 })
             }
             Some(id) if !integer => fits(shape, "aggregate_id", Some(id)),
@@ -143,14 +143,17 @@ impl Appended {
         match column.kind {
             ColumnKind::Json => match consign_core::json::Json::parse(payload) {
                 Ok(_) if consign_core::json::unmarked(payload).len() < payload.len() => unfit(
-                    "it begins with a byte-order mark, which a JSON column refuses: leave it out".into(),
+                    "the payload begins with a byte-order mark, which a JSON column rejects: remove the mark"
+                        .into(),
                 ),
                 Ok(_) => Ok(()),
                 Err(error) => unfit(error.to_string()),
             },
             ColumnKind::Text => match std::str::from_utf8(payload) {
                 Ok(text) => fits(shape, "payload", Some(text)),
-                Err(error) => unfit(format!("the column holds text and the payload is no UTF-8: {error}")),
+                Err(error) => {
+                    unfit(format!("the column holds text, but the payload is not valid UTF-8: {error}"))
+                }
             },
             ColumnKind::Bytes
             | ColumnKind::Integer
@@ -167,8 +170,7 @@ impl Appended {
     }
 }
 
-/// An id for an event that has none: a UUID that sorts by time.
-pub(crate) fn drawn() -> String {
+pub(crate) fn generate_id() -> String {
     uuid::Uuid::now_v7().to_string()
 }
 

@@ -1,4 +1,4 @@
-//! What operators did, and who they were.
+//! The audit log, which records the actions of operators.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -14,10 +14,7 @@ use crate::text::{RowsText, Text};
 use crate::unit::UnitError;
 
 impl Database {
-    /// The lines of the audit before the one of this id, the newest first.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or lacks `consign_audit`.
+    /// Returns up to `limit` audit entries with an id below `before`, newest first.
     pub async fn audit(&self, before: i64, limit: u32) -> Result<Vec<AuditLine>, StoreError> {
         let line = |row: &Row| {
             Ok(AuditLine {
@@ -31,22 +28,19 @@ impl Database {
         self.list(query(&Text::own(self.dialect(), AUDIT_SELECT)).bind(before).bind(limit), line).await
     }
 
-    /// Writes a line about an action that changes no row, and so has no transaction to share.
-    ///
-    /// # Errors
-    /// As [`Database::audit`].
+    /// Writes an audit entry in its own transaction, for an action that changes no other row.
     pub async fn note(&self, audit: &Audit, action: &'static str, subject: &str) -> Result<(), StoreError> {
         let draft = AuditDraft::new(audit, action, subject);
         self.transact(Purpose::General, |session| async move { insert(session, &draft).await }.boxed()).await
     }
 }
 
-/// Writes one line into the audit, in the unit that does what it tells.
+/// Writes one audit entry. Call it in the transaction that performs the action.
 pub(crate) async fn insert(session: &mut Session<'_>, draft: &AuditDraft) -> Result<(), UnitError> {
     insert_all(session, std::slice::from_ref(draft)).await
 }
 
-/// Writes lines into the audit, in the unit that does what they tell.
+/// Writes several audit entries. Call it in the transaction that performs the actions.
 pub(crate) async fn insert_all(session: &mut Session<'_>, drafts: &[AuditDraft]) -> Result<(), UnitError> {
     let texts = RowsText::rendered(session.dialect(), &session.dialect().rendering(), AUDIT_INSERT);
     let weigh = |draft: &AuditDraft| {

@@ -1,4 +1,4 @@
-//! A database of any dialect.
+//! A database handle that works with every supported SQL dialect.
 
 use std::fmt;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::session::{Query, Row, Session};
 use crate::sqlite;
 use crate::unit::{self, UnitError, Work, shielded};
 
-/// A database of whichever dialect. Cloning it shares the connections.
+/// A MySQL, MariaDB or SQLite database. Clones share the same connections.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Database {
@@ -34,7 +34,7 @@ pub enum Database {
     Sqlite(sqlite::Database),
 }
 
-/// What a store can be on: the database of one dialect, or [`Database`] where a config decides which.
+/// The database type of a store: that of one dialect, or [`Database`] if the config selects the dialect.
 pub trait Backend: Clone + fmt::Debug + Into<Database> + Send + Sync + sealed::Sealed + 'static {}
 
 mod sealed {
@@ -63,17 +63,17 @@ impl From<sqlite::Database> for Database {
     }
 }
 
-/// The kinds of work that must not wait for each other: each has connections of its own on a server.
+/// Selects a connection pool on a server. Each purpose has its own pool, so that none can starve another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Claim,
-    /// Settles and sweeps: they must not starve behind claims.
+    /// Settles and sweeps.
     Settle,
-    /// Inbox transactions, decisions of operators.
+    /// Inbox transactions and operator actions.
     General,
 }
 
-/// A transaction that lasts for several units.
+/// An open transaction that spans several steps.
 pub(crate) enum Live {
     #[cfg(feature = "mysql")]
     MySql(sqlx::Transaction<'static, MySql>),
@@ -91,7 +91,7 @@ impl Live {
         }
     }
 
-    /// Commits, unless the transaction in which a savepoint is `watched` has ended before.
+    /// Commits. If `watched` is set, fails when the guard savepoint shows that the transaction ended earlier.
     pub(crate) async fn commit(self, watched: bool) -> Result<(), sqlx::Error> {
         match self {
             #[cfg(feature = "mysql")]
@@ -111,7 +111,7 @@ impl Live {
     }
 }
 
-/// A connection outside the pools, for work that may take long.
+/// A connection outside the pools, for long-running work.
 pub(crate) enum Dedicated {
     #[cfg(feature = "mysql")]
     MySql(sqlx::MySqlConnection),
@@ -129,7 +129,7 @@ impl Dedicated {
         }
     }
 
-    /// Says goodbye. The database takes the session down in any case.
+    /// Closes the connection. Errors are ignored, because the database ends the session in any case.
     pub(crate) async fn close(self) {
         let _ = match self {
             #[cfg(feature = "mysql")]
@@ -141,11 +141,10 @@ impl Dedicated {
 }
 
 impl Database {
-    /// Checks the database and the sessions consign uses. `process_micros` is the process's own clock, in microseconds
-    /// since the Unix epoch: consign never relies on it, but people compare its logs with the database's dates.
+    /// Checks the database and consign's session settings, for `consign doctor`.
     ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// `process_micros` is the process's clock in microseconds since the Unix epoch. Clock skew does not
+    /// affect consign, but it is reported because operators compare log times with database timestamps.
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
         match self {
             #[cfg(feature = "mysql")]
@@ -155,7 +154,7 @@ impl Database {
         }
     }
 
-    /// Warns in the log when somebody on the way to the database can read or change what is said there: once at each start.
+    /// Logs a warning if the connection could be read or modified in transit. Call it once at startup.
     pub fn warn_of_exposure(&self) {
         match self {
             #[cfg(feature = "mysql")]
@@ -165,10 +164,8 @@ impl Database {
         }
     }
 
-    /// Runs statements that people wrote, one after another. In SQLite all of them happen, or none.
-    ///
-    /// # Errors
-    /// One of them failed. On a server those before it may have happened.
+    /// Runs a script of SQL statements. SQLite runs the script atomically; on a server, the statements before
+    /// a failed one may have taken effect.
     pub async fn run(&self, statements: &str) -> Result<(), StoreError> {
         let statements = statements.to_owned();
         let unit = self.transact(Purpose::General, move |session| {
@@ -177,7 +174,7 @@ impl Database {
         unit.await
     }
 
-    /// Closes all connections, after the units of work under way.
+    /// Closes all connections once the running transactions have finished.
     pub async fn close(&self) {
         match self {
             #[cfg(feature = "mysql")]
@@ -187,7 +184,7 @@ impl Database {
         }
     }
 
-    /// How long a statement or a unit of work may take. Nothing that a file does hangs on somebody else's answer.
+    /// Returns the time limit for a statement or transaction. SQLite has no network and needs none.
     pub(crate) const fn unit_timeout(&self) -> Duration {
         match self {
             #[cfg(feature = "mysql")]
@@ -197,7 +194,6 @@ impl Database {
         }
     }
 
-    /// The time zone in which dates are written, when one is configured.
     pub(crate) fn time_zone(&self) -> Option<&str> {
         match self {
             #[cfg(feature = "mysql")]
@@ -216,32 +212,30 @@ impl Database {
         }
     }
 
-    /// Runs a unit of work in one transaction and a task of its own: dropping the returned future does not stop it.
-    /// An error rolls back.
+    /// Runs `unit` in one transaction and rolls back on error. Dropping the future does not cancel it.
     pub(crate) async fn transact<T, W>(&self, purpose: Purpose, unit: W) -> Result<T, StoreError>
     where
         T: Send + 'static,
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
     {
         let (work, found) = unit::work(unit);
-        let ended = || Err(StoreError::CommitUnknown("the runtime ended".into()));
+        let ended = || Err(StoreError::CommitUnknown("the async runtime shut down".into()));
         shielded(self.clone().run_transaction(purpose, work)).await.unwrap_or_else(ended)?;
         Ok(found.take())
     }
 
-    /// Runs reads in a task of their own. They never wait for a writer.
+    /// Runs read-only queries in a separate task. The queries never wait for a writer.
     pub(crate) async fn read<T, W>(&self, unit: W) -> Result<T, StoreError>
     where
         T: Send + 'static,
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
     {
         let (work, found) = unit::work(unit);
-        let ended = || Err(StoreError::Unavailable("the runtime ended".into()));
+        let ended = || Err(StoreError::Unavailable("the async runtime shut down".into()));
         shielded(self.clone().run_reads(work)).await.unwrap_or_else(ended)?;
         Ok(found.take())
     }
 
-    /// Reads all rows of one statement.
     pub(crate) async fn list<T>(
         &self,
         select: Query,
@@ -279,8 +273,7 @@ impl Database {
         }
     }
 
-    /// Begins a transaction that lasts for several units; tells whether a savepoint stands in it that is gone when somebody
-    /// else ends it.
+    /// Begins a multi-step transaction, and returns whether its guard savepoint is already set.
     pub(crate) async fn begin(self) -> Result<(Live, bool), StoreError> {
         match self {
             #[cfg(feature = "mysql")]
@@ -290,16 +283,16 @@ impl Database {
         }
     }
 
-    /// Notes what an error says about the whole server, and gives its meaning.
-    pub(crate) fn judge(&self, error: &UnitError) -> StoreError {
+    /// Classifies an error. If the server has become read-only, also marks its connections for replacement.
+    pub(crate) fn classify(&self, error: &UnitError) -> StoreError {
         match error {
-            UnitError::Sql(error) => self.judge_sql(error),
+            UnitError::Sql(error) => self.classify_sql(error),
             UnitError::Store(error) => error.clone(),
         }
     }
 
-    /// The same of a statement's error.
-    pub(crate) fn judge_sql(&self, error: &sqlx::Error) -> StoreError {
+    /// Like [`Self::classify`], for a driver error.
+    pub(crate) fn classify_sql(&self, error: &sqlx::Error) -> StoreError {
         #[cfg(feature = "mysql")]
         if let Self::MySql(database) = self {
             database.note(error);
@@ -307,11 +300,10 @@ impl Database {
         store_error(error)
     }
 
-    /// Notes what a failed COMMIT says about the whole server, and gives its meaning.
-    pub(crate) fn judge_commit(&self, error: &sqlx::Error) -> CommitError {
+    pub(crate) fn classify_commit(&self, error: &sqlx::Error) -> CommitError {
         match self {
             #[cfg(feature = "mysql")]
-            Self::MySql(database) => database.judge_commit(error),
+            Self::MySql(database) => database.classify_commit(error),
             #[cfg(feature = "sqlite")]
             Self::Sqlite(_) => sqlite::failure::commit_error(error),
         }

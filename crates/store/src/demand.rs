@@ -1,4 +1,4 @@
-//! What one consumer demands of the marker table: columns to compare by, and room for its keys.
+//! Checks that the marker table has the comparison columns and key lengths that a consumer needs.
 
 use consign_core::finding::Finding;
 use consign_core::value::ValueType;
@@ -8,32 +8,32 @@ use crate::mapping::{ComparisonColumn, Identifier};
 
 const MIGRATE: &str = "run `consign migrate`";
 
-/// What one consumer demands of the marker table.
+/// A consumer's requirements for the marker table, which holds its deduplication records.
 #[derive(Clone, Debug)]
 pub struct MarkerDemand {
-    /// The consumer's name, part of every key.
+    /// The consumer's name, which is part of every marker's key.
     pub consumer: String,
     /// The longest business key, in characters.
     pub key_characters_max: usize,
-    /// The columns it compares by, in its current version and in earlier ones.
+    /// The columns that the consumer compares, in its current and earlier comparison versions.
     pub columns: Vec<ComparisonColumn>,
     /// Whether any version compares by fingerprint.
     pub fingerprint: bool,
-    /// The version of its comparison.
+    /// The current comparison version.
     pub comparison_version: u32,
 }
 
-/// How a server treats a column's declared type.
+/// How a database enforces the declared type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Typing {
-    /// Every value becomes one of that type, or is refused: MySQL.
+    /// MySQL converts every value to the declared type or rejects it.
     Declared,
-    /// Text stays text unless it looks like a number: SQLite.
+    /// SQLite keeps text as text unless it looks like a number.
     Affinity,
 }
 
 impl MarkerDemand {
-    /// What of the table does not fit; `shape` is `None` when there is no such table.
+    /// Reports each requirement that the table does not meet. `shape` is `None` if the table does not exist.
     pub(crate) fn findings(
         &self,
         table: &Identifier,
@@ -41,36 +41,43 @@ impl MarkerDemand {
         typing: Typing,
     ) -> Vec<Finding> {
         let Some(shape) = shape else {
-            let text = "there is no such table";
+            let text = "the table does not exist";
             return vec![Finding::error("marker-table-missing", table.as_str(), text, MIGRATE)];
         };
         let mut findings = Vec::new();
-        findings.extend(self.room(table, shape));
+        findings.extend(self.key_lengths(table, shape));
         for wanted in &self.columns {
             match shape.others.get(&wanted.name.as_str().to_ascii_lowercase()) {
                 Some(column) => findings.extend(fit(table, column, wanted.kind, typing)),
                 None => findings.push(Finding::error(
                     "comparison-column-missing",
                     table.as_str(),
-                    format!("lacks {}, which {} compares", wanted.name, self.consumer),
+                    format!(
+                        "the table lacks column {}, which consumer {} compares to detect conflicts",
+                        wanted.name, self.consumer
+                    ),
                     MIGRATE,
                 )),
             }
         }
         let optional = [
-            ("fingerprint", self.fingerprint, "by which it compares"),
-            ("comparison_version", self.comparison_version > 1, "which says what a marker was compared by"),
+            ("fingerprint", self.fingerprint, "which the consumer compares to detect conflicts"),
+            (
+                "comparison_version",
+                self.comparison_version > 1,
+                "which records the comparison version of each marker",
+            ),
         ];
         for (column, wanted, why) in optional {
             if wanted && !shape.has(column) {
-                let text = format!("lacks {column}, {why}");
+                let text = format!("the table lacks column {column}, {why}");
                 findings.push(Finding::error("comparison-column-missing", table.as_str(), text, MIGRATE));
             }
         }
         findings
     }
 
-    fn room(&self, table: &Identifier, shape: &TableShape) -> Vec<Finding> {
+    fn key_lengths(&self, table: &Identifier, shape: &TableShape) -> Vec<Finding> {
         let characters = self.consumer.chars().count() as u64;
         let mut findings = Vec::new();
         if let Some(column) = shape.column("consumer_name")
@@ -80,9 +87,10 @@ impl MarkerDemand {
                 "marker-key-short",
                 subject(table, column),
                 format!(
-                    "holds {limit} and the consumer's name has {characters}: every delivery would be refused"
+                    "the column's length is {limit}, but the consumer's name has {characters} characters: \
+                     every delivery would fail"
                 ),
-                "widen it to VARCHAR(64)",
+                "widen the column to VARCHAR(64)",
             ));
         }
         let longest = self.key_characters_max as u64;
@@ -92,61 +100,73 @@ impl MarkerDemand {
             findings.push(Finding::warning(
                 "marker-key-short",
                 subject(table, column),
-                format!("holds {limit} and keys may have {longest}: longer ones are refused, never cut"),
-                format!("widen it to VARCHAR({longest})"),
+                format!(
+                    "the column's length is {limit}, but business keys can have {longest} characters: \
+                     longer keys are rejected, never truncated"
+                ),
+                format!("widen the column to VARCHAR({longest})"),
             ));
         }
         findings
     }
 }
 
-/// What is wrong with a column for values of this type.
+/// Reports a comparison column that cannot store values of type `kind` exactly.
 fn fit(table: &Identifier, column: &Column, kind: ValueType, typing: Typing) -> Option<Finding> {
     let error = |text: &str, fix: &str| {
-        let text = format!("is {} {text}", column.declared);
+        let text = format!("the column's type is {}, {text}", column.declared);
         Some(Finding::error("comparison-column-type", subject(table, column), text, fix))
     };
     let warning = |text: &str, fix: &str| {
-        let text = format!("is {} {text}", column.declared);
+        let text = format!("the column's type is {}, {text}", column.declared);
         Some(Finding::warning("comparison-column-type", subject(table, column), text, fix))
     };
     let text = matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes);
     match kind {
         ValueType::Integer | ValueType::Boolean | ValueType::Decimal if column.kind == ColumnKind::Float => {
-            error("and rounds: different values would be the same", "make it DECIMAL or BIGINT")
+            error(
+                "which rounds: different values would compare equal",
+                "change the column to DECIMAL or BIGINT",
+            )
         }
         ValueType::Integer | ValueType::Boolean => match column.kind {
             ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Text | ColumnKind::Bytes => None,
-            _ => error("and the binding is a number", "make it BIGINT"),
+            _ => error("but the consumer binds a number", "change the column to BIGINT"),
         },
         ValueType::Decimal => match column.kind {
             ColumnKind::Decimal | ColumnKind::Text | ColumnKind::Bytes => None,
             ColumnKind::Integer => warning(
-                "and refuses fractions, which the binding allows",
-                "make it DECIMAL, or bind an integer",
+                "which rejects fractions, but the consumer binds a decimal number",
+                "change the column to DECIMAL, or bind an integer",
             ),
-            _ => error("and the binding is a decimal number", "make it DECIMAL(65, 18)"),
+            _ => error("but the consumer binds a decimal number", "change the column to DECIMAL(65, 18)"),
         },
         ValueType::String if text => None,
-        ValueType::String => error("and the binding is text", "make it a text column such as VARCHAR(255)"),
+        ValueType::String => {
+            error("but the consumer binds text", "change the column to a text type such as VARCHAR(255)")
+        }
         ValueType::Json => match column.kind {
             ColumnKind::Text | ColumnKind::Bytes => None,
             ColumnKind::Json if typing == Typing::Affinity => None,
-            ColumnKind::Json => {
-                error("and keeps numbers as floats: different values would be the same", "make it LONGTEXT")
-            }
-            _ => error("and the binding is json", "make it a text column"),
+            ColumnKind::Json => error(
+                "which stores numbers as floats: different values would compare equal",
+                "change the column to LONGTEXT",
+            ),
+            _ => error("but the consumer binds JSON", "change the column to a text type"),
         },
         ValueType::Timestamp => match (column.kind, typing) {
             (ColumnKind::DateTime, Typing::Declared) if column.declared.starts_with("timestamp") => {
-                error("and means another instant in another session's time zone", "make it DATETIME(6)")
+                error("so its value depends on the session's time zone", "change the column to DATETIME(6)")
             }
             (ColumnKind::DateTime, Typing::Declared) if column.fraction.unwrap_or(0) < 6 => warning(
-                "and keeps no microseconds: a repeat that differs in them is no conflict, or is refused",
-                "make it DATETIME(6)",
+                "which drops microseconds: a duplicate that differs only in them is not detected as a \
+                 conflict, or is rejected",
+                "change the column to DATETIME(6)",
             ),
             (ColumnKind::DateTime | ColumnKind::Text | ColumnKind::Bytes, _) | (_, Typing::Affinity) => None,
-            (_, Typing::Declared) => error("and the binding is a timestamp", "make it DATETIME(6)"),
+            (_, Typing::Declared) => {
+                error("but the consumer binds a timestamp", "change the column to DATETIME(6)")
+            }
         },
     }
 }
@@ -232,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_that_are_not_there_are_named() {
+    fn missing_columns_are_reported() {
         let demand = MarkerDemand {
             fingerprint: true,
             comparison_version: 2,
@@ -244,15 +264,16 @@ mod tests {
         assert_eq!(
             found.iter().map(|(_, text)| text.as_str()).collect::<Vec<_>>(),
             [
-                "lacks currency, which points-award compares",
-                "lacks fingerprint, by which it compares",
-                "lacks comparison_version, which says what a marker was compared by",
+                "the table lacks column currency, which consumer points-award compares to detect conflicts",
+                "the table lacks column fingerprint, which the consumer compares to detect conflicts",
+                "the table lacks column comparison_version, which records the comparison version of each \
+                 marker",
             ]
         );
     }
 
     #[test]
-    fn keys_need_room() {
+    fn short_key_columns_are_reported() {
         let mut shape = TableShape::default();
         let short = |length| Column { length: Some(length), ..column("k", ColumnKind::Text, "varchar") };
         shape.columns.insert("consumer_name".into(), short(11));
@@ -264,6 +285,6 @@ mod tests {
             found.iter().map(|(severity, _)| *severity).collect::<Vec<_>>(),
             [Severity::Error, Severity::Warning]
         );
-        assert!(found[1].1.contains("holds 64 and keys may have 128"), "{found:?}");
+        assert!(found[1].1.contains("length is 64, but business keys can have 128"), "{found:?}");
     }
 }

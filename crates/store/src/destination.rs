@@ -1,29 +1,29 @@
-//! Which rows go to a destination, told to the database in the words of the route table.
+//! Translates the route table into an SQL filter that selects the rows of one destination.
 
 use consign_core::route::{RouteTable, Rule};
 
 use crate::introspection::TableShape;
 
-/// The events of one destination: those whose row names it, and those whose row names none and whose type is routed there.
+/// Selects the events that name a destination, and those that name none but are routed there by their type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DestinationFilter {
-    /// The destination.
+    /// The name of the destination.
     pub name: String,
     routes: Vec<RoutedTypes>,
 }
 
-/// The types that a rule takes, as the statements compare them.
+/// A routing rule in the form that the SQL statements compare.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RoutedTypes {
-    /// How many characters of a type are compared.
+    /// Number of leading characters of the event type to compare with `text`.
     pub(crate) characters: i64,
     pub(crate) text: String,
-    /// Whether these types go to the destination.
+    /// Whether the rule routes to the filter's destination.
     pub(crate) here: bool,
 }
 
 impl DestinationFilter {
-    /// What `routes` send to the destination `name`.
+    /// Creates a filter for the events that `routes` sends to the destination `name`.
     pub fn new(name: impl Into<String>, routes: &RouteTable) -> Self {
         let name = name.into();
         let routed = |rule: &Rule| {
@@ -35,18 +35,18 @@ impl DestinationFilter {
             RoutedTypes { characters, text: text.to_owned(), here }
         };
         let mut types: Vec<RoutedTypes> = routes.rules().iter().map(routed).collect();
-        // What no rule takes goes nowhere. It also gives the statement a rule where there is none.
+        // A final catch-all rule excludes unrouted types and keeps the list from being empty.
         types.push(RoutedTypes { characters: 0, text: String::new(), here: false });
         Self { name, routes: types }
     }
 
-    /// The rules, first match wins; never empty.
+    /// Returns the rules in order. The first match wins, and the list is never empty.
     pub(crate) fn routes(&self) -> &[RoutedTypes] {
         &self.routes
     }
 }
 
-/// The words of the statements that choose by destination.
+/// Returns the template flags for a statement that filters by destination.
 pub(crate) fn words(filter: Option<&DestinationFilter>, shape: &TableShape) -> [(&'static str, bool); 2] {
     [
         ("by_destination", filter.is_some()),
@@ -54,10 +54,9 @@ pub(crate) fn words(filter: Option<&DestinationFilter>, shape: &TableShape) -> [
     ]
 }
 
-/// How many rules the statement has.
 pub(crate) fn rows(filter: Option<&DestinationFilter>) -> usize {
     filter.map_or(1, |filter| filter.routes.len())
 }
 
-/// Longer than any type.
+/// A length above that of any event type, so that the whole type is compared.
 const WHOLE: i64 = 1_000_000;

@@ -1,16 +1,15 @@
-//! Diagnostic texts on their way into a column: whatever a broker said, storing it must never fail a settle.
+//! Fits error texts into their columns, so that storing a broker's error can never make a settle fail.
 
 use consign_core::ports::StoreError;
 
 use crate::introspection::{Column, Unit};
 
-/// Longer diagnostics help nobody, whatever the column holds.
+/// Maximum length of a stored error text, even if its column is longer.
 const CHARACTERS_MAX: u64 = 4096;
 
-/// Put in place of what a column cannot hold.
 const REPLACEMENT: char = '?';
 
-/// `text` cut on a character boundary to what `column` holds, with characters its character set lacks replaced.
+/// Truncates `text` to the length of `column`, and replaces characters that its character set lacks.
 pub fn fitted(text: &str, column: &Column) -> String {
     let limit = column.length.unwrap_or(CHARACTERS_MAX).min(CHARACTERS_MAX);
     let narrow = |character: char| match column.character_set.as_deref() {
@@ -21,37 +20,38 @@ pub fn fitted(text: &str, column: &Column) -> String {
     let printable = text
         .chars()
         .map(|character| if character != '\0' && narrow(character) { character } else { REPLACEMENT });
-    let mut room = limit;
+    let mut remaining = limit;
     printable
         .take_while(|character| {
             let size = match column.unit {
                 Unit::Characters => 1,
                 Unit::Bytes => character.len_utf8() as u64,
             };
-            let fits = room >= size;
-            room = if fits { room - size } else { 0 };
+            let fits = remaining >= size;
+            remaining = if fits { remaining - size } else { 0 };
             fits
         })
         .collect()
 }
 
-/// What a unique key's refusal means when nobody has taken what the row stands for: the table has a further key, or one on
-/// a part of its columns. The row would be refused however often it came again.
-pub(crate) fn another_key(refusal: StoreError) -> StoreError {
-    match refusal {
+/// Explains a duplicate-key error for which no duplicate row exists. The table then has an extra unique key,
+/// or a key on a column prefix, and a retry would fail again.
+pub(crate) fn explain_unexpected_key(error: StoreError) -> StoreError {
+    match error {
         StoreError::Data(text) => StoreError::Data(format!(
-            "{text}, a key that consign does not know or one that covers only a part of its columns: see `consign doctor`"
+            "{text}; the table has a unique key that consign does not expect, or one that covers only a \
+             column prefix: run `consign doctor`"
         )),
         other => other,
     }
 }
 
-/// `text` cut on a character boundary to at most `bytes_max` bytes.
+/// Truncates `text` on a character boundary to at most `bytes_max` bytes.
 pub fn cut(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
-/// A number with its noun, in the singular or the regular plural: `1 outbox`, `2 outboxes`.
+/// Formats a number with its noun in the singular or the regular plural: `1 outbox`, `2 outboxes`.
 pub fn counted(number: impl std::fmt::Display, noun: &str) -> String {
     match number.to_string().as_str() {
         "1" => format!("1 {noun}"),
@@ -89,13 +89,13 @@ mod tests {
         }
     }
 
-    /// `xibosignage/xibo#2702`: a diagnostic longer than its column must not fail the settle.
+    /// `xibosignage/xibo#2702`: an error text longer than its column must not make the settle fail.
     #[test]
     fn a_mebibyte_of_error_text_is_cut_to_the_column() {
         assert_eq!(fitted(&"x".repeat(1 << 20), &column(255, "utf8mb4")).len(), 255);
     }
 
-    /// `Open-Web-Analytics/Open-Web-Analytics#1032`: characters the column's character set lacks.
+    /// `Open-Web-Analytics/Open-Web-Analytics#1032`: error texts can contain unsupported characters.
     #[test]
     fn characters_a_column_cannot_hold_are_replaced() {
         assert_eq!(fitted("é😀", &column(255, "utf8mb4")), "é😀");

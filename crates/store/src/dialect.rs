@@ -1,4 +1,4 @@
-//! The dialects of SQL, and what their databases can do.
+//! The supported SQL dialects and their differences.
 
 use consign_core::value::Value;
 
@@ -7,7 +7,6 @@ use crate::introspection::Column;
 use crate::sql::File;
 use crate::statement::Rendering;
 
-/// A dialect of SQL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Dialect {
     /// MySQL and MariaDB.
@@ -16,15 +15,13 @@ pub(crate) enum Dialect {
 }
 
 impl Dialect {
-    /// What a file says in this dialect.
-    pub(crate) const fn wording(self, file: File) -> &'static str {
+    pub(crate) const fn template(self, file: File) -> &'static str {
         match self {
             Self::MySql => file.mysql,
             Self::Sqlite => file.sqlite,
         }
     }
 
-    /// What surrounds identifiers.
     pub(crate) const fn quote(self) -> char {
         match self {
             Self::MySql => '`',
@@ -32,12 +29,11 @@ impl Dialect {
         }
     }
 
-    /// A rendering that changes no name.
+    /// Returns a renderer that renames no table or column.
     pub(crate) fn rendering<'a>(self) -> Rendering<'a> {
         Rendering::new(self.quote())
     }
 
-    /// How columns treat values of other types.
     pub(crate) const fn typing(self) -> Typing {
         match self {
             Self::MySql => Typing::Declared,
@@ -45,10 +41,7 @@ impl Dialect {
         }
     }
 
-    /// Refuses a value that the column would change on its way in: the stored one must compare equal later.
-    ///
-    /// # Errors
-    /// Says what the column would do.
+    /// Rejects a value that `column` would alter, because the stored value must compare equal later.
     pub(crate) fn check_value(self, value: &Value, column: &Column) -> Result<(), String> {
         match self {
             #[cfg(feature = "mysql")]
@@ -56,12 +49,12 @@ impl Dialect {
             #[cfg(feature = "sqlite")]
             Self::Sqlite => crate::sqlite::value::check_value(value, column),
             #[cfg(not(all(feature = "mysql", feature = "sqlite")))]
-            _ => unreachable!("no value goes to a database that cannot be opened"),
+            _ => unreachable!("this dialect is not compiled in"),
         }
     }
 
-    /// Whether a unit of work locks the whole database. Then a look without locks comes before units that often find nothing,
-    /// so that idle relays and consumers shut out nobody.
+    /// Returns whether a transaction locks the whole database. If so, idle relays and consumers first poll
+    /// without a lock, so that they do not block other writers.
     pub(crate) const fn locks_all(self) -> bool {
         match self {
             Self::MySql => false,

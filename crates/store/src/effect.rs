@@ -1,7 +1,7 @@
-//! Effects at providers, beside their outbox: a doubt from before the first byte, a result from the settle on.
+//! Records of HTTP calls to providers, stored in the outbox's database.
 //!
-//! - `tables`: their keys and migration. `doubts`, `departure`: what attempts write. `ending`, `follow_up`: what settles write.
-//! - `people`: what operators see and decide.
+//! A call is recorded as in doubt before its first byte is sent. The settle replaces that record with the
+//! call's result.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -15,24 +15,24 @@ use crate::packet;
 use crate::session::{Query, Row};
 use crate::settling::count;
 
-mod departure;
-mod doubts;
-pub(crate) mod ending;
+mod before_call;
 pub(crate) mod follow_up;
-mod people;
+mod in_doubt;
+mod operators;
+pub(crate) mod results;
 pub(crate) mod tables;
 
-pub use doubts::InDoubtTable;
-pub use people::OpenEffects;
+pub use in_doubt::InDoubtTable;
+pub use operators::OpenEffects;
 
-// Earlier names, kept so that existing programs compile.
+// Deprecated names, kept so that existing programs compile.
 #[doc(hidden)]
 pub use self::InDoubtRecord as DoubtRecord;
 #[doc(hidden)]
 pub use self::InDoubtTable as EffectDoubts;
-pub(crate) use people::Sequel;
+pub(crate) use operators::CallUpdate;
 
-/// References and the like are cut to this many bytes.
+/// Maximum stored length of a provider's reference or request id, in bytes.
 const NAME_BYTES_MAX: usize = 255;
 
 /// A row of `consign_effect_doubt`.
@@ -40,11 +40,11 @@ const NAME_BYTES_MAX: usize = 255;
 pub struct InDoubtRecord {
     pub event_id: String,
     pub destination: String,
-    /// The idempotency key that it was assigned in place of the one derived from its id.
+    /// The assigned idempotency key, which replaces the key derived from the event id.
     pub key: Option<String>,
-    /// `None` when no copy can have had an effect.
+    /// The call with an unknown outcome; `None` if no call can have taken effect.
     pub doubt: Option<InDoubtCall>,
-    /// Of a second answer that came too late.
+    /// The provider's reference from a second, late response.
     pub second_reference: Option<String>,
 }
 
@@ -56,15 +56,15 @@ pub struct ResultRecord {
     pub key: String,
     pub answer: Answer,
     pub answered_at: String,
-    /// How long ago its first copy left; as long as can be where nobody knows.
+    /// Time since the first call started; `Duration::MAX` if that is unknown.
     pub since: Duration,
-    /// The provider did it once more, under this name.
+    /// The provider's reference for a second execution of the same request.
     pub second_reference: Option<String>,
-    /// Nobody has dealt with that yet.
+    /// Whether the provider executed the request twice and no operator has resolved that yet.
     pub doubled: bool,
 }
 
-/// What is recorded of some effects, by the ids of their events.
+/// The in-doubt calls and results of some events, by event id.
 #[derive(Clone, Debug, Default)]
 pub struct EffectRecords {
     pub doubts: HashMap<String, InDoubtRecord>,
@@ -72,17 +72,17 @@ pub struct EffectRecords {
 }
 
 impl EffectRecords {
-    /// The result of an effect that was confirmed.
+    /// Returns the event's result if the provider confirmed the call.
     pub fn done(&self, id: &str) -> Option<&ResultRecord> {
         self.results.get(id).filter(|result| result.answer.verdict == Verdict::Confirmed)
     }
 
-    /// The doubt about an effect that was not.
+    /// Returns the event's in-doubt call, unless a confirmed result exists.
     pub fn doubt(&self, id: &str) -> Option<&InDoubtCall> {
         self.doubts.get(id)?.doubt.as_ref().filter(|_| self.done(id).is_none())
     }
 
-    /// The key that an effect goes under.
+    /// Returns the idempotency key for the event's calls.
     pub fn key(&self, id: &EventId) -> String {
         let given = self.doubts.get(id.as_str()).and_then(|doubt| doubt.key.clone());
         let used = || self.results.get(id.as_str()).map(|result| result.key.clone());
@@ -91,19 +91,19 @@ impl EffectRecords {
 }
 
 impl InDoubtRecord {
-    /// The key that its copies went under.
+    /// Returns the idempotency key that the calls were sent with.
     pub fn key(&self) -> String {
         self.key.clone().unwrap_or_else(|| key_of(&EventId::stored(self.event_id.as_str())))
     }
 
     fn read(row: &Row) -> Result<Self, sqlx::Error> {
-        let doubted = |since| {
+        let in_doubt = |since| {
             Ok::<_, sqlx::Error>(InDoubtCall {
                 destination: DestinationName::new(row.get::<String>("destination")?),
                 token: row.get("token")?,
                 at: row.get("dated")?,
                 since,
-                quiet: span(row, "quiet_micros")?.unwrap_or_default(),
+                quiet: duration(row, "quiet_micros")?.unwrap_or_default(),
                 heard: row.get::<Option<String>>("outcome")?.map(|_| answer(row)).transpose()?,
             })
         };
@@ -111,7 +111,7 @@ impl InDoubtRecord {
             event_id: row.get("event_id")?,
             destination: row.get("destination")?,
             key: row.get("effect_key")?,
-            doubt: span(row, "since_micros")?.map(doubted).transpose()?,
+            doubt: duration(row, "since_micros")?.map(in_doubt).transpose()?,
             second_reference: row.get("second_reference")?,
         })
     }
@@ -125,14 +125,14 @@ impl ResultRecord {
             key: row.get("effect_key")?,
             answer: answer(row)?,
             answered_at: row.get("dated")?,
-            since: span(row, "since_micros")?.unwrap_or(Duration::MAX),
+            since: duration(row, "since_micros")?.unwrap_or(Duration::MAX),
             second_reference: row.get("second_reference")?,
             doubled: row.get("doubled")?,
         })
     }
 }
 
-fn span(row: &Row, column: &str) -> Result<Option<Duration>, sqlx::Error> {
+fn duration(row: &Row, column: &str) -> Result<Option<Duration>, sqlx::Error> {
     Ok(row.get::<Option<i64>>(column)?.map(|micros| Duration::from_micros(count(micros))))
 }
 
@@ -141,7 +141,7 @@ fn answer(row: &Row) -> Result<Answer, sqlx::Error> {
     let mut others = [LearntBy::Lookup, LearntBy::Person].into_iter();
     Ok(Answer {
         verdict: if outcome == Verdict::Rejected.word() { Verdict::Rejected } else { Verdict::Confirmed },
-        learnt_by: others.find(|way| way.word() == learnt_by).unwrap_or(LearntBy::Answer),
+        learnt_by: others.find(|source| source.word() == learnt_by).unwrap_or(LearntBy::Answer),
         status: row.get::<Option<i64>>("status")?.and_then(|status| status.try_into().ok()),
         reference: row.get("reference")?,
         request_id: row.get("request_id")?,

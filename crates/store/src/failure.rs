@@ -1,4 +1,4 @@
-//! What errors of databases mean, whichever database it is: each error tells where it is from.
+//! Classifies database errors, dispatching to the dialect that produced them.
 
 use consign_core::ports::StoreError;
 use sqlx::error::DatabaseError;
@@ -9,12 +9,13 @@ use crate::mysql;
 use crate::sqlite;
 use crate::unit::UnitError;
 
-/// What an error means for the unit of work that met it. Nothing of the unit is committed.
+/// Classifies an error that occurred before COMMIT, so nothing was committed.
 pub(crate) fn store_error(error: &sqlx::Error) -> StoreError {
     match error {
         sqlx::Error::Database(database) => answer(&**database),
         sqlx::Error::PoolTimedOut => StoreError::Unavailable(
-            "no connection in time: the server does not answer or all connections are busy".into(),
+            "timed out waiting for a connection: the server is not responding, or all connections are busy"
+                .into(),
         ),
         sqlx::Error::ColumnDecode { .. }
         | sqlx::Error::Decode(_)
@@ -26,7 +27,7 @@ pub(crate) fn store_error(error: &sqlx::Error) -> StoreError {
     }
 }
 
-/// Classifies an error that a database sent. An unknown one is no outage: the database answered.
+/// Classifies an error response. An unknown error is not an outage, because the database did respond.
 pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
     #[cfg(feature = "mysql")]
     if let Some(server) = answer.try_downcast_ref() {
@@ -39,7 +40,7 @@ pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
     StoreError::Data(answer.to_string())
 }
 
-/// An error over a table of consign's own, which an older version may not have made.
+/// Adds the advice to migrate to a schema error, for tables that an older release did not create.
 pub(crate) fn migrated(error: impl Into<UnitError>) -> UnitError {
     let error = error.into();
     match error.meaning() {
@@ -52,24 +53,23 @@ pub(crate) fn migrated(error: impl Into<UnitError>) -> UnitError {
     }
 }
 
-/// True when a unique key refused a row.
 pub(crate) fn is_duplicate(error: &sqlx::Error) -> bool {
     error.as_database_error().is_some_and(DatabaseError::is_unique_violation)
 }
 
-/// True when a statement failed because another session holds a lock. That can hit one message for hours while all others
-/// succeed, and is still not the message's fault.
+/// Returns whether a statement failed because another session holds a lock. A lock can block one message for
+/// hours while all others succeed, and is still not that message's fault.
 pub(crate) fn is_lock_wait(error: &dyn DatabaseError) -> bool {
-    // A trigger can raise the codes of these errors, so the text counts too. consign's sessions get errors in English.
+    // A trigger can raise the same codes, so check the text too. consign's sessions get errors in English.
     const TEXTS: [&str; 4] = ["lock wait timeout", "deadlock", "nowait", "is locked"];
     let message = error.message().to_ascii_lowercase();
     matches!(answer(error), StoreError::Contended(_)) && TEXTS.iter().any(|text| message.contains(text))
 }
 
-/// True when there is no savepoint of that name: the transaction that set it has ended.
+/// Returns whether a savepoint no longer exists, which means that the transaction that set it has ended.
 pub(crate) fn is_savepoint_gone(error: &sqlx::Error) -> bool {
     let Some(answer) = error.as_database_error() else { return false };
-    // SQLite has no number for it.
+    // SQLite has no error code for a missing savepoint.
     let gone = answer.message().starts_with("no such savepoint");
     #[cfg(feature = "mysql")]
     let gone = gone || mysql::failure::is_savepoint_gone(answer);

@@ -1,4 +1,4 @@
-//! Findings: what `doctor` reports about the tables of a database. What differs is said beside each dialect.
+//! The table checks of `consign doctor` that apply to every dialect. The others are in `mysql` and `sqlite`.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 
 use crate::database::Database;
 use crate::inbox::held;
-use crate::introspection::look::{self, index_on, own_columns};
+use crate::introspection::catalog::{self, index_on, own_columns};
 use crate::introspection::{Column, TableShape};
 use crate::mapping::{
     Identifier, MARKER_OPTIONAL, MarkerMapping, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping,
@@ -17,42 +17,44 @@ use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT, PENDING
 use crate::session::{Query, Row, Session};
 #[cfg(feature = "sqlite")]
 use crate::sqlite;
-use crate::trouble;
+use crate::systemic_failures;
 use crate::unit::UnitError;
 
-pub(crate) mod changing;
+mod duplicate_ids;
 mod headers;
 pub(crate) mod ids;
+pub(crate) mod mutable_columns;
 pub(crate) mod names;
-mod repeated;
-pub(crate) mod untaken;
-pub(crate) mod words;
+pub(crate) mod status_column;
+pub(crate) mod unclaimable;
 
-/// The warnings that a relay logs at its start: the table's definition breaks something that relays assume.
+/// Codes of the warnings about table definitions that break a relay's assumptions. Relays log them at start.
 pub(crate) const ASSUMPTIONS: [&str; 2] = ["outbox-key", "outbox-column-changes"];
 
 const MIGRATE: &str = "run `consign migrate`";
-/// For a column of a type that the application needs.
-pub(crate) const ANOTHER_COLUMN: &str = "give it a new name in `columns` of this outbox, and run `consign migrate`, which adds a column of that name";
-/// A migration changes tables only.
-const VIEW: &str = "add them to the view";
+/// The fix for a column whose type the application depends on, so that it cannot be changed.
+pub(crate) const ANOTHER_COLUMN: &str = "map this column to a new name in `columns` of this outbox, then run `consign migrate` to add a column \
+     of that name";
+/// The fix for missing columns of a view, which a migration cannot change.
+const VIEW: &str = "add the missing columns to the view";
 
-/// consign's own tables beside the markers, and what goes wrong without each.
+/// consign's own tables in a consumer's database, each with the consequence of its absence.
 const OWN_TABLES: [(&str, &str); 5] = [
     ("consign_conflict", "conflicts cannot be recorded"),
-    ("consign_dead_delivery", "dead deliveries cannot be recorded"),
-    ("consign_progress", "guards cannot work"),
-    ("consign_parked_delivery", "deliveries wait in hand, in front of their queue"),
-    ("consign_audit", "nobody can resolve a conflict or requeue a delivery"),
+    ("consign_dead_delivery", "dead letters cannot be recorded"),
+    ("consign_progress", "consumers cannot use version or state guards"),
+    (
+        "consign_parked_delivery",
+        "failed messages cannot be stored for a retry: they stay unacknowledged and hold up their queue",
+    ),
+    ("consign_audit", "operators cannot resolve conflicts or requeue dead letters"),
 ];
 
-/// Checks an outbox table.
 pub(crate) async fn outbox(database: &Database, mapping: &OutboxMapping) -> Result<Vec<Finding>, StoreError> {
     let mapping = mapping.clone();
     database.read(move |session| async move { outbox_findings(session, &mapping).await }.boxed()).await
 }
 
-/// Checks a marker table and consign's own tables beside it.
 pub(crate) async fn inbox(database: &Database, mapping: &MarkerMapping) -> Result<Vec<Finding>, StoreError> {
     let mapping = mapping.clone();
     database.read(move |session| async move { inbox_findings(session, &mapping).await }.boxed()).await
@@ -64,18 +66,18 @@ async fn outbox_findings(
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
     let dotted = names::dotted(session, table).await?;
-    let Some(shape) = look::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
+    let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
         let missing =
-            || Finding::error("outbox-table-missing", table.as_str(), "there is no such table", MIGRATE);
+            || Finding::error("outbox-table-missing", table.as_str(), "the table does not exist", MIGRATE);
         return Ok(vec![dotted.unwrap_or_else(missing)]);
     };
-    let is_view = look::is_view(session, table).await?;
+    let is_view = catalog::is_view(session, table).await?;
     let lacking = shape.missing(&OUTBOX_REQUIRED);
     if !lacking.is_empty() {
         return Ok(vec![Finding::error(
             "outbox-column-missing",
             table.as_str(),
-            format!("lacks {}", lacking.join(", ")),
+            format!("the table lacks required columns: {}", lacking.join(", ")),
             remedy(&lacking, is_view),
         )]);
     }
@@ -85,34 +87,38 @@ async fn outbox_findings(
         Err(finding) => Some(finding),
     });
     findings.extend(ids::misread(session, mapping, &shape).await?);
-    // Ordered publishing is what `sequence` is for, and a migration does not add it to a table with rows.
+    // Only ordered mode needs `sequence`, and a migration does not add it to an existing table.
     let optional: Vec<&str> =
         shape.missing(&OUTBOX_OPTIONAL).into_iter().filter(|column| *column != "sequence").collect();
     if !optional.is_empty() {
         findings.push(Finding::warning(
             "outbox-column-optional",
             table.as_str(),
-            format!("lacks {}, so what they bring is not available", optional.join(", ")),
+            format!(
+                "the table lacks optional columns, so the features that need them are unavailable: {}",
+                optional.join(", ")
+            ),
             if is_view { VIEW } else { MIGRATE },
         ));
     }
-    // A view has the indexes of the table behind it: the plan of the claim tells whether they serve.
+    // A view has no indexes. The check of the claim's query plan covers the underlying table.
     let index = index_on(session, mapping, &PENDING_INDEX).await?;
     if !is_view {
-        findings.extend(repeated::key(session, mapping, &shape).await?);
+        findings.extend(duplicate_ids::key(session, mapping, &shape).await?);
         findings.push(match index {
-            Some(_) => Finding::fine("outbox-index", table.as_str(), "the index of pending rows is there"),
+            Some(_) => Finding::fine("outbox-index", table.as_str(), "the index on pending rows exists"),
             None => Finding::error(
                 "outbox-index",
                 table.as_str(),
-                "no index on status, available_at, event_id: every claim sorts all due rows, and locks them",
+                "the table has no index on status, available_at, event_id: every claim sorts and locks all \
+                 due rows",
                 MIGRATE,
             ),
         });
     }
-    findings.extend(changing::columns(session, mapping, &shape).await?);
+    findings.extend(mutable_columns::columns(session, mapping, &shape).await?);
     findings.extend(headers::unreadable(session, mapping, &shape).await?);
-    findings.extend(trouble::findings(session, mapping, &shape).await?);
+    findings.extend(systemic_failures::findings(session, mapping, &shape).await?);
     findings.extend(match session {
         #[cfg(feature = "mysql")]
         Session::MySql(connection) => {
@@ -125,18 +131,18 @@ async fn outbox_findings(
     Ok(findings)
 }
 
-/// Checks that relays take every row.
+/// Reports the rows that no relay can claim.
 async fn rows(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table().as_str();
-    let untaken = match untaken::look(session, mapping, shape).await {
+    let untaken = match unclaimable::find(session, mapping, shape).await {
         Ok(untaken) => untaken,
-        // Without its index, a large table is not read in the time that a statement has.
+        // Without the index, scanning a large table exceeds the statement timeout.
         Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => {
-            let text = "the server gave up looking for rows that no relay takes";
+            let text = "the search for rows that no relay can claim timed out";
             return Ok(vec![Finding::warning("outbox-rows", table, text, MIGRATE)]);
         }
         Err(error) => return Err(error),
@@ -145,13 +151,13 @@ async fn rows(
         return Ok(vec![Finding::fine(
             "outbox-rows",
             table,
-            "every waiting row has a status, a date and an id that relays can claim",
+            "every waiting row has a valid status, due time and id",
         )]);
     }
     Ok(untaken.into_iter().map(|rows| rows.finding).collect())
 }
 
-/// The rows of a statement that samples the outbox; none when the server gives up on it, which `outbox-rows` reports.
+/// Runs a query that samples the outbox. Returns no rows on a timeout, which `outbox-rows` reports.
 async fn sampled(session: &mut Session<'_>, select: Query) -> Result<Vec<Row>, UnitError> {
     match select.fetch_all(session).await.map_err(UnitError::from) {
         Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(Vec::new()),
@@ -159,12 +165,15 @@ async fn sampled(session: &mut Session<'_>, select: Query) -> Result<Vec<Row>, U
     }
 }
 
-/// What to do about columns that every outbox has. No migration can invent the application's own content.
+/// Returns the fix for missing required columns. A migration cannot add the application's data columns.
 pub(crate) fn remedy(lacking: &[&str], is_view: bool) -> String {
     let content: Vec<&str> =
         lacking.iter().copied().filter(|column| OUTBOX_CONTENT.contains(column)).collect();
     if !content.is_empty() {
-        return format!("say in `columns` of this outbox what the table calls {}", content.join(", "));
+        return format!(
+            "in `columns` of this outbox, set the table's own column names for: {}",
+            content.join(", ")
+        );
     }
     if is_view { VIEW } else { MIGRATE }.into()
 }
@@ -175,13 +184,13 @@ async fn inbox_findings(
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
     let mut findings = Vec::from_iter(names::dotted(session, table).await?);
-    if let Some(shape) = look::shape(session, MarkerMapping::TABLE, mapping.names()).await? {
+    if let Some(shape) = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await? {
         let optional = shape.missing(&MARKER_OPTIONAL);
         if !optional.is_empty() {
             findings.push(Finding::warning(
                 "marker-column-optional",
                 table.as_str(),
-                format!("lacks {}: {}", optional.join(", "), without(&optional)),
+                format!("the table lacks {}: {}", optional.join(", "), without(&optional)),
                 MIGRATE,
             ));
         }
@@ -190,12 +199,12 @@ async fn inbox_findings(
                 findings.push(Finding::error(
                     "marker-column-missing",
                     table.as_str(),
-                    format!("lacks {name}"),
-                    format!("say in `columns` of [inbox] what the table calls {name}"),
+                    format!("the table lacks the required column {name}"),
+                    format!("in `columns` of [inbox], set the table's own column name for {name}"),
                 ));
             }
         }
-        let indexes = look::indexes(session, table).await?;
+        let indexes = catalog::indexes(session, table).await?;
         findings.extend(match session {
             #[cfg(feature = "mysql")]
             Session::MySql(connection) => {
@@ -205,36 +214,38 @@ async fn inbox_findings(
             Session::Sqlite(_) => sqlite::findings::markers(mapping, &shape, &indexes),
         });
     } else {
-        let text = "there is no such table";
+        let text = "the table does not exist";
         findings.push(Finding::error("marker-table-missing", table.as_str(), text, MIGRATE));
     }
-    for (own, use_of_it) in OWN_TABLES {
-        findings.extend(own_table(session, own, use_of_it).await?);
+    for (own, consequence) in OWN_TABLES {
+        findings.extend(own_table(session, own, consequence).await?);
     }
-    let parked = Identifier::table("consign_parked_delivery").expect("a constant name");
-    if look::exists(session, &parked).await? {
+    let parked = Identifier::table("consign_parked_delivery").expect("the constant is a valid table name");
+    if catalog::exists(session, &parked).await? {
         findings.extend(held::held(session).await?.iter().map(held::finding));
     }
     Ok(findings)
 }
 
-/// What is not available without these optional columns of the marker table.
+/// Describes the consequences of missing optional columns in the marker table.
 fn without(columns: &[&str]) -> String {
     let effect = |column: &&str| match *column {
         "fingerprint" => "consumers cannot compare by fingerprint",
-        "applied_at" => "no marker is known to be old, so none can be purged",
-        "aggregate_version" => "markers do not show versions",
-        "comparison_version" => "a comparison cannot change without turning history into conflicts",
-        _ => "it is not used",
+        "applied_at" => "markers have no timestamp, so none can be purged",
+        "aggregate_version" => "markers do not record aggregate versions",
+        "comparison_version" => {
+            "changing a consumer's comparison would turn duplicates of earlier messages into conflicts"
+        }
+        _ => "consign does not use the column",
     };
     columns.iter().map(effect).collect::<Vec<_>>().join("; ")
 }
 
-/// A table of consign's own: whether it is there, and as this version makes it.
+/// Checks that one of consign's own tables exists and has the columns of this release.
 async fn own_table(
     session: &mut Session<'_>,
     table: &'static str,
-    use_of_it: &str,
+    consequence: &str,
 ) -> Result<Option<Finding>, UnitError> {
     let added: &[&'static str] = match table {
         "consign_conflict" => &CONFLICT_ADDED,
@@ -245,7 +256,7 @@ async fn own_table(
         return Ok(Some(Finding::error(
             "inbox-table-missing",
             table,
-            format!("there is no such table, so {use_of_it}"),
+            format!("the table does not exist, so {consequence}"),
             MIGRATE,
         )));
     };
@@ -254,13 +265,12 @@ async fn own_table(
         Finding::error(
             "inbox-table-outdated",
             table,
-            format!("an earlier version of consign made it, so {use_of_it}"),
+            format!("the table has the layout of an earlier consign release, so {consequence}"),
             MIGRATE,
         )
     }))
 }
 
-/// A column, as findings name it.
 pub(crate) fn subject(table: &Identifier, column: &Column) -> String {
     format!("{table}.{}", column.name)
 }

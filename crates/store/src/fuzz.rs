@@ -1,4 +1,4 @@
-//! Everything in the stores that reads what people or databases wrote.
+//! Fuzz targets for the parsers of configured names and stored values.
 
 use consign_core::event::Headers;
 use seeded_fuzz::run;
@@ -6,7 +6,7 @@ use seeded_fuzz::run;
 use crate::mapping::Identifier;
 use crate::{diagnostic, headers};
 
-/// A name that is accepted stays inside its quotes, whatever follows it in the statement.
+/// An accepted identifier cannot escape from its quotes.
 #[test]
 fn sql_identifiers() {
     let words = ["orders", ".", "`", "\"", "``", "outbox_event", " ", ";", "--", "\\", "$", "_", "1"];
@@ -14,7 +14,7 @@ fn sql_identifiers() {
         let text = source.text(6, &words);
         let column = Identifier::column(&text);
         let Ok(name) = Identifier::table(&text) else {
-            assert!(column.is_err(), "{text:?} is no table, so no column either");
+            assert!(column.is_err(), "{text:?} is rejected as a table name but accepted as a column name");
             return;
         };
         assert!(column.is_err() || name.schema().is_none());
@@ -24,14 +24,18 @@ fn sql_identifiers() {
                 Some(schema) => vec!["", schema, ".", name.local(), ""],
                 None => vec!["", name.local(), ""],
             };
-            assert_eq!(quoted.split(quote).collect::<Vec<_>>(), wanted, "{quoted:?} ends early");
+            assert_eq!(
+                quoted.split(quote).collect::<Vec<_>>(),
+                wanted,
+                "the quoting of {quoted:?} ends early"
+            );
             assert!(!quoted.contains(['\\', '\0', '\n']), "{quoted:?}");
             assert_eq!(Identifier::table(&quoted).as_ref(), Ok(&name));
         }
     });
 }
 
-/// Headers come back as they were written; whatever a column holds is read or refused.
+/// Headers survive a round trip, and parsing a corrupted column does not panic.
 #[test]
 fn stored_headers() {
     run("stored_headers", |source| {
@@ -40,7 +44,7 @@ fn stored_headers() {
             .collect();
         match headers::write(&written) {
             Ok(Some(text)) => {
-                let mut read = headers::read(text.as_bytes()).expect("what was written can be read");
+                let mut read = headers::read(text.as_bytes()).expect("written headers must parse");
                 read.sort();
                 written.sort();
                 assert_eq!(read, written);
@@ -52,7 +56,7 @@ fn stored_headers() {
     });
 }
 
-/// A text that is cut for its column is a beginning of it, whole in its characters.
+/// A truncated text is a prefix of the original and ends on a character boundary.
 #[test]
 fn cut_diagnostics() {
     run("cut_diagnostics", |source| {

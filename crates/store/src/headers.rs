@@ -1,20 +1,19 @@
-//! Headers as the text of a JSON object.
+//! Reads and writes message headers as a JSON object.
 
 use consign_core::event::Headers;
 use consign_core::json::Json;
 
-/// What producers write for "no headers" besides JSON: an empty text, PHP's `serialize` of an empty array and of null, and
-/// Python's `str(None)`. Also an empty map that was encoded twice, when it stands in a JSON string.
+/// Values that producers store for "no headers": an empty string, PHP's `serialize` of an empty array or
+/// null, Python's `str(None)`, and empty JSON. They are also accepted inside a JSON string (encoded twice).
 const EMPTY: [&str; 7] = ["", "a:0:{}", "N;", "None", "null", "[]", "{}"];
 
 fn is_empty(text: &[u8]) -> bool {
     EMPTY.iter().any(|empty| text.trim_ascii().eq_ignore_ascii_case(empty.as_bytes()))
 }
 
-/// Reads headers. Scalars become their text, nested values their canonical JSON, null is left out.
+/// Parses headers. Scalars become text, nested values become canonical JSON, and nulls are omitted.
 ///
-/// # Errors
-/// The text is neither a JSON object nor a usual spelling of an empty one; says why.
+/// Fails unless `text` is a JSON object or a common spelling of an empty one.
 pub fn read(text: &[u8]) -> Result<Headers, String> {
     if is_empty(text) {
         return Ok(Headers::new());
@@ -40,10 +39,7 @@ pub fn read(text: &[u8]) -> Result<Headers, String> {
     }
 }
 
-/// Writes headers as a JSON object; `None` when there are none.
-///
-/// # Errors
-/// Two headers have the same name, of which JSON would keep one; the name.
+/// Serializes headers as a JSON object, or `None` if empty. The error is a name that occurs twice.
 pub fn write(headers: &Headers) -> Result<Option<String>, String> {
     if headers.is_empty() {
         return Ok(None);
@@ -61,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn headers_come_back_as_written() {
+    fn headers_survive_a_round_trip() {
         let headers =
             vec![("traceparent".to_owned(), "00-ab\"\u{1}".to_owned()), ("b".to_owned(), "😀".to_owned())];
 
@@ -75,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_name_is_refused_instead_of_dropped() {
+    fn a_duplicate_name_is_rejected_instead_of_dropped() {
         let twice = vec![("a".to_owned(), "1".to_owned()), ("a".to_owned(), "2".to_owned())];
 
         assert_eq!(write(&twice), Err("a".to_owned()));
@@ -93,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_but_an_object_is_refused() {
+    fn anything_but_an_object_is_rejected() {
         assert!(read(b"[1]").is_err());
         assert!(read(b"{").is_err());
         assert_eq!(read(b"null"), Ok(Headers::new()));

@@ -1,8 +1,8 @@
-//! Ids of events: as everybody names them, and as their table keeps them.
+//! Converts between event ids and the values of the id column.
 //!
-//! Outside its table an event has one name, an [`EventId`](consign_core::event::EventId): in messages, records, logs and commands. The
-//! table may keep it as text, as a number, or as the 16 bytes of a UUID. Only this file turns one into the other, so that statements
-//! compare the column with values of its own type, by its index.
+//! Messages, records, logs and commands identify an event by its [`EventId`](consign_core::event::EventId).
+//! The table may store that id as text, as a number, or as a 16-byte UUID. Statements bind ids in the
+//! column's own type, so that they can use its index.
 
 use crate::introspection::{Column, ColumnKind};
 
@@ -12,33 +12,33 @@ mod column;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub(crate) use column::Ids;
 
-/// What a config says about the ids of an outbox.
+/// The id settings of an outbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IdSettings {
-    /// What stands before an id wherever the event is named outside its table. Numbers need one, since they are unique in
-    /// their table only; an empty one says that nobody else numbers events.
+    /// A prefix added to the stored id to form the event id. Numeric ids need one, because they are unique
+    /// only within their table. An empty prefix declares that no other outbox uses numeric ids.
     pub prefix: Option<String>,
-    /// For columns of 16 bytes.
+    /// The byte order of UUIDs in a 16-byte column.
     pub bytes: UuidBytes,
 }
 
-/// The order in which 16 bytes hold a UUID.
+/// The byte order of a UUID stored in 16 bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum UuidBytes {
-    /// As its text: MySQL's `UUID_TO_BIN(x)`, Hibernate, and most others.
+    /// The order of the text form: MySQL's `UUID_TO_BIN(x)`, Hibernate, and most others.
     #[default]
     InOrder,
-    /// The time's high part first: MySQL's `UUID_TO_BIN(x, 1)`.
+    /// The high part of the timestamp first: MySQL's `UUID_TO_BIN(x, 1)`.
     TimeSwapped,
-    /// The first three groups backwards: .NET's `Guid.ToByteArray`.
+    /// The first three groups reversed: .NET's `Guid.ToByteArray`.
     LittleEndian,
 }
 
 impl UuidBytes {
-    /// Each of them.
+    /// All byte orders.
     pub const ALL: [Self; 3] = [Self::InOrder, Self::TimeSwapped, Self::LittleEndian];
 
-    /// Its word in a config.
+    /// Returns the value of `id_bytes` that selects this order in a config.
     pub const fn word(self) -> &'static str {
         match self {
             Self::InOrder => "in-order",
@@ -48,11 +48,10 @@ impl UuidBytes {
     }
 }
 
-/// What the column takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdKind {
     Text,
-    /// `MariaDB`'s UUID, which is written and read as text, and takes no other text.
+    /// MariaDB's UUID type, which is read and written as text but accepts only UUIDs.
     Uuid,
     Bytes(UuidBytes),
     Number {
@@ -61,21 +60,21 @@ pub(crate) enum IdKind {
 }
 
 impl IdKind {
-    /// `None` for a column whose values have no text that is theirs alone.
+    /// Returns `None` if the column's values have no unique text form.
     pub(crate) fn of(column: &Column, bytes: UuidBytes) -> Option<Self> {
         let declared = column.declared.to_ascii_lowercase();
         match (column.kind, declared.as_str()) {
             (ColumnKind::Text, _) => Some(Self::Text),
             (ColumnKind::Integer, _) => Some(Self::Number { signed: !declared.contains("unsigned") }),
             (_, "uuid" | "guid") => Some(Self::Uuid),
-            // SQLite knows no length.
+            // SQLite reports no length for a blob.
             (_, "binary(16)" | "varbinary(16)" | "blob(16)") => Some(Self::Bytes(bytes)),
             (ColumnKind::Bytes, "blob" | "") if column.length.is_none() => Some(Self::Bytes(bytes)),
             _ => None,
         }
     }
 
-    /// The word by which SQL files know what is not text.
+    /// Returns the SQL template flag for this id type; `None` for text.
     pub(crate) const fn word(self) -> Option<&'static str> {
         match self {
             Self::Text => None,

@@ -1,4 +1,4 @@
-//! The inbox: markers and business writes in one transaction.
+//! The idempotent consumer's inbox, which commits a marker (deduplication record) with the business writes.
 
 use std::sync::Arc;
 
@@ -9,15 +9,15 @@ use consign_core::ports::{DeadDelivery, InboxStore, StoreError};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
+use crate::cache::Cached;
 use crate::database::{Backend, Database, Purpose};
 use crate::findings;
 use crate::inbox::cutoff::Cutoffs;
 use crate::inbox::marker::Prepared;
-use crate::kept::Kept;
 use crate::mapping::{MarkerMapping, OutboxMapping};
 use crate::record::draft::{ConflictDraft, DeadDraft};
 use crate::status::{InboxStatus, OpenDeliveries};
-use crate::trouble;
+use crate::systemic_failures;
 
 mod apply;
 mod check;
@@ -35,7 +35,7 @@ pub(crate) mod transaction;
 
 pub use transaction::Transaction;
 
-/// An inbox: a marker table, and consign's own tables beside it. Cloning it shares everything.
+/// A marker table and consign's own tables in the same database. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct Inbox<D = Database> {
     backend: D,
@@ -47,30 +47,29 @@ pub(crate) struct Shared {
     database: Database,
     mapping: MarkerMapping,
     outbox: Option<OutboxMapping>,
-    prepared: Kept<Prepared>,
+    prepared: Cached<Prepared>,
     cutoffs: Cutoffs,
 }
 
 impl<D: Backend> Inbox<D> {
-    /// The inbox whose markers are at `mapping` in `database`.
+    /// Creates an inbox for the marker table that `mapping` describes.
     pub fn new(database: D, mapping: MarkerMapping) -> Self {
-        Self::made(database, mapping, None)
+        Self::build(database, mapping, None)
     }
 
-    /// The same inbox, which knows an outbox in the same database: a conflict is then recorded with the payload of the
-    /// event that was applied, when it is still there.
+    /// Names an outbox in the same database, so that conflict records can include the applied payload.
     #[must_use]
     pub fn with_outbox(self, outbox: OutboxMapping) -> Self {
         let mapping = self.mapping().clone();
-        Self::made(self.backend, mapping, Some(outbox))
+        Self::build(self.backend, mapping, Some(outbox))
     }
 
-    fn made(backend: D, mapping: MarkerMapping, outbox: Option<OutboxMapping>) -> Self {
+    fn build(backend: D, mapping: MarkerMapping, outbox: Option<OutboxMapping>) -> Self {
         let shared = Shared {
             database: backend.clone().into(),
             mapping,
             outbox,
-            prepared: Kept::default(),
+            prepared: Cached::default(),
             cutoffs: Cutoffs::default(),
         };
         Self { backend, shared: Arc::new(shared) }
@@ -84,26 +83,17 @@ impl<D: Backend> Inbox<D> {
         &self.shared.mapping
     }
 
-    /// Counts markers and records.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Counts markers, conflicts, dead letters and parked messages.
     pub async fn status(&self) -> Result<InboxStatus, StoreError> {
         record::status(self.store(), self.mapping()).await
     }
 
-    /// What is not done with, by consumer and kind.
-    ///
-    /// # Errors
-    /// The database cannot be reached, a table is missing, or the server gave up on it.
+    /// Counts unresolved conflicts, dead letters and parked messages, by consumer.
     pub async fn open_deliveries(&self) -> Result<Vec<OpenDeliveries>, StoreError> {
         self.store().read(|session| record::open(session).boxed()).await
     }
 
-    /// Checks the marker table and consign's own tables. Looks at them afresh.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Checks the marker table and consign's own tables, without using the cached schema.
     pub async fn findings(&self) -> Result<Vec<Finding>, StoreError> {
         findings::inbox(self.store(), self.mapping()).await
     }
@@ -133,9 +123,9 @@ impl<D: Backend> InboxStore for Inbox<D> {
 
     async fn markers(&self, operations: &[&Operation]) -> Result<Vec<Option<StoredMarker>>, StoreError> {
         let prepared = self.prepared().await?;
-        let reading = self.shared.prepared.noting(prepared.reading(operations))?;
+        let reading = self.shared.prepared.reset_if_stale(prepared.reading(operations))?;
         let read = self.store().read(move |session| async move { reading.run(session).await }.boxed());
-        self.shared.prepared.noting(read.await)
+        self.shared.prepared.reset_if_stale(read.await)
     }
 
     async fn record_conflict(
@@ -164,6 +154,6 @@ impl<D: Backend> InboxStore for Inbox<D> {
         consumer: &str,
         notes: &[SystemicFailureNote],
     ) -> Result<Vec<SystemicFailure>, StoreError> {
-        trouble::share(self.store(), Purpose::General, format!("consumer {consumer}"), notes).await
+        systemic_failures::share(self.store(), Purpose::General, format!("consumer {consumer}"), notes).await
     }
 }

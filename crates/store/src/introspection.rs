@@ -1,16 +1,16 @@
-//! What a table really has: which columns, of which kinds, how long, compared how.
+//! Describes the actual columns and indexes of a table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::{IdKind, UuidBytes};
 
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
-pub(crate) mod look;
+pub(crate) mod catalog;
 
-/// consign's own column that saves a producer's delay: `settle_retry.sql`.
+/// consign's own column that preserves a producer's delay across retries; see `settle_retry.sql`.
 pub(crate) const DELAY_COLUMN: &str = "consign_delay";
 
-/// The kind of a column, as far as it matters here.
+/// The category of a column's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColumnKind {
     /// Characters in a character set.
@@ -23,15 +23,15 @@ pub enum ColumnKind {
     Decimal,
     /// A floating-point number.
     Float,
-    /// The server's own JSON type, which does not keep bytes.
+    /// The server's native JSON type, which does not preserve the original bytes.
     Json,
     /// A date with a time.
     DateTime,
-    /// Anything else.
+    /// Any other type.
     Other,
 }
 
-/// What a column's length counts.
+/// The unit of a column's length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
     /// Characters, as in `VARCHAR(64)`.
@@ -42,31 +42,31 @@ pub enum Unit {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// Its name in the database.
+    /// The column's name in the database.
     pub name: String,
     pub kind: ColumnKind,
-    /// Its type as the server prints it.
+    /// The declared type, as the server prints it.
     pub declared: String,
-    /// The longest text, in `unit`; `None` where there is no such limit.
+    /// The maximum length in `unit`; `None` if there is no limit.
     pub length: Option<u64>,
-    /// What `length` counts.
+    /// The unit of `length`.
     pub unit: Unit,
-    /// How text is encoded.
+    /// The character set of a text column.
     pub character_set: Option<String>,
-    /// How text is compared.
+    /// The collation of a text column.
     pub collation: Option<String>,
-    /// Digits after the second, for dates.
+    /// The number of fractional-second digits of a timestamp column.
     pub fraction: Option<u32>,
-    /// Whether it may be NULL.
+    /// Whether the column allows NULL.
     pub nullable: bool,
-    /// Whether the database numbers its rows by itself.
+    /// Whether the column is auto-increment.
     pub numbered: bool,
-    /// The text it has by default, where that is known.
+    /// The default value as text, if known.
     pub default: Option<String>,
 }
 
 impl Column {
-    /// How long `text` is in the column's unit, when that is more than the column holds.
+    /// Returns the length of `text` in the column's unit if it exceeds the column's limit.
     pub fn excess(&self, text: &str) -> Option<u64> {
         let length = match self.unit {
             Unit::Characters => text.chars().count(),
@@ -76,27 +76,27 @@ impl Column {
     }
 }
 
-/// One table's columns under their contract names.
+/// The columns of one table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TableShape {
-    /// Columns of the contract that exist.
+    /// The standard columns that exist, keyed by their standard names.
     pub columns: BTreeMap<String, Column>,
-    /// All other columns, under their own names.
+    /// All other columns, keyed by their own names in lower case.
     pub others: BTreeMap<String, Column>,
 }
 
 impl TableShape {
-    /// True when the contract's `column` exists.
+    /// Returns whether the standard column `column` exists.
     pub fn has(&self, column: &str) -> bool {
         self.columns.contains_key(column)
     }
 
-    /// The contract's `column`.
+    /// Returns the standard column `column`.
     pub fn column(&self, column: &str) -> Option<&Column> {
         self.columns.get(column)
     }
 
-    /// The contract's columns that exist, and the words for ids that are not text and for saved delays, for rendering.
+    /// Returns the table's SQL template flags: its standard columns, a non-text id type, and `delay`.
     pub fn present(&self) -> BTreeSet<String> {
         let kind = self.column("event_id").and_then(|id| IdKind::of(id, UuidBytes::default()));
         let word = kind.and_then(IdKind::word).map(str::to_owned);
@@ -104,8 +104,8 @@ impl TableShape {
         self.columns.keys().cloned().chain(word).chain(delay).collect()
     }
 
-    /// Whether an event's age can exclude the delay that its producer asked for. Only `last_outcome` shows whether
-    /// `available_at` is still the producer's value.
+    /// Returns whether an event's age can exclude the delay that its producer requested. That needs
+    /// `last_outcome`, which shows whether `available_at` is still the producer's value.
     pub(crate) fn saves_delays(&self) -> bool {
         let is_date = |name| {
             self.column(name).is_some_and(|date| matches!(date.kind, ColumnKind::DateTime | ColumnKind::Text))
@@ -116,7 +116,7 @@ impl TableShape {
             && is_date("available_at")
     }
 
-    /// Those of `wanted` that do not exist.
+    /// Returns the columns in `wanted` that do not exist.
     pub fn missing<'a>(&self, wanted: &[&'a str]) -> Vec<&'a str> {
         wanted.iter().copied().filter(|column| !self.has(column)).collect()
     }
@@ -125,28 +125,25 @@ impl TableShape {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
     pub(crate) name: String,
-    /// Whether it refuses repeats.
     pub(crate) unique: bool,
-    /// Whether it covers only some rows.
+    /// Whether the index covers only some rows.
     pub(crate) partial: bool,
     pub(crate) fulltext: bool,
-    /// Its columns in order.
     pub(crate) parts: Vec<IndexPart>,
 }
 
-/// What an index has of one column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IndexPart {
-    /// In lower case; empty for an expression.
+    /// The column's name in lower case; empty for an expression.
     pub(crate) column: String,
-    /// How many of its characters are covered; 0 is all of them.
+    /// The length of the indexed prefix in characters; 0 for the whole column.
     pub(crate) characters: u64,
-    /// How they are compared, where each index has its own way.
+    /// The collation, if the database sets one per index.
     pub(crate) collation: Option<String>,
 }
 
 impl Index {
-    /// Its columns in order, in lower case; expressions are empty.
+    /// Returns the column names in order and in lower case. Expressions have an empty name.
     pub(crate) fn columns(&self) -> Vec<String> {
         self.parts.iter().map(|part| part.column.clone()).collect()
     }

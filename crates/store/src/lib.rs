@@ -1,22 +1,26 @@
-//! Stores: the outbox and the inbox on MySQL (8 and later, MariaDB 10.6 and later) and on SQLite.
+//! The database side of consign: the transactional outbox and the idempotent consumer's inbox, on MySQL 8+,
+//! MariaDB 10.6+ and SQLite.
 //!
-//! Every rule stands here once. [`Outbox`], [`Inbox`], [`Schema`] and their like work on any [`Database`]; `mysql` and `sqlite`,
-//! behind the features of the same names, have what is one dialect's own, and their SQL, file by file, in `sql` folders.
+//! [`Outbox`], [`Inbox`] and [`Schema`] work with any [`Database`]. The modules `mysql` and `sqlite`, behind
+//! features of the same names, hold the dialect-specific code and SQL files. A *standard name* is a table's
+//! or column's default name, which a config may map to another.
 //!
-//! - *What is stored*: [`append`], [`row`], [`settling`], [`headers`], [`diagnostic`]; [`record`], [`replay`], [`retention`], [`status`], [`trace`]
-//!   for operators, chosen by [`destination`]; [`order`] for events in order; [`demand`] for consumers.
-//! - *The rules*: `outbox` (a file for each thing that is done with it), `ordered`, `inbox`, [`transaction`], `schema`, `findings`.
-//!   `refusals`: rows that no claim or sweep can change. `trouble`: what processes tell each other when all of a kind fails.
-//!   `process`: who runs, and whose turn it is. [`walk`]: whole tables, page by page. [`reconcile`]: what comparing them came to.
-//!   [`effect`]: doubts and results of calls to providers. [`once`]: the requests of an idempotent API.
-//! - *The seam*: `session` runs statements, whichever driver it has; `unit` keeps them whole, whoever stops waiting; `dialect`,
-//!   `failure` and [`introspection`] say what databases can do, what their errors mean, what a table really has.
-//! - *Texts*: [`mapping`] has the configured names, [`ids`] the forms of an event's id, `sql` the files, [`statement`] renders them,
-//!   `text` keeps them rendered.
+//! - Publishing: `outbox`, `ordered`, [`order`], [`append`], [`row`], [`settling`], `rejected_rows`,
+//!   [`effect`] (HTTP calls).
+//! - Consuming: `inbox`, [`demand`], `handler_error`. Idempotent API requests: [`once`]. Transaction
+//!   messages: [`transaction`].
+//! - Operating: `schema` (migrations), `findings` (`consign doctor`), `audit`, [`record`], [`replay`],
+//!   [`retention`], [`status`], [`trace`], [`destination`], [`walk`] (table scans), [`reconcile`].
+//! - State shared between processes: `systemic_failures`, `process`.
+//! - Running SQL: `database`, `session`, `unit` (cancel safety), `dialect`, `failure`, `packet`,
+//!   [`introspection`], `cache`.
+//! - Building SQL: `sql`, [`statement`], `text`, [`mapping`], [`ids`], [`headers`], [`diagnostic`].
 
 pub mod append;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod audit;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+mod cache;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod database;
 pub mod demand;
@@ -32,16 +36,14 @@ mod failure;
 mod findings;
 #[cfg(test)]
 mod fuzz;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+mod handler_error;
 pub mod headers;
 pub mod ids;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod inbox;
 pub mod introspection;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
-mod kept;
 pub mod mapping;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
-mod met;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
@@ -59,7 +61,7 @@ mod process;
 pub mod reconcile;
 pub mod record;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
-mod refusals;
+mod rejected_rows;
 pub mod replay;
 pub mod retention;
 pub mod row;
@@ -75,11 +77,11 @@ pub mod sqlite;
 pub mod statement;
 pub mod status;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
+mod systemic_failures;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod text;
 pub mod trace;
 pub mod transaction;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
-mod trouble;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod unit;
 #[cfg(any(feature = "mysql", feature = "sqlite"))]

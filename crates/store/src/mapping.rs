@@ -1,6 +1,6 @@
-//! Names: the contract's tables, columns and status words, and what they are called in the database at hand.
+//! Maps consign's standard table names, column names and statuses to those of the application's database.
 //!
-//! SQL cannot bind identifiers, so a configured name is validated once, here, and quoted wherever it is used.
+//! SQL cannot bind identifiers, so each configured name is validated here and quoted wherever it is used.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,63 +14,60 @@ mod statuses;
 
 pub use statuses::{InvalidStatus, InvalidStatuses, STATUSES, Statuses};
 
-/// The longest part of a name, in characters: MySQL's limit.
+/// MySQL's limit on each part of a name, in characters.
 const PART_MAX: usize = 64;
 
-/// A table or column name from a config, safe to put into SQL: letters, digits, `_` and `$`, not starting with a
-/// digit, at most 64 characters, and for tables optionally `schema.table`. A part of a table's name that stands in backticks
-/// or double quotes may also contain `.` and `-`, and start with a digit.
+/// A validated table or column name that is safe to put into SQL.
+///
+/// A name has at most 64 letters, digits, `_` and `$`, and does not start with a digit. A table may be
+/// written as `schema.table`. A part of a table name in backticks or double quotes may also contain `.` and
+/// `-`, and start with a digit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Identifier(String);
 
-/// Why a configured name is refused.
+/// Why a configured name is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidName {
     /// The text is not an identifier.
     #[error(
-        "{name:?} is not a name: use letters, digits, _ and $, at most {PART_MAX} characters, not starting with a digit"
+        "{name:?} is not a valid name: use at most {PART_MAX} letters, digits, _ and $, and do not start \
+         with a digit"
     )]
     Malformed { name: String },
-    /// A column's name holds a dot.
+    /// A column name contains a dot.
     #[error("{name:?} is not a column name: only tables may be written as schema.table")]
     DottedColumn { name: String },
-    /// The contract has no such column.
-    #[error("the contract's {table} has no column {column:?}: it may rename {known}")]
+    /// The mapping names a column that is not a standard column.
+    #[error("{column:?} is not a standard column of {table}: the columns that can be renamed are {known}")]
     UnknownColumn {
-        /// The contract's table.
+        /// The standard name of the table.
         table: &'static str,
-        /// The column that was named.
+        /// The unknown column.
         column: String,
-        /// The columns there are.
+        /// The standard columns, separated by commas.
         known: String,
     },
 }
 
 impl Identifier {
-    /// Validates a table's name, with or without its schema.
-    ///
-    /// # Errors
-    /// The text is not an identifier, or two of them around one dot.
+    /// Validates a table name, with or without a schema.
     pub fn table(text: &str) -> Result<Self, InvalidName> {
         let (schema, local) = parts(text).ok_or_else(|| InvalidName::Malformed { name: text.into() })?;
         Ok(Self::joined(schema, local))
     }
 
-    /// Quotes only the parts that need it, so that equal names are equal texts.
+    /// Joins schema and table. Quotes only the parts that need it, so that equal names have equal text.
     pub(crate) fn joined(schema: Option<&str>, local: &str) -> Self {
         let spelled = |part: &str| if is_name(part) { part.to_owned() } else { format!("`{part}`") };
         Self(schema.into_iter().chain([local]).map(spelled).collect::<Vec<_>>().join("."))
     }
 
-    /// For `schema.table`, the table in the current database whose own name contains that dot.
+    /// Reinterprets `schema.table` as the name of a single table that contains a dot.
     pub(crate) fn literal(&self) -> Option<Self> {
         self.schema().and_then(|_| Self::table(&format!("`{self}`")).ok())
     }
 
-    /// Validates a column's name.
-    ///
-    /// # Errors
-    /// The text is not an identifier.
+    /// Validates a column name.
     pub fn column(text: &str) -> Result<Self, InvalidName> {
         let name = Self::table(text)?;
         if name.0.contains('.') {
@@ -82,22 +79,22 @@ impl Identifier {
         Ok(name)
     }
 
-    /// The name as a config spells it: in backticks only where a part needs them.
+    /// Returns the name as a config spells it, with backticks only around parts that need them.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The schema in front of the dot, if there is one.
+    /// Returns the schema, if the name has one.
     pub fn schema(&self) -> Option<&str> {
         parts(&self.0).and_then(|(schema, _)| schema)
     }
 
-    /// The name without its schema.
+    /// Returns the name without its schema.
     pub fn local(&self) -> &str {
         parts(&self.0).map_or(self.0.as_str(), |(_, local)| local)
     }
 
-    /// The name in `quote` characters, each part on its own. A validated name holds no quote character.
+    /// Returns the name with each part enclosed in `quote`. A validated name contains no quote character.
     pub fn quoted(&self, quote: char) -> String {
         let parts = self.schema().into_iter().chain([self.local()]);
         parts.map(|part| format!("{quote}{part}{quote}")).collect::<Vec<_>>().join(".")
@@ -110,7 +107,7 @@ impl fmt::Display for Identifier {
     }
 }
 
-/// The schema and the table, without their quotes; `None` for a text that is not a table's name.
+/// Splits a table name into unquoted schema and table; `None` if the name is invalid.
 fn parts(text: &str) -> Option<(Option<&str>, &str)> {
     let (first, rest) = first_part(text)?;
     if rest.is_empty() {
@@ -120,7 +117,6 @@ fn parts(text: &str) -> Option<(Option<&str>, &str)> {
     rest.is_empty().then_some((Some(first), second))
 }
 
-/// The first part of a name, and the text that follows it.
 fn first_part(text: &str) -> Option<(&str, &str)> {
     let Some(quote) = text.chars().next().filter(|first| matches!(first, '`' | '"')) else {
         let (part, rest) = text.split_at(text.find('.').unwrap_or(text.len()));
@@ -138,7 +134,7 @@ fn is_name(part: &str) -> bool {
         && part.len() <= PART_MAX
 }
 
-/// Contract names and status words, and what stands for them in the database.
+/// Maps standard names and statuses to those used in the database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
     identifiers: BTreeMap<&'static str, Identifier>,
@@ -146,39 +142,38 @@ pub struct Names {
 }
 
 impl Names {
-    /// No names: everything is called as in the files.
+    /// Creates an empty mapping, which keeps all standard names.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// What stands for a name of the contract, when that is known.
-    pub fn get(&self, contract: &str) -> Option<&Identifier> {
-        self.identifiers.get(contract)
+    /// Returns the actual name for a standard name, if it is mapped.
+    pub fn get(&self, standard: &str) -> Option<&Identifier> {
+        self.identifiers.get(standard)
     }
 
-    /// Every name of the contract, and what stands for it.
+    /// Iterates over the pairs of standard name and actual name.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &Identifier)> {
-        self.identifiers.iter().map(|(contract, actual)| (*contract, actual))
+        self.identifiers.iter().map(|(standard, actual)| (*standard, actual))
     }
 
-    /// Lets `actual` stand for a name of the contract.
-    pub fn insert(&mut self, contract: &'static str, actual: Identifier) {
-        self.identifiers.insert(contract, actual);
+    /// Maps a standard name to `actual`.
+    pub fn insert(&mut self, standard: &'static str, actual: Identifier) {
+        self.identifiers.insert(standard, actual);
     }
 
-    /// The words of the status column.
+    /// Returns the values of the status column.
     pub fn statuses(&self) -> &Statuses {
         &self.statuses
     }
 }
 
-/// # Panics
-/// The contract has no such name.
+/// Panics if the name is not mapped.
 impl Index<&str> for Names {
     type Output = Identifier;
 
-    fn index(&self, contract: &str) -> &Identifier {
-        &self.identifiers[contract]
+    fn index(&self, standard: &str) -> &Identifier {
+        &self.identifiers[standard]
     }
 }
 
@@ -188,29 +183,29 @@ impl<const N: usize> From<[(&'static str, Identifier); N]> for Names {
     }
 }
 
-/// The outbox table's name and its columns' names.
+/// The names of an outbox table and its columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutboxMapping {
     names: Names,
     ids: IdSettings,
 }
 
-/// The marker table's name and its columns' names. Comparison columns are not mapped: consumers name them.
+/// The names of a marker table and its columns, except comparison columns, which consumers name directly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkerMapping {
     names: Names,
 }
 
-/// A column that consumers compare by, as the config types it.
+/// A column of the marker table that a consumer compares to detect conflicts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComparisonColumn {
     pub name: Identifier,
-    /// The values it holds.
+    /// The type of the column's values.
     pub kind: ValueType,
 }
 
 impl ComparisonColumn {
-    /// The word for its type in `add_comparison_column.sql`.
+    /// Returns the template flag for this type in `add_comparison_column.sql`.
     pub(crate) const fn word(&self) -> &'static str {
         match self.kind {
             ValueType::Integer => "integer",
@@ -237,7 +232,7 @@ pub const OUTBOX_REQUIRED: [&str; 10] = [
     "created_at",
 ];
 
-/// The columns an outbox table may have, each bringing its feature.
+/// The optional columns of an outbox table. Each enables a feature.
 pub const OUTBOX_OPTIONAL: [&str; 10] = [
     "aggregate_type",
     "sequence",
@@ -259,39 +254,36 @@ pub const MARKER_OPTIONAL: [&str; 4] =
     ["fingerprint", "applied_at", "aggregate_version", "comparison_version"];
 
 impl OutboxMapping {
-    /// The contract's name of the table.
+    /// The standard name of the table.
     pub const TABLE: &'static str = "outbox_event";
 
-    /// The contract's columns in a table called `table`.
+    /// Creates a mapping for `table` with the standard column names.
     pub fn new(table: Identifier) -> Self {
-        let names = contract_names(Self::TABLE, table, OUTBOX_REQUIRED.iter().chain(&OUTBOX_OPTIONAL));
+        let names = standard_names(Self::TABLE, table, OUTBOX_REQUIRED.iter().chain(&OUTBOX_OPTIONAL));
         Self { names, ids: IdSettings::default() }
     }
 
-    /// The same with the contract's `column` called `actual`.
-    ///
-    /// # Errors
-    /// The contract has no such column.
+    /// Maps the standard column `column` to `actual`. Fails if `column` is not a standard column.
     pub fn with_column(mut self, column: &str, actual: Identifier) -> Result<Self, InvalidName> {
         rename(&mut self.names, Self::TABLE, column, actual)?;
         Ok(self)
     }
 
-    /// The same with these words in the status column.
+    /// Sets the values of the status column.
     #[must_use]
     pub fn with_statuses(mut self, statuses: Statuses) -> Self {
         self.names.statuses = statuses;
         self
     }
 
-    /// The same with such ids.
+    /// Sets the id prefix and byte order.
     #[must_use]
     pub fn with_ids(mut self, ids: IdSettings) -> Self {
         self.ids = ids;
         self
     }
 
-    /// What is said about its ids.
+    /// Returns the id settings.
     pub fn ids(&self) -> &IdSettings {
         &self.ids
     }
@@ -300,30 +292,27 @@ impl OutboxMapping {
         &self.names[Self::TABLE]
     }
 
-    /// All names, for rendering.
+    /// Returns all names, for rendering SQL.
     pub fn names(&self) -> &Names {
         &self.names
     }
 
-    /// The words of the status column.
+    /// Returns the values of the status column.
     pub fn statuses(&self) -> &Statuses {
         &self.names.statuses
     }
 }
 
 impl MarkerMapping {
-    /// The contract's name of the table.
+    /// The standard name of the table.
     pub const TABLE: &'static str = "consumed_operation";
 
-    /// The contract's columns in a table called `table`.
+    /// Creates a mapping for `table` with the standard column names.
     pub fn new(table: Identifier) -> Self {
-        Self { names: contract_names(Self::TABLE, table, MARKER_REQUIRED.iter().chain(&MARKER_OPTIONAL)) }
+        Self { names: standard_names(Self::TABLE, table, MARKER_REQUIRED.iter().chain(&MARKER_OPTIONAL)) }
     }
 
-    /// The same with the contract's `column` called `actual`.
-    ///
-    /// # Errors
-    /// The contract has no such column.
+    /// Maps the standard column `column` to `actual`. Fails if `column` is not a standard column.
     pub fn with_column(mut self, column: &str, actual: Identifier) -> Result<Self, InvalidName> {
         rename(&mut self.names, Self::TABLE, column, actual)?;
         Ok(self)
@@ -333,7 +322,7 @@ impl MarkerMapping {
         &self.names[Self::TABLE]
     }
 
-    /// All names, for rendering.
+    /// Returns all names, for rendering SQL.
     pub fn names(&self) -> &Names {
         &self.names
     }
@@ -351,23 +340,20 @@ impl Default for MarkerMapping {
     }
 }
 
-/// The names of a table of consign's own, none of which the config changes.
-///
-/// # Panics
-/// One of them is no name.
+/// Returns the fixed names of one of consign's own tables. Panics if `table` is invalid.
 pub(crate) fn own_names(table: &'static str, columns: &[&'static str]) -> Names {
-    let identifier = Identifier::table(table).expect("a constant name");
-    contract_names(table, identifier, columns.iter())
+    let identifier = Identifier::table(table).expect("the constant is a valid table name");
+    standard_names(table, identifier, columns.iter())
 }
 
-fn contract_names<'a>(
-    contract: &'static str,
+fn standard_names<'a>(
+    standard: &'static str,
     table: Identifier,
     columns: impl Iterator<Item = &'a &'static str>,
 ) -> Names {
     let mut identifiers: BTreeMap<_, _> =
         columns.map(|&column| (column, Identifier(column.into()))).collect();
-    identifiers.insert(contract, table);
+    identifiers.insert(standard, table);
     Names { identifiers, statuses: Statuses::default() }
 }
 
@@ -400,9 +386,9 @@ fn rename(
 mod tests {
     use super::*;
 
-    /// `iamsauravsharma/sqlx_migrator#17`: configurable names invite injection.
+    /// `iamsauravsharma/sqlx_migrator#17`: configurable names must not allow SQL injection.
     #[test]
-    fn names_that_could_end_a_quotation_are_refused() {
+    fn names_that_could_escape_their_quotes_are_rejected() {
         let long = "a".repeat(65);
         for text in ["", "outbox`; DROP TABLE x; -- ", "a b", "1a", "a.b.c", ".a", "a.", "a\"b", "é", &long]
         {
@@ -442,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn renaming_a_column_the_contract_does_not_have_names_those_it_has() {
+    fn renaming_an_unknown_column_lists_the_standard_columns() {
         let actual = Identifier::column("state").unwrap();
 
         let error = MarkerMapping::default().with_column("state", actual).unwrap_err();

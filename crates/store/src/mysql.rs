@@ -1,20 +1,19 @@
-//! MySQL 8 and later, and MariaDB 10.6 and later: what is theirs alone.
+//! The code specific to MySQL 8+ and MariaDB 10.6+.
 //!
-//! - `connection`: sessions, units of work; `reserve`: connections for those that come in great number.
-//! - `encryption`: who can read them. `rights`: what an account may do.
-//! - `failure`: what the server's errors mean. `value`: how values travel. `introspection`, `findings`: looking at tables.
-//! - `each`: one statement for many operations.
+//! - `connection`: sessions and transactions. `fast_pool`: the pools for claims and settles.
+//! - `encryption`: TLS settings. `privileges`: the account's grants. `failure`: error classification.
+//! - `value`: binding values. `introspection`, `findings`: table checks. `each`: batched handler statements.
 //!
-//! Lock order: outbox rows by primary key ascending; a marker before the business rows of its operation.
+//! Lock order: outbox rows by ascending primary key; a marker before the business rows of its operation.
 
 pub(crate) mod connection;
 pub(crate) mod each;
 mod encryption;
 pub(crate) mod failure;
+mod fast_pool;
 pub(crate) mod findings;
 pub(crate) mod introspection;
-mod reserve;
-pub(crate) mod rights;
+pub(crate) mod privileges;
 pub(crate) mod value;
 
 pub use connection::{Database, Options};

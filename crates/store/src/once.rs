@@ -1,5 +1,8 @@
-//! Requests that run once: marker, business rows and answer in one transaction. The transaction is the lease, and the database
-//! ends it when its process dies or hangs.
+//! Idempotent API requests: the marker, the business changes and the response are committed in one
+//! transaction.
+//!
+//! The open transaction acts as the lock on the request's token. The database ends it if the process crashes
+//! or hangs.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -22,24 +25,24 @@ use crate::sql::{
 use crate::text::Text;
 use crate::unit::{UnitError, shielded};
 
-/// How often a repeat looks whether the first request has ended.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How often a duplicate request checks whether the original has finished.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How requests are run and kept.
+/// Settings for idempotent requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OnceSettings {
-    /// How long a repeat waits for a request that is still running.
+    /// How long a duplicate waits for the original request to finish.
     pub wait: Duration,
-    /// How long answers are kept. Later a repeat only hears that it was done.
+    /// How long responses are kept. After that, a duplicate learns only that the request was completed.
     pub answers_kept: Duration,
-    /// How long markers are kept. Later a repeat runs again, unless tokens are dated.
+    /// How long markers are kept. After that, a duplicate runs again, unless `dated_tokens` is set.
     pub markers_kept: Duration,
-    /// Tokens must be UUIDs of version 7, and one that is older than markers is refused: none ever runs twice.
+    /// Accepts only version 7 UUIDs newer than `markers_kept` as tokens, so that no request ever runs twice.
     pub dated_tokens: bool,
-    /// Requests that run at once on a server.
+    /// Maximum number of concurrent requests on a database server.
     pub connections: u32,
-    /// A server rolls back a request that sends no statement for so long.
+    /// A database server rolls back a request that sends no statement for this long.
     pub silent_max: Duration,
 }
 
@@ -56,7 +59,7 @@ impl Default for OnceSettings {
     }
 }
 
-/// Runs each request once. Cloning it shares the connections.
+/// Runs each request at most once per token. Clones share the same connections.
 #[derive(Clone, Debug)]
 pub struct Once<D = Database> {
     requests: Arc<Requests>,
@@ -72,18 +75,18 @@ struct Requests {
     answer: Text,
 }
 
-/// What a request comes to.
+/// The result of [`Once::begin`].
 #[must_use]
 pub enum Begun<D> {
-    /// It is the first: do the work, and finish it.
+    /// The token is new: do the work, then call [`Run::finish`].
     Run(Run<D>),
-    /// It was done before, with this answer.
+    /// The request was already completed, with this response.
     Replayed(Answer),
-    /// Neither.
+    /// The request can be neither run nor replayed.
     Refused(Refusal),
 }
 
-/// A request at work. Dropping it rolls back and records nothing: the same token runs again.
+/// A running request. Dropping it rolls back and records nothing, so the same token can run again.
 #[must_use = "a dropped run is rolled back"]
 pub struct Run<D> {
     once: Once<D>,
@@ -91,7 +94,7 @@ pub struct Run<D> {
     live: Live,
 }
 
-/// Answers that were dropped and markers that were deleted, or would be.
+/// The numbers of responses and markers that were purged, or are due for purging.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Forgotten {
     pub answers: u64,
@@ -99,7 +102,8 @@ pub struct Forgotten {
 }
 
 impl<D: Backend> Once<D> {
-    /// On the database of the business tables, which has [`Schema::with_requests`](crate::Schema::with_requests). Needs a tokio runtime.
+    /// Creates the store in the business database, which needs the table from
+    /// [`Schema::with_requests`](crate::Schema::with_requests). Requires a tokio runtime.
     pub fn new(database: D, settings: OnceSettings) -> Self {
         let database = match database.into() {
             #[cfg(feature = "mysql")]
@@ -115,16 +119,16 @@ impl<D: Backend> Once<D> {
         }
     }
 
-    /// Begins the business transaction with the request's marker, unless its token has been here. Dropping the future rolls back.
-    ///
-    /// # Errors
-    /// The database cannot be reached or is busy, or the table is missing. Nothing was done.
+    /// Begins the business transaction and inserts the request's marker, unless its token was already used.
+    /// An error or a dropped future changes nothing.
     pub async fn begin(&self, call: Call) -> Result<Begun<D>, StoreError> {
         let until = Instant::now() + self.requests.settings.wait;
         loop {
             let begun = shielded(self.clone().try_begin(call.clone())).await;
-            match begun.unwrap_or_else(|| Err(StoreError::Unavailable("the runtime ended".into())))? {
-                Begun::Refused(Refusal::Running) if Instant::now() < until => sleep(LOOK_EVERY).await,
+            match begun
+                .unwrap_or_else(|| Err(StoreError::Unavailable("the async runtime shut down".into())))?
+            {
+                Begun::Refused(Refusal::Running) if Instant::now() < until => sleep(POLL_INTERVAL).await,
                 begun => return Ok(begun),
             }
         }
@@ -134,7 +138,7 @@ impl<D: Backend> Once<D> {
         let database = &self.requests.database;
         let (mut live, _) = database.clone().begin().await?;
         let marked = timeout(database.unit_timeout(), self.requests.mark(&mut live.session(), &call)).await;
-        match marked.map_err(|_| silent())?.map_err(|error| database.judge(&error)) {
+        match marked.map_err(|_| silent())?.map_err(|error| database.classify(&error)) {
             Ok(None) => {
                 failpoint::pass("once.after_marker");
                 Ok(Begun::Run(Run { once: self, call, live }))
@@ -145,10 +149,7 @@ impl<D: Backend> Once<D> {
         }
     }
 
-    /// What is older than it is kept.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table is missing.
+    /// Counts the responses and markers that are older than their retention periods.
     pub async fn old(&self) -> Result<Forgotten, StoreError> {
         let Requests { database, settings, .. } = &*self.requests;
         let ages = [settings.answers_kept, settings.markers_kept].map(|kept| Bind::Before(micros(kept)));
@@ -160,10 +161,7 @@ impl<D: Backend> Once<D> {
         Ok(counted.first().copied().unwrap_or_default())
     }
 
-    /// Drops up to so many old answers and deletes as many old markers, in one short transaction.
-    ///
-    /// # Errors
-    /// As [`Once::old`].
+    /// Purges up to `rows` expired responses and up to `rows` expired markers in one short transaction.
     pub async fn forget(&self, rows: u32) -> Result<Forgotten, StoreError> {
         let Requests { database, settings, .. } = &*self.requests;
         let [answers, markers] =
@@ -183,7 +181,7 @@ impl<D: Backend> Once<D> {
 }
 
 impl Requests {
-    /// Writes the marker, or tells what the request gets instead of a run.
+    /// Inserts the marker. Returns the stored response or a rejection if the request must not run.
     async fn mark(
         &self,
         session: &mut Session<'_>,
@@ -193,12 +191,12 @@ impl Requests {
         let insert = keyed(keyed(query(&self.insert)).bind(&call.fingerprint().0[..]));
         let marked = match insert.execute(session).await {
             Ok(rows) => rows == 1,
-            // Another one came between its look and its write, and has committed.
+            // A concurrent request committed its marker between this statement's check and its insert.
             Err(error) if is_duplicate(&error) => false,
             Err(error) => return Err(migrated(error)),
         };
         if !marked {
-            // One that was purged this very moment is as good as one that is running: the next try finds neither.
+            // If the marker was purged just now, report the request as running: the next try then succeeds.
             let marker = keyed(query(&self.select)).fetch_optional(session).await?;
             return Ok(Some(marker.map_or(Ok(Err(Refusal::Running)), |marker| earlier(&marker, call))?));
         }
@@ -210,7 +208,7 @@ impl Requests {
     }
 }
 
-/// The value of the column `caller`. A short name is bound as text, because SQLite never finds a text by a blob.
+/// Returns the `caller` value. A short name is bound as text, because in SQLite a blob never equals text.
 fn caller(call: &Call) -> Bind<'_> {
     call.hashed_caller().map_or_else(|| call.caller().into(), |hash| Bind::Bytes(hash.into()))
 }
@@ -226,7 +224,7 @@ fn earlier(marker: &Row, call: &Call) -> Result<Result<Answer, Refusal>, sqlx::E
     })
 }
 
-/// What a handler's error means, when the database is among its causes.
+/// Classifies a handler's error if its source chain contains a database error.
 pub fn meaning(error: &(dyn std::error::Error + 'static)) -> Option<StoreError> {
     std::iter::successors(Some(error), |error| error.source()).find_map(|cause| match cause.downcast_ref() {
         Some(AppendError::Store(error)) => Some(error.clone()),
@@ -235,19 +233,19 @@ pub fn meaning(error: &(dyn std::error::Error + 'static)) -> Option<StoreError> 
 }
 
 fn silent() -> StoreError {
-    StoreError::Unavailable("the database does not answer".into())
+    StoreError::Unavailable("the database did not respond in time".into())
 }
 
-/// Each dialect's handlers get a transaction of its own type.
+/// Implements `tx` for one dialect's sqlx transaction type.
 macro_rules! handlers {
     ($backend:ty, $database:ty, $live:ident) => {
         impl Run<$backend> {
-            /// The business transaction, which holds the marker. It stays the run's to end.
+            /// Returns the business transaction. Do not commit it; call [`Run::finish`] instead.
             pub fn tx(&mut self) -> &mut sqlx::Transaction<'static, $database> {
                 match &mut self.live {
                     Live::$live(live) => live,
                     #[cfg(all(feature = "mysql", feature = "sqlite"))]
-                    _ => unreachable!("a request begins in its own database"),
+                    _ => unreachable!("the transaction has the dialect of its store"),
                 }
             }
         }
@@ -260,11 +258,11 @@ handlers!(crate::mysql::Database, sqlx::MySql, MySql);
 handlers!(crate::sqlite::Database, sqlx::Sqlite, Sqlite);
 
 impl<D: Backend> Run<D> {
-    /// Commits the work with its answer, which may be sent then. Dropping the future does not stop that.
+    /// Stores the response and commits, after which the response may be sent. Dropping the future does not
+    /// cancel the commit.
     ///
-    /// # Errors
-    /// After [`StoreError::CommitUnknown`] a repeat with the same token finds out. After any other one nothing was committed: the
-    /// answer is too long, or the transaction had ended before.
+    /// After [`StoreError::CommitUnknown`], a retry with the same token finds out the result. After any other
+    /// error, such as an oversized response, nothing was committed.
     pub async fn finish(self, answer: Answer) -> Result<Answer, StoreError> {
         let sizes = [
             ("headers", answer.headers.len(), Answer::HEADER_BYTES_MAX),
@@ -272,12 +270,14 @@ impl<D: Backend> Run<D> {
         ];
         if let Some((part, bytes, max)) = sizes.into_iter().find(|(_, bytes, max)| bytes > max) {
             return Err(StoreError::Data(format!(
-                "the answer has {bytes} bytes of {part}, and {max} are kept: answer with a link"
+                "the response has {bytes} bytes of {part}, but at most {max} can be stored: respond with a \
+                 link instead"
             )));
         }
         let limit = self.once.requests.database.unit_timeout();
         let committed = shielded(timeout(limit, self.commit(answer))).await.and_then(Result::ok);
-        committed.unwrap_or_else(|| Err(StoreError::CommitUnknown("no answer came".into())))
+        committed
+            .unwrap_or_else(|| Err(StoreError::CommitUnknown("the database did not respond in time".into())))
     }
 
     async fn commit(self, answer: Answer) -> Result<Answer, StoreError> {
@@ -286,13 +286,15 @@ impl<D: Backend> Run<D> {
         let update =
             query(&once.requests.answer).bind(answer.status).bind(&*answer.headers).bind(&*answer.body);
         let changed = update.bind(caller(&call)).bind(call.token()).execute(&mut live.session()).await;
-        if changed.map_err(|error| database.judge_sql(&error))? != 1 {
+        if changed.map_err(|error| database.classify_sql(&error))? != 1 {
             return Err(StoreError::Contended(
-                "the transaction was rolled back before its answer, as after a deadlock".into(),
+                "the transaction was rolled back before the response was stored, for example after a \
+                 deadlock"
+                    .into(),
             ));
         }
         failpoint::pass("once.before_commit");
-        live.commit(false).await.map_err(|error| match database.judge_commit(&error) {
+        live.commit(false).await.map_err(|error| match database.classify_commit(&error) {
             CommitError::RolledBack(error) | CommitError::Unknown(error) => error,
         })?;
         failpoint::pass("once.after_commit");

@@ -1,30 +1,29 @@
-//! Ordered claims: per aggregate, in order, whatever the number of relays.
+//! Ordered claims, which keep the events of each aggregate in order with any number of relays.
 //!
-//! - [`plan`]: which of the due rows one claim takes, and which stand in the way. [`share`]: which partitions a relay keeps.
+//! [`plan`] chooses the rows of one claim. [`share`] distributes partitions among relays.
 //!
-//! # What the order rests on
+//! # Why the order holds
 //!
-//! On the states of the rows alone. An aggregate's *head* is its earliest NEW row; a claim takes it, and the rows that
-//! follow it without a gap, only when no row of the aggregate is SENDING and, under [`DeadHead::Block`], none before
-//! it is DEAD. Partitions spread aggregates over relays and spare them looking at each other's rows; without them, or
-//! with two relays that both believe in the same one, the order is the same. Each race ends harmlessly:
+//! It depends only on row statuses. The *head* of an aggregate is its earliest NEW row, and a *chain* is the
+//! head with the rows that follow it without a gap. A claim takes a chain only if no row of the aggregate is
+//! SENDING and, under [`DeadHead::Block`], no earlier row is DEAD. Partitions only spread the work: the order
+//! holds without them, and if two relays both believe that they hold the same one. Every race is harmless:
 //!
-//! - *A second claimer* reads the same head. Rows are locked by primary key, locked ones skipped, and must still be
-//!   NEW; a chain ends before its first row that it could not lock. The head is the first of every chain, so one of the two
-//!   gets nothing of the aggregate.
-//! - *Between the look and the lock* rows before the head do not come back: they are SENT or DISCARDED. A replay makes SENT
-//!   rows NEW again, and with them repeats an event its consumers have had. Head, gaps and SENDING rows of a longer
-//!   chain are read by one statement, so in one snapshot: a row that changes from NEW to SENDING and back is never missed.
-//! - *A sweep* makes SENDING rows NEW one by one. As long as one of them is left, it holds its aggregate up.
-//! - *A paused relay* wakes up: its settlements are fenced by their tokens, and the engine publishes nothing whose
-//!   lease is nearly over. What it had sent before may arrive once more, as at any time.
-//! - *An operator* requeues a DEAD row: it is the head again. Where later rows were published meanwhile, because the
-//!   policy is [`DeadHead::Skip`], this is what was asked for.
-//! - *A taken partition*: claims read their partitions in the transaction that claims, under a shared lock, so a
-//!   partition changes hands between two claims and never during one.
+//! - *Two claims read the same head.* Rows are locked by primary key, skipping locked ones, and must still be
+//!   NEW. A chain ends at the first row that cannot be locked, so one claim gets nothing of the aggregate.
+//! - *Rows change between the read and the lock.* Rows before the head are SENT or DISCARDED. Only a replay
+//!   makes them NEW again, and consumers have already seen those events. One statement reads a chain's head,
+//!   gaps and SENDING rows from one snapshot, so it cannot miss a row that goes from NEW to SENDING and back.
+//! - *A sweep resets SENDING rows one by one.* The aggregate stays blocked until the last one is reset.
+//! - *A paused relay resumes.* Its settles are fenced by the lease token, and it publishes nothing whose
+//!   lease is nearly over. Events that it had already sent may arrive twice, as always.
+//! - *An operator requeues a DEAD row.* It becomes the head again. Under [`DeadHead::Skip`], later rows may
+//!   have been published.
+//! - *A partition changes hands.* Claims read their partitions under a shared lock, so that happens only
+//!   between claims.
 //!
-//! A transaction that commits late with an earlier `sequence` is the producer's matter: who appends the events of one
-//! aggregate in transactions that overlap has given them no order. The row is published when it is seen.
+//! If a producer appends events of one aggregate in overlapping transactions, their order is undefined. A row
+//! that commits late with an earlier `sequence` is published when it becomes visible.
 
 pub(crate) mod findings;
 pub mod plan;
@@ -40,61 +39,60 @@ use consign_core::relay::DeadHead;
 use crate::introspection::{ColumnKind, TableShape};
 use crate::row::StoredRow;
 
-/// How ordered claims work.
+/// Settings for ordered claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OrderSettings {
-    /// Into how many partitions aggregates fall, the same number for all relays of a table; 0 means that nobody shares,
-    /// and every relay claims everything.
+    /// Number of partitions, equal for all relays of a table. With 0, every relay claims every aggregate.
     pub partitions: u16,
-    /// What a DEAD row means for those behind it.
+    /// Whether a DEAD event blocks the later events of its aggregate.
     pub dead: DeadHead,
 }
 
-/// The partitions one relay holds after a look at them.
+/// The partitions that a relay holds after a rebalance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Holdings {
-    /// Their numbers, ascending.
+    /// The partition numbers, in ascending order.
     pub partitions: Vec<u16>,
-    /// How many of them are new.
+    /// Number of newly acquired partitions.
     pub taken: u16,
-    /// How many were given up, or lost to another relay.
+    /// Number of partitions released or lost to another relay.
     pub gone: u16,
-    /// How many relays share the table.
+    /// Number of live relays that share the table.
     pub relays: u16,
 }
 
-/// How the aggregates of one outbox are spread, and which of them wait for operators.
+/// The partition assignment of an outbox, and its blocked aggregates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OrderStatus {
-    /// Who holds how many partitions, by name.
+    /// The number of partitions per relay, by relay name.
     pub relays: Vec<RelayShare>,
-    /// Partitions nobody holds, or whose holder has not been heard of for a lease.
+    /// Number of partitions that are unassigned or whose lease has expired.
     pub free: u64,
-    /// Aggregates that wait behind a DEAD event, at most [`BLOCKED_MAX`].
+    /// Aggregates blocked by a DEAD event, at most [`BLOCKED_MAX`].
     pub blocked: Vec<BlockedAggregate>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelayShare {
-    /// The relay's name in the partitions, unique for each of its lives.
+    /// The relay's name, which is unique for each process run.
     pub relay: String,
-    /// How many partitions it holds.
+    /// Number of partitions that the relay holds.
     pub partitions: u64,
 }
 
-/// An aggregate that waits behind a DEAD event.
+/// An aggregate whose events are blocked by a DEAD event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockedAggregate {
-    /// `aggregate_type`, when the table has it.
+    /// `aggregate_type`, if the table has that column.
     pub aggregate_type: Option<String>,
     pub aggregate_id: String,
-    /// How many of its events are DEAD.
+    /// Number of DEAD events in the aggregate.
     pub dead: u64,
     pub waiting: u64,
 }
 
 impl OrderSettings {
-    /// Which optional lines of the ordered statements a table needs. `shared` restricts them to partitions.
+    /// Returns the template flags for ordered statements. `shared` limits them to the relay's partitions.
     pub(crate) fn words(self, shape: &TableShape, shared: bool) -> [(&'static str, bool); 6] {
         let block = self.dead == DeadHead::Block;
         let (typed, numbered) = (shape.has("aggregate_type"), shape.has("sequence"));
@@ -108,8 +106,8 @@ impl OrderSettings {
         ]
     }
 
-    /// Turns marked rows into what the claim brings. A row that can never be published is as good as DEAD: under
-    /// [`DeadHead::Block`] those behind it go back at once.
+    /// Converts claimed rows into claims. A malformed row counts as DEAD, so under [`DeadHead::Block`] the
+    /// later rows of its chain are released immediately.
     pub(crate) fn deal(
         self,
         rows: impl IntoIterator<Item = (StoredRow, String)>,
@@ -134,7 +132,7 @@ impl OrderSettings {
     }
 }
 
-/// The columns of an index by which ordered claims find the earliest rows of an aggregate, as the contract calls them.
+/// Returns the standard columns of the index that finds the earliest rows of an aggregate.
 pub(crate) fn index_columns(shape: &TableShape) -> &'static [&'static str] {
     if shape.has("sequence") {
         &["aggregate_id", "status", "sequence"]
@@ -143,7 +141,7 @@ pub(crate) fn index_columns(shape: &TableShape) -> &'static [&'static str] {
     }
 }
 
-/// The word for the index in `extend_outbox_event.sql`; `None` for a column that is too long for one.
+/// Returns that index's flag for `extend_outbox_event.sql`; `None` if `aggregate_id` cannot be indexed.
 pub(crate) fn index_word(shape: &TableShape) -> Option<&'static str> {
     const CHARACTERS_MAX: u64 = 255;
     let column = shape.column("aggregate_id")?;
@@ -154,20 +152,20 @@ pub(crate) fn index_word(shape: &TableShape) -> Option<&'static str> {
     (other || text && short).then_some(word)
 }
 
-/// Whether that index has room for `aggregate_type`. A key of `InnoDB` has at most 3,072 bytes, and 4 for each character.
+/// Returns whether `aggregate_type` also fits InnoDB's key limit of 3,072 bytes, at 4 per character.
 pub(crate) fn index_holds_type(shape: &TableShape) -> bool {
     const CHARACTERS_MAX: u64 = 3072 / 4;
-    // No number or date is longer, and neither is a text column that the migration adds.
+    // An upper bound for numbers, timestamps and the text columns that a migration adds.
     const OTHER: u64 = 64;
     let length = |name: &&str| shape.column(name).and_then(|column| column.length).unwrap_or(OTHER);
     index_columns(shape).iter().chain(&["aggregate_type"]).map(length).sum::<u64>() <= CHARACTERS_MAX
 }
 
-/// Blocked aggregates told at most.
+/// Maximum number of blocked aggregates reported.
 pub const BLOCKED_MAX: u32 = 100;
 
-/// Rows behind a DEAD one are looked at again after this long.
+/// Interval at which rows blocked by a DEAD event are checked again.
 pub(crate) const DEAD_DELAY: Duration = Duration::from_secs(30);
 
-/// Why the rows behind a malformed one go back.
+/// The reason stored for rows released behind a malformed row. Other crates match its prefix.
 const BEHIND_MALFORMED: &str = "an earlier event of its aggregate is DEAD";

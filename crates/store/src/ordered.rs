@@ -1,4 +1,4 @@
-//! The outbox in order: claims that never put an event before an earlier one of its aggregate.
+//! An outbox whose claims never take an event before an earlier event of the same aggregate.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,10 +11,10 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
+use crate::cache::Cached;
 use crate::database::{Backend, Database};
 use crate::introspection::TableShape;
-use crate::introspection::look::index_on;
-use crate::kept::Kept;
+use crate::introspection::catalog::index_on;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::order::{OrderSettings, index_columns};
 use crate::outbox::Outbox;
@@ -32,12 +32,11 @@ mod findings;
 mod partition;
 mod status;
 
-/// An outbox whose claims keep the order of each aggregate, as [`crate::order`] tells. Settles and sweeps are the
-/// outbox's own. Cloning it shares everything.
+/// An outbox that keeps the events of each aggregate in order; see [`crate::order`]. Clones share all state.
 ///
-/// Relays of one SQLite file need no partitions: their claims exclude each other, and the states of the rows keep the order.
-/// With partitions an outbox claims only in those it holds, so [`OrderedOutbox::hold_partitions`] has to be called before the
-/// first claim and again several times per lease.
+/// With partitions, a relay claims only from those that it holds. Call [`OrderedOutbox::hold_partitions`]
+/// before the first claim and then several times per lease. SQLite needs no partitions, because its claims
+/// exclude each other.
 #[derive(Clone, Debug)]
 pub struct OrderedOutbox<D = Database> {
     outbox: Outbox<D>,
@@ -47,21 +46,20 @@ pub struct OrderedOutbox<D = Database> {
 #[derive(Debug)]
 struct Shared {
     settings: OrderSettings,
-    texts: Kept<Texts>,
+    texts: Cached<Texts>,
     held: Mutex<Held>,
     standing_by: AtomicBool,
 }
 
-/// The partitions this relay believes to hold; each claim asks the table.
+/// The partitions that this relay last acquired. Each claim verifies them against the table.
 #[derive(Clone, Debug, Default)]
 struct Held {
     relay: String,
     tokens: BTreeMap<u16, String>,
-    /// When all of them were prolonged last.
+    /// When their leases were last renewed.
     renewed: Option<Instant>,
 }
 
-/// The statements of ordered claims on the table as it is.
 #[derive(Debug)]
 struct Texts {
     page: Text,
@@ -72,24 +70,23 @@ struct Texts {
     defer: ListText,
 }
 
-/// How chains are read.
 #[derive(Debug)]
 enum ChainTexts {
-    /// By the index of aggregates: one statement reads all chains of about one length.
+    /// With the aggregate index and LATERAL: one statement reads all chains of similar length.
     Together(ListText),
-    /// By the index of aggregates: one statement reads a few chains, each planned by itself, for servers without LATERAL.
+    /// With the aggregate index but no LATERAL: one statement reads a few chains, one subquery each.
     Each(RowsText),
-    /// From all unfinished rows at once.
+    /// Without the aggregate index: one statement scans all unfinished rows.
     Scanned(ListText),
 }
 
 impl<D: Backend> Outbox<D> {
-    /// The same outbox in order.
+    /// Returns a view of this outbox that claims events in order.
     pub fn ordered(&self, settings: OrderSettings) -> OrderedOutbox<D> {
         let partitions = if self.dialect().locks_all() { 0 } else { settings.partitions };
         let settings = OrderSettings { partitions, ..settings };
         let shared =
-            Shared { settings, texts: Kept::default(), held: Mutex::default(), standing_by: false.into() };
+            Shared { settings, texts: Cached::default(), held: Mutex::default(), standing_by: false.into() };
         OrderedOutbox { outbox: self.clone(), shared: Arc::new(shared) }
     }
 }
@@ -99,13 +96,13 @@ impl<D: Backend> OrderedOutbox<D> {
         &self.outbox
     }
 
-    /// As [`Outbox::look_again`].
+    /// Invalidates the cached table definition, like [`Outbox::look_again`].
     pub fn look_again(&self) {
         self.outbox.look_again();
-        self.shared.texts.forget();
+        self.shared.texts.clear();
     }
 
-    /// How claims work.
+    /// Returns the settings in effect.
     pub fn settings(&self) -> OrderSettings {
         self.shared.settings
     }
@@ -139,7 +136,7 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
         let texts = self.texts().await?;
         let claiming = claim::Claiming { prepared, texts, settings, fence };
         let result = claiming.run(self.outbox.store(), request).await;
-        self.shared.texts.noting(self.outbox.noting(result))
+        self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
@@ -199,8 +196,8 @@ impl Texts {
     }
 }
 
-/// Whether the server knows LATERAL: MySQL since 8.0.14 (manual, Lateral Derived Tables), MariaDB and SQLite not. Any other failure
-/// of so plain a statement shows again in the statements themselves.
+/// Returns whether the server supports LATERAL. MySQL does since 8.0.14 (manual, Lateral Derived Tables);
+/// MariaDB and SQLite do not. Any unrelated error will recur in the real statements.
 async fn has_lateral(session: &mut Session<'_>) -> Result<bool, UnitError> {
     let probe =
         "SELECT 1 FROM (SELECT 1 AS one) AS row_of JOIN LATERAL (SELECT row_of.one AS same) AS lateral_row";
@@ -211,8 +208,7 @@ async fn has_lateral(session: &mut Session<'_>) -> Result<bool, UnitError> {
     }
 }
 
-/// The index by which claims find the earliest rows of an aggregate, whatever it is called. One that its owner gave a
-/// name that cannot be quoted counts as missing.
+/// Returns the name of the aggregate index. An index whose name cannot be quoted counts as missing.
 pub(crate) async fn aggregate_index(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,

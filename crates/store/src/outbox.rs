@@ -1,4 +1,4 @@
-//! The outbox: a table of events shared by any number of relays and producers.
+//! The transactional outbox: a table of events shared by any number of relays and producers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,18 +10,18 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
+use crate::cache::Cached;
 use crate::database::{Backend, Database, Purpose};
 use crate::dialect::Dialect;
 use crate::findings;
 use crate::introspection::TableShape;
-use crate::kept::Kept;
 use crate::mapping::OutboxMapping;
 use crate::outbox::bookmark::Bookmark;
 use crate::outbox::prepared::Prepared;
 use crate::retention::Keeping;
 use crate::session::query;
+use crate::systemic_failures;
 use crate::text::Text;
-use crate::trouble;
 
 pub(crate) mod append;
 pub(crate) mod attempts;
@@ -29,11 +29,11 @@ mod bookmark;
 pub(crate) mod claim;
 mod dead;
 mod decide;
+pub(crate) mod duplicate_ids;
 pub(crate) mod exclusive;
+mod leader_lease;
 mod list;
-mod ownership;
 pub(crate) mod prepared;
-pub(crate) mod repeated;
 mod replay;
 mod retention;
 mod sample;
@@ -43,9 +43,9 @@ mod sweep;
 mod trace;
 mod walk;
 
-/// An outbox table. Cloning it shares everything.
+/// An outbox table. Clones share all state.
 ///
-/// The table is looked at when it is first needed, and again after the database said that it does not fit.
+/// The table definition is read on first use, and again after a schema error.
 #[derive(Clone, Debug)]
 pub struct Outbox<D = Database> {
     backend: D,
@@ -58,22 +58,21 @@ struct Shared {
     mapping: OutboxMapping,
     relay: String,
     keeping: Keeping,
-    prepared: Kept<Prepared>,
+    prepared: Cached<Prepared>,
     bookmark: Arc<Bookmark>,
-    /// A claim failed over the table. Until somebody asks to look again, claims carry no payloads through a sort that the
-    /// server might make.
+    /// Set after a claim's schema error. Until `look_again`, payloads are fetched separately, never sorted.
     careful: AtomicBool,
-    /// Longer payloads are not read.
+    /// Payloads above this size are not read.
     payload_bytes_max: AtomicU64,
 }
 
 impl<D: Backend> Outbox<D> {
-    /// The outbox at `mapping` in `database`, which keeps everything. `relay` names this process in records of attempts.
+    /// Creates an outbox with the default [`Keeping`]. `relay` identifies this process in the attempt log.
     pub fn new(database: D, mapping: OutboxMapping, relay: impl Into<String>) -> Self {
         Self::with_keeping(database, mapping, relay, Keeping::default())
     }
 
-    /// The same, keeping what `keeping` says.
+    /// Creates an outbox that retains sent rows and attempts as `keeping` specifies.
     pub fn with_keeping(
         database: D,
         mapping: OutboxMapping,
@@ -85,7 +84,7 @@ impl<D: Backend> Outbox<D> {
             mapping,
             relay: relay.into(),
             keeping,
-            prepared: Kept::default(),
+            prepared: Cached::default(),
             bookmark: Arc::default(),
             careful: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),
@@ -93,11 +92,11 @@ impl<D: Backend> Outbox<D> {
         Self { backend: database, shared: Arc::new(shared) }
     }
 
-    /// An event with a longer payload goes DEAD without being read, whatever memory the relay has.
+    /// Sets the maximum payload size. A larger event is marked DEAD without being read into memory.
     #[must_use]
     pub fn with_payload_max(self, bytes: u64) -> Self {
         self.shared.payload_bytes_max.store(bytes, Ordering::Relaxed);
-        self.shared.prepared.forget();
+        self.shared.prepared.clear();
         self
     }
 
@@ -109,33 +108,24 @@ impl<D: Backend> Outbox<D> {
         &self.shared.mapping
     }
 
-    /// What the table has.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table or one of its required columns is missing.
+    /// Returns the table's columns. Fails if the table or a required column is missing.
     pub async fn shape(&self) -> Result<TableShape, StoreError> {
         Ok(self.prepared().await?.shape.clone())
     }
 
-    /// Checks the table and the claim against it. Looks at the table afresh.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Checks the table and the claim's query plan, without using the cached table definition.
     pub async fn findings(&self) -> Result<Vec<Finding>, StoreError> {
         findings::outbox(self.store(), self.mapping()).await
     }
 
-    /// What keeps events from going out, or slows them all down: the errors among [`Outbox::findings`], all that is said about
-    /// rows, and the assumptions that the table's definition breaks.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Returns the [`Outbox::findings`] that stop or slow down publishing: all errors, and the warnings about
+    /// unclaimable rows and about broken assumptions of the relay.
     pub async fn faults(&self) -> Result<Vec<Finding>, StoreError> {
         let mut findings = self.findings().await?;
         findings.retain(|finding| match finding.severity {
             Severity::Error => true,
             Severity::Warning => {
-                findings::untaken::CODES.contains(&finding.code)
+                findings::unclaimable::CODES.contains(&finding.code)
                     || findings::ASSUMPTIONS.contains(&finding.code)
             }
             Severity::Fine => false,
@@ -143,13 +133,12 @@ impl<D: Backend> Outbox<D> {
         Ok(findings)
     }
 
-    /// Makes the next call look at the table again: a migration may have added columns, which no statement misses.
+    /// Invalidates the cached table definition, so that columns added by a migration are used.
     pub fn look_again(&self) {
         self.shared.careful.store(false, Ordering::Relaxed);
-        self.shared.prepared.forget();
+        self.shared.prepared.clear();
     }
 
-    /// The same outbox without the type of its database.
     pub(crate) fn erased(&self) -> Outbox {
         Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared) }
     }
@@ -162,12 +151,12 @@ impl<D: Backend> Outbox<D> {
         self.store().dialect()
     }
 
-    /// Passes a result on; one that says the schema does not fit makes the next call look again.
-    pub(crate) fn noting<R>(&self, result: Result<R, StoreError>) -> Result<R, StoreError> {
-        self.shared.prepared.noting(result)
+    /// Returns `result` unchanged, and invalidates the cached table definition if it is a schema error.
+    pub(crate) fn reset_if_stale<R>(&self, result: Result<R, StoreError>) -> Result<R, StoreError> {
+        self.shared.prepared.reset_if_stale(result)
     }
 
-    /// The table and its statements.
+    /// Returns the cached table definition and statements.
     pub(crate) async fn prepared(&self) -> Result<Arc<Prepared>, StoreError> {
         let shared = Arc::clone(&self.shared);
         let reading = self.store().read(move |session| {
@@ -184,16 +173,17 @@ impl<D: Backend> Outbox<D> {
         self.shared.prepared.get(reading).await
     }
 
-    /// False when `select` is not worth a lock on the whole database. What this look misses the next one sees.
+    /// Polls without a lock whether `select` finds a row, so that an idle relay does not lock a whole SQLite
+    /// file. The next poll sees any row that this one misses.
     pub(crate) async fn is_worth_locking(&self, select: &Text) -> Result<bool, StoreError> {
         if !self.dialect().locks_all() {
             return Ok(true);
         }
         let select = select.clone();
-        let look = self.store().read(move |session| {
+        let poll = self.store().read(move |session| {
             async move { Ok(query(&select).bind(1_u32).fetch_optional(session).await?.is_some()) }.boxed()
         });
-        self.noting(look.await)
+        self.reset_if_stale(poll.await)
     }
 }
 
@@ -208,12 +198,12 @@ impl<D: Backend> OutboxStore for Outbox<D> {
         if matches!(result, Err(StoreError::Schema(_))) {
             self.shared.careful.store(true, Ordering::Relaxed);
         }
-        self.noting(result)
+        self.reset_if_stale(result)
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let prepared = self.prepared().await?;
-        self.noting(settle::settle(self.store(), prepared, batch, None).await)
+        self.reset_if_stale(settle::settle(self.store(), prepared, batch, None).await)
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
@@ -221,10 +211,10 @@ impl<D: Backend> OutboxStore for Outbox<D> {
         if !self.is_worth_locking(&prepared.sweep_select).await? {
             return Ok(Swept::default());
         }
-        self.noting(sweep::sweep(self.store(), prepared, request).await)
+        self.reset_if_stale(sweep::sweep(self.store(), prepared, request).await)
     }
     async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
-        let owner = trouble::of_outbox(self.mapping());
-        trouble::share(self.store(), Purpose::Settle, owner, notes).await
+        let owner = systemic_failures::of_outbox(self.mapping());
+        systemic_failures::share(self.store(), Purpose::Settle, owner, notes).await
     }
 }

@@ -1,35 +1,34 @@
-//! How many rows one statement carries: enough to save round trips, few enough to leave in one piece.
+//! Sizes multi-row statements: large enough to save round trips, but small enough for one TCP write.
 //!
-//! sqlx leaves Nagle's algorithm on. A packet above its write buffer leaves in two writes, and the second waits for
-//! the server's delayed acknowledgement: 40 ms instead of microseconds (measured). SQLite has no packets, and nothing to gain from
-//! longer statements.
+//! sqlx leaves Nagle's algorithm on. A packet larger than its write buffer takes two writes, and the second
+//! waits for the server's delayed ACK (measured: 40 ms). SQLite gains nothing from larger statements.
 
 use consign_core::value::Value;
 
 use crate::statement::{LIST_MAX, bucket};
 
-/// The most bytes of bound values in one statement; sqlx's buffer holds 16 KiB, and the rest is for headers.
+/// Maximum size of the bound values in one statement. The rest of sqlx's 16 KiB buffer is left for headers.
 pub(crate) const BYTES_MAX: usize = 12 * 1024;
 
-/// The most rows of one INSERT.
+/// Maximum number of rows per INSERT.
 pub(crate) const ROWS_MAX: usize = 128;
 
-/// `YYYY-MM-DD HH:MM:SS.ffffff`.
+/// The length of `YYYY-MM-DD HH:MM:SS.ffffff`.
 const TIMESTAMP_BYTES: usize = 26;
 
-/// Every bound value has two bytes for its type, and text one to three for its length.
+/// Overhead per bound value: two bytes for the type, and up to three for the length.
 const VALUE_BYTES: usize = 5;
 
-/// How many bytes of a packet such values take.
+/// Returns the packet size of `values` bound values with `content_bytes` of content in total.
 pub(crate) const fn weight(values: usize, content_bytes: usize) -> usize {
     values * VALUE_BYTES + content_bytes
 }
 
-/// The bytes of a value's content in a packet, at most.
+/// Returns an upper bound on the encoded size of a value.
 pub(crate) fn weight_of(value: &Value) -> usize {
     match value {
         Value::Null => 0,
-        // Beyond 64 bits it travels as digits.
+        // Integers beyond 64 bits are sent as decimal digits.
         Value::Integer(number) => i64::try_from(*number).map_or(40, |_| 8),
         Value::Decimal(text) | Value::Text(text) | Value::Json(text) => text.len(),
         Value::Boolean(_) => 1,
@@ -37,7 +36,7 @@ pub(crate) fn weight_of(value: &Value) -> usize {
     }
 }
 
-/// How many of the items the next INSERT takes: a power of two, so that few texts are prepared, and at least one.
+/// Returns the number of items for the next INSERT: a power of two, to limit prepared statements.
 pub(crate) fn rows<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
     let mut bytes = 0_usize;
     let fitting = items.iter().take(ROWS_MAX).take_while(|item| {
@@ -47,7 +46,7 @@ pub(crate) fn rows<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
     1 << fitting.count().max(1).ilog2()
 }
 
-/// How many of the items the next list takes, once it is padded with the last of them: at least one.
+/// Returns the number of items for the next `IN` list, allowing for padding: at least one, if any remain.
 pub(crate) fn list<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
     let (mut bytes, mut fitting) = (0_usize, 1);
     for (index, item) in items.iter().take(LIST_MAX).enumerate() {
@@ -63,7 +62,7 @@ pub(crate) fn list<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
     fitting.min(items.len())
 }
 
-/// Cuts items into pieces, the length of each told by `next`.
+/// Splits `items` into chunks whose lengths `next` chooses.
 pub(crate) fn pieces<T>(mut items: &[T], next: impl Fn(&[T]) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         if items.is_empty() {
@@ -91,7 +90,7 @@ mod tests {
         assert_eq!(lengths(100, 50, by_rows), [64, 32, 4]);
         assert_eq!(lengths(300, 50, by_rows), [128, 128, 32, 8, 4]);
         assert_eq!(lengths(9, 3000, by_rows), [4, 4, 1]);
-        assert_eq!(lengths(2, 1 << 20, by_rows), [1, 1], "a row that fits nowhere travels alone");
+        assert_eq!(lengths(2, 1 << 20, by_rows), [1, 1], "an oversized row gets its own statement");
     }
 
     #[test]
@@ -99,7 +98,7 @@ mod tests {
         let by_list = |items: &[usize], _| list(items, |weight| *weight);
 
         assert_eq!(lengths(100, 50, by_list), [100]);
-        assert_eq!(lengths(200, 50, by_list), [128, 72], "256 of them would be too many");
+        assert_eq!(lengths(200, 50, by_list), [128, 72], "a list padded to 256 would not fit");
         assert_eq!(lengths(300, 4, by_list), [128, 128, 44]);
         assert_eq!(lengths(2, 1 << 20, by_list), [1, 1]);
         assert_eq!(list::<usize>(&[], |weight| *weight), 0);

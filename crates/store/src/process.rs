@@ -1,4 +1,4 @@
-//! What processes tell each other for a while. Each subject has one holder at a time, so it also says whose turn it is.
+//! Leases in `consign_process`: a process holds a subject for a limited time and publishes facts about it.
 
 use std::time::Duration;
 
@@ -12,24 +12,21 @@ use crate::settling::micros;
 use crate::sql::{PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
 use crate::text::Text;
 
-/// More processes than share one database.
+/// Maximum number of subjects read, well above the number of processes that share a database.
 const SUBJECTS_MAX: u32 = 500;
 
 impl Database {
-    /// Takes or keeps a subject for `span`, and says `facts` about it. False while somebody else holds it.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or lacks `consign_process`.
+    /// Acquires or renews `subject` and stores its `facts`. Returns false if another process holds it.
     pub async fn hold(
         &self,
         subject: &str,
         holder: &str,
         facts: &str,
-        span: Duration,
+        duration: Duration,
     ) -> Result<bool, StoreError> {
         let [renew, insert] = [PROCESS_RENEW, PROCESS_INSERT].map(|file| {
             query(&Text::own(self.dialect(), file))
-                .bind(Bind::After(micros(span)))
+                .bind(Bind::After(micros(duration)))
                 .bind_all([facts, subject, holder])
         });
         let unit = self.transact(Purpose::General, move |session| {
@@ -48,10 +45,7 @@ impl Database {
         unit.await
     }
 
-    /// Every subject that somebody holds, with its facts.
-    ///
-    /// # Errors
-    /// As [`Database::hold`].
+    /// Returns every subject that is currently held, with its facts.
     pub async fn held(&self) -> Result<Vec<(String, String)>, StoreError> {
         let select = query(&Text::own(self.dialect(), PROCESS_SELECT)).bind(SUBJECTS_MAX);
         self.list(select, |row: &Row| Ok((row.get("subject")?, row.get("facts")?))).await

@@ -1,4 +1,4 @@
-//! What the checks of `consign reconcile` came to. Dates are text, in UTC.
+//! Stores the results of `consign reconcile`. Timestamps are text, in UTC.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -19,26 +19,25 @@ use crate::sql::{
 use crate::text::{RowsText, Text};
 use crate::unit::UnitError;
 
-/// Of the discrepancies of a check, so many are named; all are counted.
+/// Maximum number of discrepancies listed per check. All are counted.
 pub const NAMED_MAX: u32 = 1000;
-/// Of a check, so many runs are kept.
 const RUNS_KEPT: i64 = 1000;
-/// What the columns for keys and texts take, whatever the characters.
+/// A length that fits the key and text columns with any characters.
 const TEXT_BYTES_MAX: usize = 1024;
 const ID_BYTES_MAX: usize = 255;
 
-/// A check in numbers of keys.
+/// The key counts of one run of a check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     pub left: u64,
     pub right: u64,
-    /// On the left side only.
+    /// Keys on the left side only.
     pub missing: u64,
-    /// On the right side only.
+    /// Keys on the right side only.
     pub extra: u64,
-    /// On both, with other values.
+    /// Keys on both sides, with different values.
     pub different: u64,
-    /// The sides disagree, and that proves nothing: it is too young, as old as what is purged, or changing.
+    /// Inconclusive mismatches: the row is too recent, may have been purged, or is changing.
     pub unjudged: u64,
 }
 
@@ -46,23 +45,23 @@ pub struct Counts {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
     pub finished_at: String,
-    /// Since then, by the database's clock.
+    /// Time since the run finished, by the database's clock.
     pub age: Duration,
-    /// Its numbers, or why it has none.
+    /// The counts, or the error that ended the run.
     pub outcome: Result<Counts, String>,
 }
 
-/// A key about which the sides of a check disagree.
+/// A key on which the two sides of a check disagree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiscrepancyRecord {
     /// `missing`, `extra` or `different`.
     pub kind: String,
     pub key: String,
     pub event_id: Option<String>,
-    /// Where the event is, for the check of a consumer.
+    /// Where the event currently is; set only by the check of a consumer.
     pub place: Option<String>,
     pub detail: String,
-    /// `None` before it is recorded.
+    /// When the discrepancy was first found; `None` until it is recorded.
     pub first_seen_at: Option<String>,
 }
 
@@ -73,10 +72,7 @@ impl Counts {
 }
 
 impl Database {
-    /// Records a run. What it found replaces what the run before found, unless it failed.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or lacks the tables: nothing is recorded.
+    /// Records a run in one transaction. A successful run replaces the discrepancies of the previous run.
     pub async fn record_run(
         &self,
         check: &str,
@@ -112,28 +108,19 @@ impl Database {
         unit.await
     }
 
-    /// The last runs of a check, the newest first.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or lacks the table.
+    /// Returns the latest runs of a check, newest first.
     pub async fn runs(&self, check: &str, limit: u32) -> Result<Vec<Run>, StoreError> {
         self.list(query(&Text::own(self.dialect(), RECONCILE_SELECT)).bind(check).bind(limit), run).await
     }
 
-    /// The last run of a check that did not fail.
-    ///
-    /// # Errors
-    /// As [`Database::runs`].
+    /// Returns the latest successful run of a check.
     pub async fn last_complete_run(&self, check: &str) -> Result<Option<Run>, StoreError> {
         let (dialect, words) = (self.dialect(), ["complete".to_owned()].into());
         let text = Text::rendered(dialect, &dialect.rendering().present(&words), RECONCILE_SELECT);
         Ok(self.list(query(&text).bind(check).bind(1), run).await?.pop())
     }
 
-    /// What that run found, from a line on; the first is 0.
-    ///
-    /// # Errors
-    /// As [`Database::runs`].
+    /// Returns up to `limit` discrepancies of the latest successful run, skipping the first `from`.
     pub async fn discrepancies(
         &self,
         check: &str,

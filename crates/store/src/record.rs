@@ -1,8 +1,7 @@
-//! Records for operators: conflicts, dead deliveries, dead events, and what an operator does about them.
+//! The records and filters for operator commands: conflicts, dead letters, purges and the audit log.
 //!
-//! Both dialects take and give these types. Times are text as the database has them, `YYYY-MM-DD HH:MM:SS.ffffff`, in
-//! the time zone of the store's sessions. Texts and payloads are bounded where the tables are, and a record says so:
-//! a payload shorter than its `payload_bytes` was cut.
+//! Timestamps are text in the form `YYYY-MM-DD HH:MM:SS.ffffff`, in the session time zone. A payload that is
+//! shorter than its `payload_bytes` was truncated.
 
 use std::time::Duration;
 
@@ -13,39 +12,39 @@ use crate::destination::DestinationFilter;
 
 pub(crate) mod draft;
 
-/// Of a payload in a list, at most this many bytes are given; a single record has all that is kept.
+/// Payloads in a listing are truncated to this length. Reading a single record returns all stored bytes.
 pub const LIST_PAYLOAD_BYTES: usize = 1024;
 
-/// Who does something, and why: written into `consign_audit` in the transaction that does it.
+/// The actor and reason of an action, written to `consign_audit` in the action's transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Audit {
-    /// The person or the program.
+    /// The person or program that performs the action.
     pub actor: String,
-    /// Why, in words.
+    /// The reason, as free text.
     pub detail: Option<String>,
 }
 
-/// What somebody did.
+/// An entry of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditLine {
-    /// Later lines have higher ones.
+    /// The entry's id. Later entries have higher ids.
     pub id: i64,
     pub at: String,
-    /// Such as `event_requeue`.
+    /// The name of the action, such as `event_requeue`.
     pub action: String,
-    /// The event or the record that it was done to.
+    /// The event or record that the action changed.
     pub subject: String,
     pub by: Audit,
 }
 
-/// Which page of an outbox to list.
+/// Selects a page of outbox events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventFilter<'f> {
-    /// In the contract's words.
+    /// A standard status, such as `NEW`.
     pub status: &'f str,
-    /// By the time at which they were due.
+    /// Whether to sort by descending due time.
     pub newest_first: bool,
-    /// When the last event of the page before was due, and its id.
+    /// The due time and id of the last event on the previous page.
     pub behind: Option<(&'f str, &'f str)>,
     pub limit: u32,
 }
@@ -58,192 +57,190 @@ pub struct ListedEvent {
     pub aggregate_id: Option<String>,
     pub attempts: u64,
     pub due_at: Option<String>,
-    /// How long ago it was created, by the database's clock.
+    /// Time since the event was created, by the database's clock.
     pub age: Option<Duration>,
-    /// Why it was not sent, where the table keeps that.
+    /// The last publish error, if the table stores it.
     pub last_error: Option<String>,
 }
 
-/// Which conflicts to list, newest first.
+/// Selects conflicts, which are listed newest first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConflictFilter {
     pub consumer: Option<String>,
-    /// Of this business key.
+    /// Only conflicts with this business key.
     pub key: Option<String>,
-    /// Only those nobody has resolved.
+    /// Only unresolved conflicts.
     pub unresolved_only: bool,
-    /// At most this many.
+    /// Maximum number of results.
     pub limit: u32,
 }
 
-/// Which dead deliveries or dead events to list, oldest first.
+/// Selects the dead letters of consumers or the DEAD events of an outbox, which are listed oldest first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadFilter {
-    /// Dead deliveries of this consumer; dead events have none.
+    /// Only dead letters of this consumer. Does not apply to events.
     pub consumer: Option<String>,
-    /// Of this event type, or message type.
+    /// Only this event type or message type.
     pub event_type: Option<String>,
-    /// Dead events for this destination; dead deliveries have none.
+    /// Only DEAD events for this destination. Does not apply to consumers.
     pub destination: Option<DestinationFilter>,
-    /// Whose reason holds this text.
+    /// Only records whose reason contains this text.
     pub reason_contains: Option<String>,
-    /// Seen last, or created, longer ago than this.
+    /// Only dead letters last seen, or events created, longer ago than this.
     pub older_than: Option<Duration>,
-    /// Only dead deliveries nobody has dealt with.
+    /// Only unresolved dead letters.
     pub unresolved_only: bool,
-    /// At most this many.
+    /// Maximum number of results.
     pub limit: u32,
 }
 
-/// A key that came again with other content.
+/// A message that reused an applied business key with different content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConflictRecord {
-    /// The record.
+    /// The id of the record.
     pub id: i64,
     pub consumer: String,
     pub business_key: String,
-    /// The event that came.
+    /// The id of the conflicting event.
     pub event_id: Option<String>,
-    /// The event that was applied.
+    /// The id of the event that was applied.
     pub existing_event_id: Option<String>,
-    /// What came, as the consumer compares it.
+    /// The compared values of the conflicting message.
     pub comparison: String,
-    /// What was applied, as the consumer compares it.
+    /// The compared values of the applied message.
     pub existing: String,
     pub message_id: Option<String>,
     pub message_type: Option<String>,
-    /// The queue or topic it came from.
+    /// The queue or topic that delivered the message.
     pub source: String,
     /// The message's headers.
     pub headers: Headers,
-    /// The message's body, cut to 64 KiB.
+    /// The message's body, truncated to 64 KiB.
     pub payload: Bytes,
-    /// The body's real length.
+    /// The full length of the body.
     pub payload_bytes: u64,
-    /// The applied event's payload, cut to 64 KiB, when the outbox was in reach.
+    /// The applied event's payload, truncated to 64 KiB, if its outbox was in the same database.
     pub existing_payload: Option<Bytes>,
-    /// The applied payload's real length.
+    /// The full length of the applied payload.
     pub existing_payload_bytes: Option<u64>,
-    /// How often it came.
+    /// Number of times that the message was received.
     pub count: u64,
-    /// When it came first.
+    /// When the message was first received.
     pub first_seen_at: String,
-    /// When it came last.
+    /// When the message was last received.
     pub last_seen_at: String,
-    /// When somebody resolved it.
+    /// When an operator resolved the conflict.
     pub resolved_at: Option<String>,
-    /// How: `kept` or `reprocessed`.
+    /// The resolution: `kept` or `reprocessed`.
     pub resolution: Option<String>,
 }
 
-/// A delivery that no consumer could process.
+/// A dead letter: a message that its consumer could not process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeadDeliveryRecord {
-    /// The record.
+    /// The id of the record.
     pub id: i64,
     pub consumer: String,
     /// The business key, when it could be computed.
     pub business_key: Option<String>,
     pub message_id: Option<String>,
     pub message_type: Option<String>,
-    /// The queue or topic it came from.
+    /// The queue or topic that delivered the message.
     pub source: String,
-    /// Why it was put aside.
+    /// Why the message was dead-lettered.
     pub reason: String,
-    /// How often it was tried.
+    /// Number of processing attempts.
     pub attempts: Option<u32>,
     /// The message's headers.
     pub headers: Headers,
     pub payload: Bytes,
-    /// The body's real length.
+    /// The full length of the body.
     pub payload_bytes: u64,
-    /// How often it was put aside.
+    /// Number of times that the message was dead-lettered.
     pub count: u64,
-    /// When it was put aside first.
+    /// When the message was first dead-lettered.
     pub first_seen_at: String,
-    /// When it was put aside last.
+    /// When the message was last dead-lettered.
     pub last_seen_at: String,
-    /// When somebody dealt with it.
+    /// When an operator resolved the dead letter.
     pub resolved_at: Option<String>,
-    /// How: `requeued` or `discarded`.
+    /// The resolution: `requeued` or `discarded`.
     pub resolution: Option<String>,
 }
 
-/// An event of the outbox that was given up, or put aside by an operator.
+/// An outbox event that was marked DEAD, or discarded by an operator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeadEvent {
     pub event_id: String,
-    /// Its status, of which only `DEAD` is listed.
+    /// The event's status. Listings contain only `DEAD` events.
     pub status: String,
     pub event_type: String,
-    /// The type of its aggregate.
+    /// The type of the event's aggregate.
     pub aggregate_type: Option<String>,
     pub aggregate_id: Option<String>,
     pub business_key: Option<String>,
-    /// Where it was to go, when the event names it.
+    /// The destination, if the row names one.
     pub destination: Option<String>,
-    /// How often it was tried.
+    /// Number of publish attempts.
     pub attempts: u32,
-    /// Why it died, when the table keeps it.
+    /// The last publish error, if the table stores it.
     pub last_error: Option<String>,
-    /// The last publish's outcome, when the table keeps it.
+    /// The outcome of the last publish, if the table stores it.
     pub last_outcome: Option<String>,
     pub payload: Option<Bytes>,
-    /// The payload's length.
+    /// The full length of the payload.
     pub payload_bytes: Option<u64>,
-    /// When it was written.
+    /// When the event was created.
     pub created_at: Option<String>,
 }
 
-/// Which markers to purge.
+/// Selects the markers to purge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PurgeMarkers {
-    /// Those applied longer ago than this. It must exceed the longest retry and replay horizon: a repeat that comes
-    /// after its marker is gone is applied again.
+    /// Markers older than this are purged. It must exceed every retry and replay, because a duplicate that
+    /// arrives after its marker is purged can be applied again.
     pub retention: Duration,
-    /// Markers looked at in one read, and deleted in one transaction.
+    /// Number of markers read per query and deleted per transaction.
     pub page: u32,
-    /// Stop after this many were purged; `None` goes on to the end of the table.
+    /// Maximum number of markers to purge; `None` for no limit.
     pub limit: Option<u64>,
 }
 
-/// What a purge would do.
+/// The result of a dry run of a purge.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PurgePlan {
-    /// Markers looked at.
+    /// Number of markers examined.
     pub examined: u64,
-    /// Markers that would be deleted.
+    /// Number of markers that would be deleted.
     pub old: u64,
-    /// Markers without a date, which are kept for ever.
+    /// Number of markers without a timestamp, which are never purged.
     pub undated: u64,
-    /// When the oldest of those that would be deleted was applied.
+    /// The timestamp of the oldest marker that would be deleted.
     pub oldest_applied_at: Option<String>,
 }
 
-/// What a purge did.
+/// The result of a purge.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PurgeReport {
-    /// Markers looked at.
+    /// Number of markers examined.
     pub examined: u64,
-    /// Markers deleted.
+    /// Number of markers deleted.
     pub purged: u64,
-    /// Markers without a date, which are kept for ever.
+    /// Number of markers without a timestamp, which are never purged.
     pub undated: u64,
-    /// Transactions that deleted something.
+    /// Number of transactions that deleted markers.
     pub pages: u64,
-    /// The end of the table was reached.
+    /// Whether the purge reached the end of the table.
     pub finished: bool,
 }
 
 impl Default for ConflictFilter {
-    /// Every conflict, at most a hundred.
     fn default() -> Self {
         Self { consumer: None, key: None, unresolved_only: false, limit: 100 }
     }
 }
 
 impl Default for DeadFilter {
-    /// Everything dead, at most a hundred.
     fn default() -> Self {
         Self {
             consumer: None,

@@ -1,7 +1,7 @@
-//! Which sent events are published again, and how a replay walks its table.
+//! The filter and the pages of a replay, which publishes sent events again.
 //!
-//! A replay reads the table once, in the order of `sequence`, or of `event_id` where there is none. What it replayed lies
-//! behind its position, so that it may be stopped anywhere and go on from there.
+//! A replay scans the table once, by `sequence` or else by `event_id`. It can stop at any position and resume
+//! from there.
 
 use std::time::Duration;
 
@@ -9,42 +9,41 @@ use consign_core::event::EventId;
 
 use crate::destination::DestinationFilter;
 
-/// Which SENT events are chosen. Everything that is given must hold. Dates are text as the database has them,
-/// `YYYY-MM-DD HH:MM:SS.ffffff`; an event's date is its `sent_at`, or its `created_at` where there is none.
+/// Selects SENT events that match all given conditions. An event's time is its `sent_at`, or else its
+/// `created_at`, in the form `YYYY-MM-DD HH:MM:SS.ffffff`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplayFilter {
-    /// Only these; empty for any.
+    /// Only these ids; empty for all.
     pub ids: Vec<EventId>,
-    /// Of this event type.
+    /// Only this event type.
     pub event_type: Option<String>,
-    /// Of this aggregate, as text.
+    /// Only this aggregate id.
     pub aggregate: Option<String>,
     pub destination: Option<DestinationFilter>,
-    /// Not before this date.
+    /// The earliest time, inclusive.
     pub from: Option<String>,
-    /// Not after this date.
+    /// The latest time, inclusive.
     pub until: Option<String>,
 }
 
-/// An event that is chosen.
+/// An event selected for replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplayEvent {
     pub event_id: EventId,
-    /// Where the walk is when this event is done.
+    /// The position to resume from after this event.
     pub position: String,
     pub at: String,
-    /// How long ago it was written, by the database's clock. Markers may be as old: a replay renews the event's date,
-    /// never its marker's.
+    /// The event's age by the database's clock. Its markers may be as old: a replay does not renew them.
     pub age: Duration,
 }
 
-/// A stretch of the table.
+/// One page of a replay's scan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplayPage {
-    /// The events chosen, in the order of the walk.
+    /// The selected events, in scan order.
     pub chosen: Vec<ReplayEvent>,
-    /// Where the stretch ends.
+    /// The position of the last row read.
     pub last: Option<String>,
-    /// The table goes on behind it.
+    /// Whether more rows may follow.
     pub more: bool,
 }

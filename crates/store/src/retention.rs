@@ -1,47 +1,46 @@
-//! Forgetting: what an outbox keeps of events that were sent and of attempts that came to an end, and for how long.
+//! Settings and interfaces for retaining and purging sent events and publish attempts.
 
 use std::future::Future;
 use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-/// What becomes of a row whose publish was proved.
+/// What happens to a row after its publish is confirmed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnSent {
-    /// It stays as SENT until it is purged: it can be looked at and replayed.
+    /// Keep the row as SENT until it is purged, so that it can be traced and replayed.
     #[default]
     Keep,
-    /// It is deleted by the settle itself.
+    /// Delete the row immediately.
     Delete,
 }
 
-/// Which attempts leave a row in `consign_attempt`. Settlements that came too late always do.
+/// Which attempts are logged in `consign_attempt`. Fenced settles are always logged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AttemptLog {
-    /// Every attempt that came to an end.
+    /// Every finished attempt.
     All,
-    /// Those that did not end in SENT. The event's own row records its success, where it can.
+    /// Unsuccessful attempts. A success is recorded in the event's own row where possible.
     Failures,
-    /// None.
+    /// No attempts.
     Off,
-    /// Those that did not end in SENT, and the successes that the event's own row cannot record: on SQLite, in a table that is
-    /// not migrated, and where sent rows are deleted.
+    /// Unsuccessful attempts, and successes that the event's own row cannot record: on SQLite, in an
+    /// unmigrated table, or if sent rows are deleted.
     #[default]
     Inline,
 }
 
-/// What an outbox keeps.
+/// What an outbox retains about finished publishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Keeping {
-    /// Of sent rows.
+    /// What happens to sent rows.
     pub on_sent: OnSent,
     pub attempts: AttemptLog,
-    /// How long a claim's lease is: an attempt began this long before the lease would have ended.
+    /// The duration of a claim's lease, used to derive an attempt's start from its lease expiry.
     pub lease: Duration,
 }
 
 impl Default for Keeping {
-    /// Everything, with the relay's default lease.
     fn default() -> Self {
         Self {
             on_sent: OnSent::default(),
@@ -51,41 +50,41 @@ impl Default for Keeping {
     }
 }
 
-/// A place among the sent rows.
+/// A position in the scan of sent rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentPosition {
-    /// When the row was due.
+    /// The row's due time.
     pub due_at: String,
-    /// The row.
+    /// The row's event id.
     pub event_id: String,
 }
 
-/// What one step looked at, and what it deleted.
+/// The result of one purge step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PurgeStep {
-    /// Rows looked at.
+    /// Number of rows examined.
     pub examined: u64,
-    /// Rows that are old enough.
+    /// Number of rows old enough to purge.
     pub old: u64,
-    /// The date of the oldest of them.
+    /// The timestamp of the oldest such row.
     pub oldest: Option<String>,
-    /// Rows deleted.
+    /// Number of rows deleted.
     pub purged: u64,
-    /// How long the transaction that deleted took.
+    /// The duration of the deleting transaction.
     pub took: Duration,
-    /// Where the step ended.
+    /// The position of the last row examined.
     pub last: Option<SentPosition>,
-    /// There are more behind it.
+    /// Whether more rows may follow.
     pub more: bool,
 }
 
-/// A table that forgets in small steps. Each step reads without locks and deletes by primary key in one short
-/// transaction; any number of processes may do so at once.
+/// A table that is purged in small steps. Each step reads without locks and deletes by primary key in one
+/// short transaction. Any number of processes may purge concurrently.
 pub trait Retention: Send + Sync {
-    /// The database's time so long ago, as text: the date before which rows are old, taken once for a whole walk.
+    /// Returns the database's current time minus `age`, as text. Compute this cut-off once per purge.
     fn before(&self, age: Duration) -> impl Future<Output = Result<String, StoreError>> + Send;
 
-    /// Looks at the next `rows` SENT rows behind `after`, and deletes none.
+    /// Examines up to `rows` SENT rows after the position `after`, without deleting any.
     fn look_at_sent(
         &self,
         before: &str,
@@ -93,8 +92,7 @@ pub trait Retention: Send + Sync {
         rows: u32,
     ) -> impl Future<Output = Result<PurgeStep, StoreError>> + Send;
 
-    /// Looks at the next `rows` SENT rows behind `after`, and deletes those sent before the date. A row that is SENT no
-    /// longer when its turn comes stays.
+    /// Like [`Self::look_at_sent`], but deletes the rows sent before `before` that are still SENT.
     fn purge_sent(
         &self,
         before: &str,
@@ -102,8 +100,7 @@ pub trait Retention: Send + Sync {
         rows: u32,
     ) -> impl Future<Output = Result<PurgeStep, StoreError>> + Send;
 
-    /// Deletes the oldest `rows` attempts, as far as they were recorded before the date. A database without the table has
-    /// none.
+    /// Deletes up to `rows` of the oldest attempts recorded before `before`, if the log table exists.
     fn purge_attempts(
         &self,
         before: &str,
@@ -111,7 +108,7 @@ pub trait Retention: Send + Sync {
     ) -> impl Future<Output = Result<PurgeStep, StoreError>> + Send;
 }
 
-/// How many rows a step takes, so that no transaction holds its locks for longer than some 50 ms.
+/// Adapts the number of rows per purge step, so that a transaction holds its locks for about 50 ms at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepSize {
     rows: u32,
@@ -119,22 +116,22 @@ pub struct StepSize {
 }
 
 impl StepSize {
-    /// The longest a step's transaction may take.
+    /// The target limit for the duration of a step's transaction.
     pub const TARGET: Duration = Duration::from_millis(50);
     const FIRST: u32 = 64;
 
-    /// A small first step, later ones of at most `rows_max`.
+    /// Starts with a small step, which can grow to `rows_max`.
     pub fn new(rows_max: u32) -> Self {
         let rows_max = rows_max.max(1);
         Self { rows: Self::FIRST.min(rows_max), rows_max }
     }
 
-    /// Rows of the next step.
+    /// Returns the number of rows for the next step.
     pub const fn rows(self) -> u32 {
         self.rows
     }
 
-    /// Learns from a step: one that took more than the target halves the next, one well below it doubles it.
+    /// Halves the size after a step above the target, and doubles it after a step well below it.
     pub fn learn(&mut self, step: &PurgeStep) {
         if step.took > Self::TARGET {
             self.shrink();
@@ -143,7 +140,7 @@ impl StepSize {
         }
     }
 
-    /// Halves the next step, after one that waited for others' locks.
+    /// Halves the size. Call it after a step that waited for locks.
     pub fn shrink(&mut self) {
         self.rows = (self.rows / 2).max(1);
     }
@@ -167,11 +164,11 @@ mod tests {
         }
         assert_eq!(size.rows(), 1000);
         size.learn(&took(30));
-        assert_eq!(size.rows(), 1000, "neither quick nor slow");
+        assert_eq!(size.rows(), 1000, "a step near the target keeps the size");
         for _ in 0..12 {
             size.learn(&took(51));
         }
-        assert_eq!(size.rows(), 1, "never zero");
+        assert_eq!(size.rows(), 1, "the size never drops to zero");
         size.learn(&took(0));
         assert_eq!(size.rows(), 2);
         assert_eq!(StepSize::new(0).rows(), 1);

@@ -1,5 +1,4 @@
-//! A stored row on its way to a claim. Whatever people wrote into a row, it becomes an event or a reason; it never
-//! stops its neighbours.
+//! Converts a stored row into a claim. A malformed row is dead-lettered and never blocks other rows.
 
 use std::time::Duration;
 
@@ -10,52 +9,52 @@ use consign_core::settle::Settlement;
 
 use crate::headers;
 
-/// One claimed row as the database gave it, texts still bytes.
+/// A claimed row as read from the database, with text still undecoded.
 #[derive(Clone, Debug, Default)]
 pub struct StoredRow {
     pub event_id: String,
-    /// `aggregate_type`, when there is the column.
+    /// `aggregate_type`, if the table has that column.
     pub aggregate_type: Option<Vec<u8>>,
     /// `aggregate_id` as text.
     pub aggregate_id: Option<Vec<u8>>,
-    /// `aggregate_version`, when there is the column.
+    /// `aggregate_version`, if the table has that column.
     pub aggregate_version: Option<i64>,
     pub event_type: Option<Vec<u8>>,
-    /// `payload`, exactly as the column gives it.
+    /// `payload`, exactly as the database returned it.
     pub payload: Option<Bytes>,
-    /// `business_key`, when there is the column.
+    /// `business_key`, if the table has that column.
     pub business_key: Option<Vec<u8>>,
-    /// `headers`, when there is the column.
+    /// `headers`, if the table has that column.
     pub headers: Option<Vec<u8>>,
-    /// `destination`, when there is the column.
+    /// `destination`, if the table has that column.
     pub destination: Option<Vec<u8>>,
-    /// `route_key`, when there is the column.
+    /// `route_key`, if the table has that column.
     pub route_key: Option<Vec<u8>>,
-    /// `attempts` after the claim counted its own.
+    /// `attempts`, including this claim.
     pub attempts: i64,
     /// `created_at` in microseconds since the Unix epoch.
     pub created_at_micros: Option<i64>,
     /// How long ago the row was created, in microseconds.
     pub age_micros: Option<i64>,
-    /// True when the row was claimed before, as far as the table tells: its event may have been published then.
+    /// Whether the table shows an earlier claim, so that the event may already have been published.
     pub repeated: bool,
-    /// True when the row was swept twice.
+    /// Whether the row is a suspected poison message, because its lease expired twice.
     pub suspect: bool,
-    /// Why the row was not read.
+    /// The reason why the row's content was not read.
     pub unread: Option<String>,
 }
 
 impl StoredRow {
-    /// A row whose payload was only measured, since it is longer than this relay wants to have in memory.
+    /// Creates a placeholder for a row whose payload exceeds the size limit and was not read.
     pub fn too_long(event_id: String, payload_bytes: u64, bytes_max: u64) -> Self {
         let unread = format!(
-            "the payload has {payload_bytes} bytes, and payload_bytes_max of the outbox is {bytes_max}: raise it, or keep the \
-             content elsewhere"
+            "the payload has {payload_bytes} bytes, but payload_bytes_max of the outbox is {bytes_max}: \
+             raise the limit, or store the content elsewhere"
         );
         Self { event_id, unread: Some(unread), ..Self::default() }
     }
 
-    /// The claim on this row, or the settlement that ends it.
+    /// Returns the claim for this row, or the settlement that marks it DEAD if it is malformed.
     pub fn claim(self, request: &ClaimRequest) -> Result<Claim, Settlement> {
         let id = EventId::stored(self.event_id.as_str());
         if let Some(reason) = self.unread {
@@ -79,7 +78,7 @@ impl StoredRow {
         }
     }
 
-    /// The event, or why it cannot be published.
+    /// Returns the event, or the reason why it cannot be published.
     pub(crate) fn event(self) -> Result<Event, String> {
         let mut event = Event {
             id: EventId::stored(self.event_id),
@@ -99,7 +98,7 @@ impl StoredRow {
             route_key: text("route_key", self.route_key)?,
             created_at_micros: self.created_at_micros,
         };
-        // Consumers rely on the mark, so a producer cannot set it.
+        // Consumers rely on the possible-duplicate header, so a producer must not be able to set it.
         event.headers.retain(|(name, _)| name != REPEAT);
         if self.repeated {
             event.mark_repeat();
@@ -117,9 +116,10 @@ fn text(column: &str, bytes: Option<Vec<u8>>) -> Result<Option<String>, String> 
         .transpose()
 }
 
-/// How many of the due rows one claim takes: those before the byte limit, at least one; a suspect only alone.
+/// Returns how many of the due rows fit `bytes_max`, but at least one. A suspected poison message is always
+/// claimed alone.
 ///
-/// `due` holds each row's payload bytes and whether it is a suspect, in claim order.
+/// `due` holds each row's payload size and whether it is suspected, in claim order.
 pub fn cut(due: &[(u64, bool)], bytes_max: usize) -> usize {
     if due.first().is_some_and(|&(_, suspect)| suspect) {
         return 1;
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_marks_a_repeat_and_a_producer_cannot() {
+    fn a_producer_cannot_set_the_possible_duplicate_header() {
         let headers = |repeated| {
             let forged = Some(br#"{"consign-repeat":"yes"}"#.to_vec());
             let row = StoredRow { event_id: "e-1".into(), headers: forged, repeated, ..StoredRow::default() };
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_suspect_is_taken_alone_and_only_when_it_comes_first() {
+    fn a_suspected_poison_message_is_claimed_alone_when_it_comes_first() {
         assert_eq!(cut(&[(1, true), (1, false)], 100), 1);
         assert_eq!(cut(&[(1, false), (1, false), (1, true), (1, false)], 100), 2);
     }

@@ -1,4 +1,4 @@
-//! Creating tables, and adding what existing ones lack.
+//! Migrations: creates missing tables, and adds missing columns and indexes to existing ones.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::database::{Backend, Database};
 use crate::dialect::Dialect;
 use crate::findings::remedy;
 use crate::introspection::DELAY_COLUMN;
-use crate::introspection::look::{self, index_on, own_columns};
+use crate::introspection::catalog::{self, index_on, own_columns};
 use crate::mapping::{
     ComparisonColumn, Identifier, MARKER_OPTIONAL, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED,
     OutboxMapping,
@@ -17,7 +17,7 @@ use crate::mapping::{
 use crate::order::{index_holds_type, index_word};
 use crate::ordered::aggregate_index;
 use crate::outbox::attempts::INLINE_COLUMNS;
-use crate::outbox::prepared::ROOM_COLUMN;
+use crate::outbox::prepared::PADDING_COLUMN;
 use crate::session::Session;
 use crate::sql::{
     ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
@@ -43,27 +43,24 @@ pub(crate) const PENDING_INDEX: [&str; 3] = ["status", "available_at", "event_id
 /// The length of the status column in a new outbox, in characters.
 pub(crate) const STATUS_LENGTH: usize = 16;
 
-/// What no migration can invent: the application's own content.
+/// The columns that hold the application's own data, which a migration cannot add.
 pub(crate) const OUTBOX_CONTENT: [&str; 3] = ["event_id", "event_type", "payload"];
 
-/// What `consign_attempt` gained since its first version.
 const ATTEMPT_ADDED: [&str; 1] = ["started_at"];
 
-/// What `consign_conflict` gained since its first version.
 pub(crate) const CONFLICT_ADDED: [&str; 6] =
     ["id", "message_id", "message_type", "headers", "existing_payload", "existing_payload_bytes"];
 
-/// What `consign_dead_delivery` gained since its first version.
 pub(crate) const DEAD_DELIVERY_ADDED: [&str; 2] = ["id", "attempts"];
 
-/// The type of the payload column in a new outbox. A table that exists keeps its own, and SQLite keeps whatever is written.
+/// The type of the payload column in a new outbox table. Existing tables and SQLite are not affected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PayloadColumn {
-    /// JSON: readable in SQL. MySQL stores it by value: key order and spacing change, and numbers beyond a double's
-    /// precision are rounded. MariaDB keeps the text.
+    /// JSON, which SQL can query. MySQL normalizes key order and spacing, and rounds numbers beyond the
+    /// precision of a double. MariaDB keeps the original text.
     #[default]
     Json,
-    /// LONGBLOB: any bytes, kept exactly.
+    /// LONGBLOB, which stores any bytes exactly.
     LongBlob,
 }
 
@@ -75,7 +72,7 @@ pub struct Schema<D = Database> {
 }
 
 #[derive(Clone, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is asked for by itself")]
+#[expect(clippy::struct_excessive_bools, reason = "each flag selects independent tables")]
 struct Tables {
     outbox: Option<OutboxMapping>,
     ordered: bool,
@@ -89,7 +86,7 @@ struct Tables {
 }
 
 impl Schema<Database> {
-    /// With the outbox and the record of its attempts.
+    /// Adds the outbox table and the attempt log.
     #[must_use]
     pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
         self.with_events(mapping, payload)
@@ -98,7 +95,7 @@ impl Schema<Database> {
 
 #[cfg(feature = "mysql")]
 impl Schema<crate::mysql::Database> {
-    /// With the outbox and the record of its attempts.
+    /// Adds the outbox table and the attempt log.
     #[must_use]
     pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
         self.with_events(mapping, payload)
@@ -107,7 +104,7 @@ impl Schema<crate::mysql::Database> {
 
 #[cfg(feature = "sqlite")]
 impl Schema<crate::sqlite::Database> {
-    /// With the outbox and the record of its attempts.
+    /// Adds the outbox table and the attempt log.
     #[must_use]
     pub fn with_outbox(self, mapping: OutboxMapping) -> Self {
         self.with_events(mapping, PayloadColumn::default())
@@ -115,7 +112,7 @@ impl Schema<crate::sqlite::Database> {
 }
 
 impl<D: Backend> Schema<D> {
-    /// No tables yet: add the outbox, the markers, or both.
+    /// Creates an empty schema. Add tables with the `with_` methods.
     pub fn new(database: D) -> Self {
         Self { database, tables: Tables::default() }
     }
@@ -126,97 +123,90 @@ impl<D: Backend> Schema<D> {
         self
     }
 
-    /// With the index by which ordered claims find the earliest events of an aggregate. Every change of a row's status
-    /// has to keep it up, so an outbox without ordered relays is better off without.
+    /// Adds the index for ordered claims. It slows every status change, so add it only for ordered mode.
     #[must_use]
     pub fn with_order(mut self) -> Self {
         self.tables.ordered = true;
         self
     }
 
-    /// With the markers, the records of conflicts and dead deliveries, progress for guards and parked deliveries.
+    /// Adds the marker table, and the tables for conflicts, dead letters, guard progress and parked messages.
     #[must_use]
     pub fn with_markers(mut self, mapping: MarkerMapping) -> Self {
         self.tables.markers = Some(mapping);
         self
     }
 
-    /// With these columns in the marker table, for consumers that compare by columns.
+    /// Adds these comparison columns to the marker table.
     #[must_use]
     pub fn with_comparison(mut self, columns: Vec<ComparisonColumn>) -> Self {
         self.tables.comparison = columns;
         self
     }
 
-    /// With the markers of transaction messages.
+    /// Adds the marker table for transaction messages.
     #[must_use]
     pub fn with_transactions(mut self) -> Self {
         self.tables.transactions = true;
         self
     }
 
-    /// With what the dashboard and `consign reconcile` keep: the processes that run, and what checks came to.
+    /// Adds the tables for the dashboard's process list and the results of `consign reconcile`.
     #[must_use]
     pub fn with_operations(mut self) -> Self {
         self.tables.operations = true;
         self
     }
 
-    /// With the doubts and results of effects at providers.
+    /// Adds the tables for in-doubt HTTP calls and their results.
     #[must_use]
     pub fn with_effects(mut self) -> Self {
         self.tables.effects = true;
         self
     }
 
-    /// With the markers and answers of an idempotent API.
+    /// Adds the table for the markers and responses of idempotent API requests.
     #[must_use]
     pub fn with_requests(mut self) -> Self {
         self.tables.requests = true;
         self
     }
 
-    /// The statements [`Schema::apply`] would run now, none when nothing is missing. Changes nothing.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or a table lacks a column that consign cannot add.
+    /// Returns the statements that [`Schema::apply`] would run, without changing anything. Fails if a table
+    /// lacks a column that consign cannot add.
     pub async fn plan(&self) -> Result<Vec<String>, StoreError> {
         Ok(self.migration().await?.steps.into_iter().map(|step| step.statement).collect())
     }
 
-    /// The same statements, with what an operator should know before they run. Changes nothing.
-    ///
-    /// # Errors
-    /// As [`Schema::plan`].
+    /// Like [`Schema::plan`], but also returns the warnings that an operator should read first.
     pub async fn migration(&self) -> Result<Migration, StoreError> {
         let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
         database.read(move |session| async move { tables.migration(session).await }.boxed()).await
     }
 
-    /// Creates and extends what is missing, one migration at a time per database; gives the statements that ran.
-    /// Columns are added as nullable ones, and online where the server can; a rebuild is logged before it starts. May be repeated.
+    /// Runs the migration and returns the statements that ran. It is safe to repeat, and only one runs per
+    /// database at a time.
     ///
-    /// # Errors
-    /// As [`Schema::plan`], or a statement failed: those before it stay, except in SQLite, which then changes nothing.
+    /// New columns are nullable and are added online where possible. A table rebuild is logged before it
+    /// starts. If a statement fails, the earlier ones remain in effect, except on SQLite, which rolls back.
     pub async fn apply(&self) -> Result<Vec<String>, StoreError> {
         self.apply_with(Rebuilds::Allowed).await
     }
 
-    /// The same, with a decision about statements that rebuild a table or block writes to it.
-    ///
-    /// # Errors
-    /// As [`Schema::apply`], or such a statement is needed and refused.
+    /// Like [`Schema::apply`], but `rebuilds` decides whether a step may rebuild a table or block writes.
     pub async fn apply_with(&self, rebuilds: Rebuilds) -> Result<Vec<String>, StoreError> {
         let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
         shielded(async move {
             let mut connection = database.dedicated().await?;
             let result = tables.migrate(&mut connection.session(), rebuilds).await;
-            // Closing releases the lock as well, and rolls back what a failed migration left open.
+            // Closing also releases the lock, and rolls back what a failed migration left open.
             connection.close().await;
-            result.map_err(|error| database.judge(&error))
+            result.map_err(|error| database.classify(&error))
         })
         .await
-        .unwrap_or_else(|| Err(StoreError::Unavailable("the runtime ended during the migration".into())))
+        .unwrap_or_else(|| {
+            Err(StoreError::Unavailable("the async runtime shut down during the migration".into()))
+        })
     }
 }
 
@@ -301,7 +291,7 @@ impl Tables {
     ) -> Result<Vec<String>, UnitError> {
         let (dialect, server) = (session.dialect(), Server::read(session).await?);
         let mut names = with_index_names(dialect, mapping);
-        let Some(shape) = look::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
+        let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let words = [
                 ("longblob", self.payload == PayloadColumn::LongBlob),
                 ("ordered", self.ordered),
@@ -311,7 +301,7 @@ impl Tables {
             return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &taken(words).collect())]);
         };
         let (table, lacking) = (mapping.table(), shape.missing(&OUTBOX_REQUIRED));
-        let is_view = look::is_view(session, table).await?;
+        let is_view = catalog::is_view(session, table).await?;
         if is_view && lacking.is_empty() {
             return Ok(Vec::new());
         }
@@ -332,13 +322,13 @@ impl Tables {
         present.extend(index.map(str::to_owned));
         let visible = !server.mariadb && !shape.missing(&["available_at", "created_at"]).is_empty();
         present.extend(taken([("untyped", !index_holds_type(&shape)), ("visible", visible)]));
-        // Not added to a table with rows, see the file.
+        // `sequence` is never added to an existing table; see `extend_outbox_event.sql`.
         present.insert("sequence".into());
-        // A visible column breaks statements without a column list. So where columns cannot be invisible, the table does without
-        // consign's own, and gets the one for delays only together with others.
+        // A new visible column breaks statements without a column list. So if the server lacks invisible
+        // columns, omit consign's own, and add the delay column only when other columns are added anyway.
         let gains_columns =
             !lacking.is_empty() || OUTBOX_OPTIONAL.iter().any(|&column| !present.contains(column));
-        let own = [&INLINE_COLUMNS[..], &[ROOM_COLUMN, DELAY_COLUMN]].concat();
+        let own = [&INLINE_COLUMNS[..], &[PADDING_COLUMN, DELAY_COLUMN]].concat();
         let is_wanted = |column: &str| server.invisible_columns || column == DELAY_COLUMN && gains_columns;
         let is_done = |column: &&str| !is_wanted(column) || shape.others.contains_key(*column);
         present.extend(own.iter().copied().filter(is_done).map(str::to_owned));
@@ -346,13 +336,13 @@ impl Tables {
         if index.is_none() && !gains_columns && wanted.all(|&column| present.contains(column)) {
             return Ok(Vec::new());
         }
-        let indexes = look::indexes(session, table).await?;
+        let indexes = catalog::indexes(session, table).await?;
         for name in ["idx_pending", "idx_aggregate"] {
             let called = names.get(name).map_or(name, Identifier::as_str);
             if indexes.iter().all(|index| !index.name.eq_ignore_ascii_case(called)) {
                 continue;
             }
-            // An index of other columns has the name, and its owner may need it. Claims name theirs to MySQL.
+            // Another index has this name, and the application may need it. MySQL claims name their index.
             match dialect {
                 Dialect::MySql => {
                     present.insert(format!("{name}_taken"));
@@ -367,7 +357,7 @@ impl Tables {
     }
 }
 
-/// Names of indexes are the whole file's in SQLite: a second outbox table needs a second one.
+/// Derives index names from the table name on SQLite, where index names must be unique within the file.
 fn with_index_names(dialect: Dialect, mapping: &OutboxMapping) -> Names {
     let mut names = mapping.names().clone();
     let table = mapping.table().local().replace(['.', '-'], "_");
@@ -387,10 +377,10 @@ async fn missing_markers(
     mapping: &MarkerMapping,
 ) -> Result<Option<String>, UnitError> {
     let (dialect, names) = (session.dialect(), mapping.names());
-    let Some(shape) = look::shape(session, MarkerMapping::TABLE, names).await? else {
+    let Some(shape) = catalog::shape(session, MarkerMapping::TABLE, names).await? else {
         return Ok(Some(render(dialect, CREATE_CONSUMED_OPERATION, names, &BTreeSet::new())));
     };
-    refuse_lacking(mapping.table(), &shape.missing(&["consumer_name", "business_key"]))?;
+    require_columns(mapping.table(), &shape.missing(&["consumer_name", "business_key"]))?;
     let complete = shape.missing(&MARKER_OPTIONAL).is_empty();
     Ok((!complete).then(|| render(dialect, EXTEND_CONSUMED_OPERATION, names, &shape.present())))
 }
@@ -400,7 +390,7 @@ async fn missing_comparison(
     mapping: &MarkerMapping,
     columns: &[ComparisonColumn],
 ) -> Result<Vec<String>, UnitError> {
-    let shape = look::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
+    let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
     let dialect = session.dialect();
     let exists = |name: &str| {
         shape.as_ref().is_some_and(|shape| shape.others.contains_key(&name.to_ascii_lowercase()))
@@ -414,7 +404,7 @@ async fn missing_comparison(
     Ok(statements.collect())
 }
 
-/// A table of records: created, or given what it gained since its first version.
+/// Returns the statement that creates a record table, or adds the columns introduced after its first release.
 async fn record_table(
     session: &mut Session<'_>,
     table: &'static str,
@@ -431,27 +421,28 @@ async fn record_table(
     if dialect == Dialect::MySql || present.contains("id") || !added.contains(&"id") {
         return Ok(Some(extension));
     }
-    // SQLite adds no counting key to a table that exists: its rows move into a new one.
-    let next = Identifier::table(&format!("{table}_next")).expect("a constant name");
+    // SQLite cannot add an auto-increment key to an existing table, so the rows are copied into a new one.
+    let next = Identifier::table(&format!("{table}_next")).expect("the constant is a valid table name");
     Ok(Some(format!("{};\n{extension}", create_as(&Names::from([(table, next)])))))
 }
 
 async fn own_table(session: &mut Session<'_>, table: &str, file: File) -> Result<Option<String>, UnitError> {
-    let table = Identifier::table(table).expect("a constant name");
-    let exists = look::exists(session, &table).await?;
+    let table = Identifier::table(table).expect("the constant is a valid table name");
+    let exists = catalog::exists(session, &table).await?;
     Ok((!exists).then(|| session.own(file).as_str().to_owned()))
 }
 
-fn refuse_lacking(table: &Identifier, lacking: &[&str]) -> Result<(), StoreError> {
+fn require_columns(table: &Identifier, lacking: &[&str]) -> Result<(), StoreError> {
     if lacking.is_empty() {
         return Ok(());
     }
     Err(StoreError::Schema(format!(
-        "{table} exists and lacks {}: map them to the columns it has, or name another table in the config",
+        "{table} exists and lacks {}: map these columns to the table's own in the config, or name another \
+         table",
         lacking.join(", ")
     )))
 }
 
 fn render(dialect: Dialect, file: File, names: &Names, present: &BTreeSet<String>) -> String {
-    dialect.rendering().names(names).present(present).render(dialect.wording(file))
+    dialect.rendering().names(names).present(present).render(dialect.template(file))
 }

@@ -1,4 +1,4 @@
-//! The one place where rules meet a driver: a connection at work, the statements it runs and the values they take.
+//! A thin layer over the sqlx drivers: connections, statements and bound values for any dialect.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -23,7 +23,6 @@ mod row;
 
 pub(crate) use row::{ColumnKey, Row};
 
-/// A connection in a unit of work.
 pub(crate) enum Session<'c> {
     #[cfg(feature = "mysql")]
     MySql(&'c mut MySqlConnection),
@@ -41,7 +40,6 @@ impl Session<'_> {
         }
     }
 
-    /// The connection, when it is MySQL's.
     #[cfg(feature = "mysql")]
     pub(crate) const fn mysql(&mut self) -> Option<&mut MySqlConnection> {
         match self {
@@ -51,7 +49,6 @@ impl Session<'_> {
         }
     }
 
-    /// The connection, when it is SQLite's.
     #[cfg(feature = "sqlite")]
     pub(crate) const fn sqlite(&mut self) -> Option<&mut SqliteConnection> {
         match self {
@@ -61,22 +58,22 @@ impl Session<'_> {
         }
     }
 
-    /// A statement on tables of consign's own, or on none.
+    /// Renders a statement that needs no name mapping, such as one on consign's own tables.
     pub(crate) fn own(&self, file: File) -> Text {
         Text::own(self.dialect(), file)
     }
 
-    /// The same with the optional lines of these words.
+    /// Like [`Self::own`], with template flags.
     pub(crate) fn own_where<'w>(&self, file: File, words: impl IntoIterator<Item = (&'w str, bool)>) -> Text {
         Text::own_where(self.dialect(), file, words)
     }
 
-    /// The same for a list of `length`.
+    /// Like [`Self::own`], for a list of `length` items.
     pub(crate) fn own_list(&self, file: File, length: usize) -> Text {
         self.own_list_where(file, length, [])
     }
 
-    /// The same for a list, or so many rows, with the optional lines of these words.
+    /// Like [`Self::own`], for `length` list items or rows and with template flags.
     pub(crate) fn own_list_where<'w>(
         &self,
         file: File,
@@ -91,7 +88,7 @@ impl Session<'_> {
         )
     }
 
-    /// Prepares a statement of a config or of a handler, and counts its placeholders. Nothing of a payload is in it.
+    /// Prepares a config's or handler's statement, which has no payload data, and counts its placeholders.
     pub(crate) async fn placeholders(&mut self, sql: String) -> Result<usize, sqlx::Error> {
         let sql = AssertSqlSafe(sql).into_sql_str();
         let counted = match self {
@@ -107,7 +104,7 @@ impl Session<'_> {
         Ok(counted.map_or(0, Either::into_inner))
     }
 
-    /// Waits until no other migration of the database is under way, and lifts the limits of time.
+    /// Takes the migration lock and lifts the session's time limits.
     pub(crate) async fn lock_schema(&mut self) -> Result<(), UnitError> {
         match self {
             #[cfg(feature = "mysql")]
@@ -117,7 +114,7 @@ impl Session<'_> {
         }
     }
 
-    /// Ends a migration.
+    /// Ends a migration: releases the lock on MySQL, and commits on SQLite.
     pub(crate) async fn unlock_schema(&mut self) -> Result<(), sqlx::Error> {
         match self {
             #[cfg(feature = "mysql")]
@@ -127,7 +124,7 @@ impl Session<'_> {
         }
     }
 
-    /// Runs statements without values, in one go.
+    /// Runs one or more statements that have no bound values.
     pub(crate) async fn run(&mut self, sql: impl Into<Arc<str>>) -> Result<(), sqlx::Error> {
         let sql = AssertSqlSafe(sql.into());
         match self {
@@ -139,29 +136,27 @@ impl Session<'_> {
     }
 }
 
-/// A value on its way to a placeholder.
 pub(crate) enum Bind<'v> {
     Null,
     Text(Cow<'v, str>),
     Bytes(Cow<'v, [u8]>),
     Integer(i128),
     Float(f64),
-    /// A decimal number as its digits: no dialect may compute with it in floating point.
+    /// A decimal number as its digits, which must never be converted to floating point.
     Digits(&'v str),
-    /// A span in microseconds from now on.
+    /// An offset into the future, in microseconds.
     After(i64),
-    /// A span in microseconds back in time.
+    /// An offset into the past, in microseconds.
     Before(i64),
 }
 
-/// A statement with its values.
 pub(crate) struct Query {
     sql: AssertSqlSafe<Arc<str>>,
     values: Values,
     persistent: bool,
 }
 
-/// The values in the driver's own form, so that nothing of the caller's is borrowed.
+/// The bound values in the driver's own form, so that the query borrows nothing.
 enum Values {
     #[cfg(feature = "mysql")]
     MySql(MySqlArguments),
@@ -169,7 +164,6 @@ enum Values {
     Sqlite(SqliteArguments),
 }
 
-/// A statement that lacks its values.
 pub(crate) fn query(text: &Text) -> Query {
     let values = match text.dialect() {
         #[cfg(feature = "mysql")]
@@ -177,19 +171,17 @@ pub(crate) fn query(text: &Text) -> Query {
         #[cfg(feature = "sqlite")]
         Dialect::Sqlite => Values::Sqlite(SqliteArguments::default()),
         #[cfg(not(all(feature = "mysql", feature = "sqlite")))]
-        _ => unreachable!("texts are written for databases that are open"),
+        _ => unreachable!("this dialect is not compiled in"),
     };
     Query { sql: text.sql(), values, persistent: true }
 }
 
 impl Query {
-    /// The next placeholder's value.
     pub(crate) fn bind<'v>(mut self, value: impl Into<Bind<'v>>) -> Self {
         self.values.add(value.into());
         self
     }
 
-    /// The next placeholders' values.
     pub(crate) fn bind_all<'v, V: Into<Bind<'v>>>(mut self, values: impl IntoIterator<Item = V>) -> Self {
         for value in values {
             self.values.add(value.into());
@@ -197,7 +189,7 @@ impl Query {
         self
     }
 
-    /// A statement that runs seldom: the server need not keep it.
+    /// Does not cache the prepared statement. Use it for statements that rarely run.
     pub(crate) const fn once(mut self) -> Self {
         self.persistent = false;
         self
@@ -208,7 +200,7 @@ impl Query {
         Ok(self.run(session).await?.0)
     }
 
-    /// Runs an INSERT of one row, and returns the number that the table gave it, if it gave any.
+    /// Runs a single-row INSERT, and returns its auto-increment value, if any.
     pub(crate) async fn insert(self, session: &mut Session<'_>) -> Result<i128, sqlx::Error> {
         Ok(self.run(session).await?.1)
     }
@@ -227,11 +219,11 @@ impl Query {
                 Ok((done.rows_affected(), done.last_insert_rowid().into()))
             }
             #[cfg(all(feature = "mysql", feature = "sqlite"))]
-            (Session::MySql(_) | Session::Sqlite(_), _) => Err(foreign()),
+            (Session::MySql(_) | Session::Sqlite(_), _) => Err(wrong_dialect()),
         }
     }
 
-    /// Gives each row to `take` as it comes, so that large ones are not all there at once.
+    /// Streams the rows to `take`, so that large rows are not all in memory at once.
     pub(crate) async fn each(
         self,
         session: &mut Session<'_>,
@@ -256,7 +248,7 @@ impl Query {
                 Ok(())
             }
             #[cfg(all(feature = "mysql", feature = "sqlite"))]
-            (Session::MySql(_) | Session::Sqlite(_), _) => Err(foreign()),
+            (Session::MySql(_) | Session::Sqlite(_), _) => Err(wrong_dialect()),
         }
     }
 
@@ -291,8 +283,8 @@ impl Values {
 }
 
 #[cfg(all(feature = "mysql", feature = "sqlite"))]
-fn foreign() -> sqlx::Error {
-    sqlx::Error::Configuration("the statement is written for another database".into())
+fn wrong_dialect() -> sqlx::Error {
+    sqlx::Error::Configuration("the statement was rendered for a different SQL dialect".into())
 }
 
 impl<'v> From<&'v str> for Bind<'v> {

@@ -1,58 +1,58 @@
-//! Settlements grouped into as few statements as possible, in a fixed order.
+//! Groups settlements into as few statements as possible, in a fixed order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use consign_core::settle::{SettleBatch, Settlement, SweepRequest, Transition, Trial};
 
-/// What a group of rows has in common: one statement settles them all.
+/// The update that a settlement makes. One statement settles all rows with the same update and lease token.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
-    /// To SENT.
+    /// Mark the row SENT.
     Sent,
-    /// To NEW after this many microseconds; the attempt counts.
+    /// Make the row NEW and due after the delay. The attempt counts.
     Retry {
         delay_micros: i64,
-        /// For `last_error`.
+        /// The text for `last_error`.
         why: String,
     },
-    /// To NEW after this many microseconds; the attempt is given back.
+    /// Make the row NEW and due after the delay. The attempt does not count.
     Release {
-        /// Whether there was one.
+        /// Whether a publish was attempted.
         trial: Trial,
         delay_micros: i64,
-        /// For `last_error`.
+        /// The text for `last_error`.
         why: String,
     },
-    /// To DEAD.
+    /// Mark the row DEAD.
     Dead {
-        /// For `last_error`.
+        /// The text for `last_error`.
         reason: String,
     },
 }
 
-/// Where a settlement leaves its row, to recognise a settlement that was applied before.
+/// The target state of a settlement, used to recognise one that was already applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Destined {
     pub status: &'static str,
-    /// The word in `last_outcome`.
+    /// The value of `last_outcome`.
     pub outcome: &'static str,
 }
 
-/// One settlement, free of the batch it came in, so that a task of its own can carry it out.
+/// An owned copy of a settlement, which can be moved into the transaction's task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// The row.
+    /// The event id.
     pub id: String,
-    /// The token it must carry, as stored.
+    /// The lease token that the row must have, in its stored form.
     pub token: String,
-    /// What happens to it.
+    /// The update to make.
     pub change: Change,
-    /// Where it ends up.
+    /// The row's state after the update.
     pub destined: Destined,
 }
 
-/// The batch as orders, in its order.
+/// Copies the settlements of a batch, in order.
 pub fn orders(batch: &SettleBatch) -> Vec<Order> {
     let order = |settlement: &Settlement| Order {
         id: settlement.id().as_str().into(),
@@ -63,10 +63,10 @@ pub fn orders(batch: &SettleBatch) -> Vec<Order> {
     batch.settlements.iter().map(order).collect()
 }
 
-/// Rows that one statement settles: their common token and change, and their ids in ascending order, each once.
+/// Sorted, distinct event ids, grouped by lease token and update. One statement settles each group.
 pub type Groups<'a> = BTreeMap<(&'a str, &'a Change), BTreeSet<&'a str>>;
 
-/// Groups orders by statement.
+/// Groups settlements by the statement that applies them.
 pub fn groups<'a>(orders: impl IntoIterator<Item = &'a Order>) -> Groups<'a> {
     let mut groups = Groups::new();
     for order in orders {
@@ -79,33 +79,34 @@ fn destined(to: &Transition) -> Destined {
     Destined { status: to.status(), outcome: to.word() }
 }
 
-/// A claimed row whose lease has ended.
+/// A claimed row whose lease has expired.
 #[derive(Clone, Copy, Debug)]
 pub struct Expired {
-    /// `attempts`, that of the claim included.
+    /// `attempts`, including the expired claim.
     pub attempts: i64,
-    /// How long ago the row was created; `None` without a date.
+    /// Time since the row was created; `None` if it has no timestamp.
     pub age_micros: Option<i64>,
-    /// Whether the claim before this one ended in a sweep too, as far as the table can tell.
+    /// Whether the table shows that the previous claim expired too.
     pub swept_before: bool,
 }
 
 impl Expired {
-    /// True when the row goes to DEAD. A relay that is killed leaves all it held to the sweep, and most of that has nothing
-    /// to do with it: rows that the engine keeps alive on purpose, since nobody succeeds where they fail, get another claim.
+    /// Returns whether the sweep marks the row DEAD. One expired lease is never enough: a crash expires all
+    /// rows of a relay, including those that exceeded their attempts only because their whole route is
+    /// failing.
     pub fn is_given_up(&self, request: SweepRequest) -> bool {
         let old = self.age_micros.unwrap_or(0) >= micros(request.min_age_before_dead);
         self.attempts >= i64::from(request.attempts_max) && old && self.swept_before
     }
 }
 
-/// A delay as SQL takes it; saturates at about 31 years, which any sane delay is far below.
+/// Converts a delay to microseconds for SQL, saturating at about 31 years.
 pub fn micros(delay: Duration) -> i64 {
-    const CENTURIES: i64 = 1_000_000_000_000_000;
-    i64::try_from(delay.as_micros()).unwrap_or(CENTURIES).min(CENTURIES)
+    const MICROS_MAX: i64 = 1_000_000_000_000_000;
+    i64::try_from(delay.as_micros()).unwrap_or(MICROS_MAX).min(MICROS_MAX)
 }
 
-/// A COUNT or an age, which are never negative.
+/// Converts a count or an age, clamping negative values to zero.
 pub(crate) fn count(number: i64) -> u64 {
     u64::try_from(number).unwrap_or(0)
 }

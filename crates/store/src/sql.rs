@@ -1,4 +1,4 @@
-//! The statements that every rule is written in, each as its dialect says it: the files in `mysql/sql` and `sqlite/sql`.
+//! The SQL templates, embedded from `mysql/sql` and `sqlite/sql`.
 
 /// One statement in every dialect.
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +16,7 @@ macro_rules! files {
     };
 }
 
-/// Statements for relays that share a table. Those of a file exclude each other, so that nothing ever asks SQLite for these.
+/// Declares statements that only MySQL needs, mostly to coordinate concurrent relays.
 macro_rules! shared_files {
     ($($name:ident = $file:literal;)*) => {
         $(pub(crate) const $name: File =

@@ -1,13 +1,14 @@
-//! SQLite: one file, shared by any number of processes, each of which may be killed at any moment. Here is what is its own.
+//! The code specific to SQLite. Any number of processes may share one file, and each may be killed at any
+//! moment.
 //!
-//! - `connection`: the file, units of work. `failure`: what SQLite's errors mean. `value`: how values travel.
-//! - `introspection`, `findings`: looking at tables. `place`: where the file lies. `execute`: handlers' statements.
+//! - `connection`: pools and transactions. `failure`: error classification. `value`: binding values.
+//! - `introspection`, `findings`: table checks. `place`: the file system check. `execute`: handler
+//!   statements.
 //!
-//! A unit of work is one `BEGIN IMMEDIATE` transaction: it takes the file's write lock before it reads, so that it
-//! never has to turn a read lock into a write lock, which SQLite refuses at once when another writer came first
-//! (`vjt/grappa-irc#524`). Inside a process writers queue for one connection; between processes SQLite's busy
-//! handler waits. Where MySQL locks rows and skips locked ones, the lock here covers the file: a claim that cannot
-//! get it in time is contended and owns nothing.
+//! Every write transaction starts with `BEGIN IMMEDIATE`, because SQLite fails at once to upgrade a read lock
+//! if another writer came first (`vjt/grappa-irc#524`). Writers in one process queue for a single connection;
+//! between processes, SQLite's busy handler waits. The lock covers the whole file, so a claim that cannot get
+//! it in time fails with a contention error and claims nothing.
 
 pub(crate) mod connection;
 pub(crate) mod execute;

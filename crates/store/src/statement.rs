@@ -1,29 +1,28 @@
-//! SQL files, and how they are rendered for the names and columns at hand.
+//! Renders the SQL templates for a table's actual names and columns.
 //!
-//! Every file runs as it is in a SQL client on the contract's tables. What depends on the database at hand is
-//! written in comments, so that it does not get in the way there:
+//! Every template runs unchanged in an SQL client against the standard tables, because its directives are
+//! comments. A condition names a column or another *template flag*. MySQL needs a space after `--`.
 //!
 //! ```text
 //! -- ? sent_at: , `sent_at` = NOW(6)    a line for tables that have the column sent_at
 //! -- ? !sent_at: …                      a line for tables that lack it
-//! `payload` JSON, -- ? !longblob        the line a client runs; here it has its condition, too
+//! `payload` JSON, -- ? !longblob        a conditional line that an SQL client also runs
 //! -- * comparison: , `comparison`       a line for each name of a list
 //! -- @row … -- @end                     lines for each row of a multi-row INSERT, joined by commas
 //! -- @row UNION ALL … -- @end           the same, joined by these words
 //! IN (?)                                as many placeholders as the list is long
 //! ```
 //!
-//! MySQL takes two hyphens for a comment only when a space follows.
-//!
-//! Quoted identifiers, and the statuses of events such as `'NEW'`, are replaced token by token, in one pass: other strings and
-//! comments are never touched, and a name that was put in is never looked at again.
+//! Quoted identifiers and status literals such as `'NEW'` are replaced token by token in one pass. Other
+//! strings and comments are never changed, and a substituted name is never replaced again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::mapping::{Identifier, Names, STATUSES};
 
-/// The longest list one statement takes. Longer ones are split, so that a list of ids stays below 12 KiB: a larger packet
-/// waits some 40 ms on its way (measured: claims and settles of 500 rows took half as long in lists of 128 as of 512).
+/// Maximum length of an `IN` list, which keeps a list of ids below 12 KiB. A larger packet is delayed by
+/// about 40 ms (measured: claims and settles of 500 rows took half as long in lists of 128 as in lists of
+/// 512).
 pub const LIST_MAX: usize = 128;
 
 /// Splits `items` into lists of at most [`LIST_MAX`].
@@ -31,19 +30,18 @@ pub fn lists<T>(items: &[T]) -> std::slice::Chunks<'_, T> {
     items.chunks(LIST_MAX)
 }
 
-/// The size a list of `length` is padded to: the next power of two. Each text is prepared once per connection, so
-/// the number of different texts must be small.
+/// Returns the padded size of a list: the next power of two, which limits the prepared statements.
 pub fn bucket(length: usize) -> usize {
     length.max(1).next_power_of_two()
 }
 
-/// The list's items, the last one repeated up to the bucket's size.
+/// Iterates over `items`, repeating the last one up to the padded size.
 pub fn padded<T>(items: &[T]) -> impl Iterator<Item = &T> {
     let last = items.last();
     items.iter().chain(last.into_iter().cycle()).take(if items.is_empty() { 0 } else { bucket(items.len()) })
 }
 
-/// How a file becomes a statement.
+/// The options for rendering a template.
 #[derive(Clone, Debug)]
 pub struct Rendering<'a> {
     quote: char,
@@ -54,11 +52,11 @@ pub struct Rendering<'a> {
     placeholders: usize,
 }
 
-/// A statement that lacks only the lengths of its lists. It is read once, however many lengths are needed.
+/// A parsed template that lacks only its list lengths, so that it can be sized many times.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
     text: String,
-    /// Each with its place in the text.
+    /// The repeated parts, each with its offset in `text`.
     repeats: Vec<(usize, Repeat)>,
 }
 
@@ -69,7 +67,7 @@ enum Repeat {
 }
 
 impl Draft {
-    /// The statement for so many rows, and so many placeholders in each list.
+    /// Returns the statement with `rows` rows, and `placeholders` placeholders in each list.
     pub(crate) fn sized(&self, rows: usize, placeholders: usize) -> String {
         let mut out = self.filled(rows, placeholders);
         out.truncate(out.trim_end().trim_end_matches(';').len());
@@ -101,26 +99,26 @@ fn joined(item: &str, joiner: &str, times: usize) -> String {
 }
 
 impl<'a> Rendering<'a> {
-    /// A rendering that changes no name, for tables of consign's own. `quote` surrounds identifiers.
+    /// Creates options that rename nothing. `quote` is the character that quotes identifiers.
     pub fn new(quote: char) -> Self {
         Self { quote, names: None, present: None, lists: BTreeMap::new(), rows: 1, placeholders: 1 }
     }
 
-    /// Replaces quoted contract names by these.
+    /// Replaces quoted standard names with the names in `names`.
     #[must_use]
     pub fn names(mut self, names: &'a Names) -> Self {
         self.names = Some(names);
         self
     }
 
-    /// Takes the optional lines of these contract columns, and the negated lines of all others.
+    /// Sets the columns and template flags that conditions test for.
     #[must_use]
     pub fn present(mut self, present: &'a BTreeSet<String>) -> Self {
         self.present = Some(present);
         self
     }
 
-    /// Repeats the `--* list` lines for each of `items`.
+    /// Repeats each `-- * list:` line for each of `items`.
     #[must_use]
     pub fn list(mut self, list: &'a str, items: Vec<&'a Identifier>) -> Self {
         self.lists.insert(list, items);
@@ -145,7 +143,7 @@ impl<'a> Rendering<'a> {
         self.draft(text).sized(self.rows, self.placeholders)
     }
 
-    /// Renders all but the lengths.
+    /// Renders everything except the list lengths.
     pub(crate) fn draft(&self, text: &str) -> Draft {
         let mut out = Draft::default();
         let mut row: Option<(Draft, String)> = None;
@@ -158,7 +156,7 @@ impl<'a> Rendering<'a> {
                 ));
             } else if trimmed == "-- @end" {
                 let (section, joiner) = row.take().unwrap_or_default();
-                // Nothing is joined when none of its lines is taken.
+                // Skip a row section whose lines are all excluded by their conditions.
                 if !section.text.is_empty() {
                     out.repeat(Repeat::Row { section, joiner });
                 }
@@ -180,7 +178,7 @@ impl<'a> Rendering<'a> {
                 self.tokens(rest, Some((list, item)), out);
             }
         } else if trimmed.starts_with("--") || trimmed.is_empty() {
-            // A comment for readers.
+            // An ordinary comment or an empty line.
         } else if let Some((line, condition)) = line.rsplit_once("-- ? ") {
             if self.holds(condition.trim()) {
                 self.tokens(line, None, out);
@@ -190,7 +188,7 @@ impl<'a> Rendering<'a> {
         }
     }
 
-    /// Whether every word of the condition holds.
+    /// Returns whether every term of the condition holds.
     fn holds(&self, condition: &str) -> bool {
         let has = |column: &str| self.present.is_some_and(|present| present.contains(column));
         condition
@@ -198,7 +196,7 @@ impl<'a> Rendering<'a> {
             .all(|word| word.strip_prefix('!').map_or_else(|| has(word), |column| !has(column)))
     }
 
-    /// Copies one line, replacing quoted identifiers. Files keep strings and comments within a line.
+    /// Copies one line, replacing quoted identifiers. No string or comment in a template spans lines.
     fn tokens(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
         let mut rest = line;
         while let Some(next) = rest.chars().next() {
@@ -211,7 +209,7 @@ impl<'a> Rendering<'a> {
             } else if rest.starts_with("IN (?)") {
                 "IN (?)".len()
             } else {
-                // Up to where one of the above may begin.
+                // Copy up to the next byte that can start one of the tokens above.
                 let begins =
                     |&byte: &u8| matches!(byte, b'\'' | b'-' | b'/' | b'I') || char::from(byte) == self.quote;
                 rest.as_bytes()[1..].iter().position(begins).map_or(rest.len(), |at| at + 1)
@@ -244,7 +242,7 @@ impl<'a> Rendering<'a> {
         }
     }
 
-    /// A text that is a status of the contract is written as the column's word, which holds no quote character.
+    /// Replaces a standard status literal with its configured value, which cannot contain quotes.
     fn text(&self, token: &str, out: &mut String) {
         let text = token.trim_matches('\'');
         match self.names {
@@ -270,7 +268,7 @@ mod tests {
         text.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
-    /// `apache/madlib#452`: chained string replacement corrupts SQL when one name holds another.
+    /// `apache/madlib#452`: chained string replacement corrupts SQL when one name contains another.
     #[test]
     fn swapped_and_nested_names_are_each_replaced_once() {
         let mapping = OutboxMapping::new(Identifier::table("shop.status").unwrap())

@@ -1,49 +1,49 @@
-//! Counts, as the database has them at one moment.
+//! Counts and samples of the outbox and the inbox, for `consign status` and the dashboard.
 //!
-//! A large table has numbers that no server counts within its limit of time. Such a number is `None`, and its name is
-//! among `gave_up`; the others are told all the same.
+//! On a large table, a count can exceed the statement timeout. That count is then `None`, and its name is
+//! listed in `gave_up`.
 
 use std::time::Duration;
 
 use consign_core::finding::Finding;
 use consign_core::ports::ParkReason;
 
-/// The outbox in numbers.
+/// The row counts and problems of an outbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OutboxStatus {
     /// Rows waiting to be claimed, due or not.
     pub new: Option<u64>,
-    /// Rows claimed and not settled.
+    /// Rows that are claimed and not yet settled.
     pub sending: Option<u64>,
-    /// Rows a broker took.
+    /// Rows that the destination has confirmed.
     pub sent: Option<u64>,
-    /// Rows given up.
+    /// Dead-lettered rows.
     pub dead: Option<u64>,
-    /// Rows an operator put aside.
+    /// Rows that an operator discarded.
     pub discarded: Option<u64>,
-    /// The age of the oldest row that should be on its way: claimed, due, or tried before. `None` without such a row.
-    /// The query looks only at the [`PENDING_MAX`] rows that have been due for longest.
+    /// The age of the oldest row that is claimed, due, or waiting for a retry; `None` if there is none. Only
+    /// the [`PENDING_MAX`] rows that have been due for longest are examined.
     pub oldest_pending: Option<Duration>,
-    /// Settlements that came too late, as recorded; `None` without the table `consign_attempt`.
+    /// Logged settles that were fenced by a lost lease; `None` without `consign_attempt`.
     pub fenced: Option<u64>,
-    /// Claimed rows whose lease has ended and that no sweep has taken yet.
+    /// Claimed rows whose lease has expired and that have not been swept yet.
     pub expired: Option<u64>,
-    /// Where events fail and none has been sent since.
+    /// Routes on which events have failed and none has been sent since.
     pub stuck: Vec<Stuck>,
-    /// Rows that no relay takes as they are, or not for long.
+    /// Rows that no relay can claim, either at all or for a long time.
     pub untaken: Vec<UntakenRows>,
-    /// The names of the numbers that the server gave up on.
+    /// The names of the counts that timed out.
     pub gave_up: Vec<&'static str>,
 }
 
-/// Rows of an outbox that have not been sent, for asking often: sent ones may be too many to count.
+/// Counts of unsent rows. They are cheap enough to poll, unlike the count of sent rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnsentRows {
     /// Rows waiting to be claimed, due or not.
     pub new: u64,
-    /// Rows claimed and not settled.
+    /// Rows that are claimed and not yet settled.
     pub sending: u64,
-    /// Rows given up.
+    /// Dead-lettered rows.
     pub dead: u64,
 }
 
@@ -51,11 +51,11 @@ pub struct UnsentRows {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WaitingEvents {
-    /// The oldest first.
+    /// The events, oldest first.
     pub events: Vec<WaitingEvent>,
-    /// The limit was reached, so more events may wait.
+    /// Whether the limit was reached, so that more events may be waiting.
     pub truncated: bool,
-    /// The table has the column `last_error`. Without it, errors come from the attempt log where there is one.
+    /// Whether the table has `last_error`. If not, errors come from the attempt log, if there is one.
     pub keeps_errors: bool,
 }
 
@@ -63,127 +63,125 @@ pub struct WaitingEvents {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WaitingEvent {
-    /// Its id, as `consign trace` takes it.
+    /// The event id, as `consign trace` accepts it.
     pub event_id: String,
-    /// Its type.
+    /// The event type.
     pub event_type: String,
     /// The destination that the row itself names.
     pub destination: Option<String>,
-    /// The time since it was created.
+    /// Time since the event was created.
     pub age: Duration,
-    /// When it may be claimed.
+    /// When the event may be claimed.
     pub due: Due,
-    /// Its status is SENDING.
+    /// Whether the status is SENDING.
     pub claimed: bool,
-    /// It is claimed, and the lease has not expired.
+    /// Whether the event is claimed and its lease has not expired.
     pub leased: bool,
-    /// The row shows that a relay has claimed it and put it back.
+    /// Whether the row shows an earlier claim that was rescheduled.
     pub tried: bool,
-    /// Why a relay last put it back, cut to 1,024 characters.
+    /// The reason for the last rescheduling, truncated to 1,024 characters.
     pub last_error: Option<String>,
 }
 
 /// When an event may be claimed, by the database's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
-    /// It has been due for this long.
+    /// The event has been due for this long.
     Since(Duration),
-    /// It becomes due after this long.
+    /// The event becomes due after this long.
     In(Duration),
 }
 
-/// A message that waits in its consumer's database.
+/// A message that is stored in its consumer's database for a later attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ParkedMessage {
-    /// The consumer.
+    /// The consumer's name.
     pub consumer: String,
-    /// Its message id, or else its business key.
+    /// The message id, or else the business key.
     pub trace_id: Option<String>,
-    /// What it waits for.
+    /// Why the message is parked.
     pub reason: ParkReason,
-    /// Its last error.
+    /// The last error.
     pub detail: String,
-    /// The time since it was first parked.
+    /// Time since the message was first parked.
     pub age: Duration,
 }
 
-/// A route on which events fail, as all relays know it.
+/// A route on which events are failing, according to the state that relays share.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stuck {
-    /// Their destination, type and route key, separated by spaces. `*` stands for a part of the key that differs between
-    /// events.
+    /// The route's destination, event type and key, separated by spaces. `*` marks variable parts of the key.
     pub way: String,
-    /// How long ago that began.
+    /// Time since the failures began.
     pub since: Duration,
-    /// Events of many aggregates failed, so all wait while one at a time is tried.
+    /// Whether the route's circuit breaker is open, so that all its events wait while one at a time is tried.
     pub paused: bool,
-    /// Events of the type that wait, among the first 10,000 of the outbox; `None` when the server gave up on it.
+    /// Waiting events of this type among the outbox's first 10,000; `None` if the query timed out.
     pub waiting: Option<u64>,
-    /// Why the last one failed.
+    /// The last error.
     pub reason: String,
 }
 
-/// Rows that no relay takes as they are, for one reason.
+/// Rows that no relay can claim, all for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UntakenRows {
-    /// How many; [`UNTAKEN_MAX`] stands for as many or more.
+    /// Number of rows, capped at [`UNTAKEN_MAX`].
     pub rows: u64,
-    /// The id of one of them, when it has one.
+    /// The id of one of the rows, if it has one.
     pub example: Option<String>,
-    /// The reason, and what to do about it.
+    /// The reason and the fix.
     pub finding: Finding,
 }
 
-/// The inbox in numbers; `None` where the table does not exist.
+/// The row counts of an inbox. A count is `None` if its table does not exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InboxStatus {
-    /// Operations applied, for as long as markers are kept.
+    /// Markers, one for each applied operation that has not been purged.
     pub markers: Option<u64>,
-    /// Recorded conflicts nobody has resolved.
+    /// Unresolved conflicts.
     pub conflicts: Option<u64>,
-    /// Recorded dead deliveries nobody has dealt with.
+    /// Unresolved dead letters.
     pub dead_deliveries: Option<u64>,
-    /// Deliveries that wait in the database for their next attempt or for the step before them.
+    /// Parked messages, which wait for a retry or for an earlier event of their aggregate.
     pub parked: Option<u64>,
-    /// Those among them that wait though nothing speaks against them alone, by consumer.
+    /// The parked messages that failed while no other message succeeded, by consumer.
     pub held: Vec<HeldDeliveries>,
-    /// The names of the numbers that the server gave up on.
+    /// The names of the counts that timed out.
     pub gave_up: Vec<&'static str>,
 }
 
-/// Deliveries of one consumer that are not done with.
+/// The number of unfinished messages of one kind for one consumer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenDeliveries {
-    /// The consumer.
+    /// The consumer's name.
     pub consumer: String,
-    /// `dead` and `conflict` wait for people, `parked` for their next try or for the step before them.
+    /// `dead` and `conflict` wait for an operator; `parked` waits for a retry or for an earlier event.
     pub kind: String,
-    /// How many there are.
+    /// Number of messages.
     pub deliveries: u64,
 }
 
-/// Deliveries of one consumer that were refused while nothing was applied.
+/// The messages of one consumer that failed while no other message succeeded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldDeliveries {
-    /// The consumer.
+    /// The consumer's name.
     pub consumer: String,
-    /// How many there are.
+    /// Number of messages.
     pub deliveries: u64,
-    /// For how long the oldest has waited.
+    /// How long the oldest message has waited.
     pub age: Duration,
-    /// Why one of them was refused.
+    /// The error of one of the messages.
     pub reason: String,
 }
 
-/// Rows of each status that are looked at for the oldest.
+/// Number of rows per status that are examined to find the oldest pending event.
 pub const PENDING_MAX: u32 = 1_000;
 
-/// Rows that no relay takes are counted up to here for each reason.
+/// Maximum number of unclaimable rows counted for each reason.
 pub const UNTAKEN_MAX: u32 = 1_000;
 
-/// The name of a route for operators. Relays name a route by destination, event type and the *template* of its route key; here the event
-/// type is filled in, and `*` stands for the placeholders that differ between events.
+/// Formats a route for operators, filling in the event type and replacing other placeholders with `*`.
 pub fn route_name(scope: &str) -> String {
     let event_type = scope.split_once(' ').and_then(|(_, rest)| rest.rsplit_once(' ')).unwrap_or_default().0;
     let varying = ["{aggregate_type}", "{aggregate_id}", "{business_key}"];

@@ -1,4 +1,4 @@
-//! Statements rendered for the dialect and the tables at hand.
+//! SQL statements rendered for a dialect and a table.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use crate::packet::ROWS_MAX;
 use crate::sql::File;
 use crate::statement::{LIST_MAX, Rendering, bucket};
 
-/// One rendered statement, shared by all connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Text {
     dialect: Dialect,
@@ -19,12 +18,11 @@ pub(crate) struct Text {
 }
 
 impl Text {
-    /// Renders `file` of a table of consign's own, or of none.
+    /// Renders a statement that needs no name mapping, such as one on consign's own tables.
     pub(crate) fn own(dialect: Dialect, file: File) -> Self {
         Self::rendered(dialect, &dialect.rendering(), file)
     }
 
-    /// The same with the optional lines of these words.
     pub(crate) fn own_where<'w>(
         dialect: Dialect,
         file: File,
@@ -33,12 +31,11 @@ impl Text {
         Self::with_words(dialect, file, &Names::new(), &TableShape::default(), words)
     }
 
-    /// Renders `file` for the names and columns at hand.
+    /// Renders `file` for a table's names and columns.
     pub(crate) fn new(dialect: Dialect, file: File, names: &Names, shape: &TableShape) -> Self {
         Self::with_words(dialect, file, names, shape, [])
     }
 
-    /// The same with the optional lines of these words.
     pub(crate) fn with_words<'w>(
         dialect: Dialect,
         file: File,
@@ -51,13 +48,12 @@ impl Text {
         Self::rendered(dialect, &dialect.rendering().names(names).present(&present), file)
     }
 
-    /// Renders `file` as `rendering` has it.
     pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        Self::written(dialect, rendering.render(dialect.wording(file)))
+        Self::written(dialect, rendering.render(dialect.template(file)))
     }
 
-    /// A statement that was put together elsewhere: from files and identifiers of this crate, or from what a config or a
-    /// handler's code says. Nothing of a payload is in it.
+    /// Wraps SQL built from this crate's templates and validated identifiers, or taken from a config or
+    /// handler. It must not contain payload data.
     pub(crate) fn written(dialect: Dialect, sql: impl Into<Arc<str>>) -> Self {
         Self { dialect, sql: sql.into() }
     }
@@ -66,7 +62,7 @@ impl Text {
         self.dialect
     }
 
-    /// For sqlx: the text holds a file of this crate, validated identifiers and placeholders, nothing else.
+    /// Returns the SQL for sqlx. It is safe by the rule stated on [`Self::written`].
     pub(crate) fn sql(&self) -> AssertSqlSafe<Arc<str>> {
         AssertSqlSafe(Arc::clone(&self.sql))
     }
@@ -76,18 +72,16 @@ impl Text {
     }
 }
 
-/// One statement with a list, rendered once for each size of the list: servers keep each prepared text, and have room for
-/// some thousands.
+/// A statement with an `IN` list, rendered once per padded size, because servers limit prepared statements.
 #[derive(Clone, Debug)]
 pub(crate) struct ListText(Vec<Text>);
 
 impl ListText {
-    /// Renders `file` for every bucket up to [`LIST_MAX`].
+    /// Renders `file` for every padded size up to [`LIST_MAX`].
     pub(crate) fn new(dialect: Dialect, file: File, names: &Names, shape: &TableShape) -> Self {
         Self::with_words(dialect, file, names, shape, [])
     }
 
-    /// The same with the optional lines of these words.
     pub(crate) fn with_words<'w>(
         dialect: Dialect,
         file: File,
@@ -100,38 +94,36 @@ impl ListText {
         Self::rendered(dialect, &dialect.rendering().names(names).present(&present), file)
     }
 
-    /// The same as `rendering` has it.
     pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        let draft = rendering.draft(dialect.wording(file));
+        let draft = rendering.draft(dialect.template(file));
         let text = |size| Text::written(dialect, draft.sized(size, size));
         Self(powers(LIST_MAX).map(text).collect())
     }
 
-    /// The text for a list of `length`, at most [`LIST_MAX`].
+    /// Returns the statement for a list of `length` items, at most [`LIST_MAX`].
     pub(crate) fn sized(&self, length: usize) -> &Text {
         &self.0[bucket(length).ilog2() as usize]
     }
 }
 
-/// One INSERT of many rows, rendered once for each number of rows that `packet::rows` gives.
+/// A multi-row INSERT, rendered once for each row count that `packet::rows` can return.
 #[derive(Clone, Debug)]
 pub(crate) struct RowsText(Vec<Text>);
 
 impl RowsText {
-    /// Renders `file` as `rendering` has it.
     pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        let draft = rendering.draft(dialect.wording(file));
+        let draft = rendering.draft(dialect.template(file));
         let text = |size| Text::written(dialect, draft.sized(size, 1));
         Self(powers(ROWS_MAX).map(text).collect())
     }
 
-    /// The text for this many rows, a power of two up to [`ROWS_MAX`].
+    /// Returns the statement for `rows` rows, which must be a power of two up to [`ROWS_MAX`].
     pub(crate) fn sized(&self, rows: usize) -> &Text {
         &self.0[rows.ilog2() as usize]
     }
 }
 
-/// The words whose lines are taken.
+/// Returns the names of the template flags that are set.
 pub(crate) fn taken<'w>(words: impl IntoIterator<Item = (&'w str, bool)>) -> impl Iterator<Item = String> {
     words.into_iter().filter(|(_, taken)| *taken).map(|(word, _)| word.to_owned())
 }

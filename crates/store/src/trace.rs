@@ -1,6 +1,6 @@
-//! What databases know of one event, for who follows it. Nothing is locked or changed, and nothing but SELECT is needed.
+//! The results of the queries behind `consign trace`. They take no locks and need only the SELECT privilege.
 //!
-//! Dates are text as in [`record`](crate::record).
+//! Timestamps are text, as in [`record`](crate::record).
 
 use std::time::Duration;
 
@@ -8,33 +8,33 @@ use consign_core::event::Event;
 use consign_core::guard::Progress;
 use consign_core::operation::StoredMarker;
 
-/// Without an index for what is sought, no search is to look at more of the newest rows of each status.
+/// Maximum number of rows per status that a search should examine without an index.
 pub const SEARCHED_MAX: u32 = 20_000;
 
-/// A row of an outbox, and where it stands.
+/// An outbox row with its current state.
 #[derive(Clone, Debug)]
 pub struct TracedEvent {
     pub event_id: String,
-    /// As a relay reads it, or why none can.
+    /// The event as a relay reads it, or the reason why it cannot be published.
     pub event: Result<Event, String>,
-    /// In the contract's words, if it is one of them.
+    /// The standard status, or the raw value if it is unknown.
     pub status: String,
-    /// How often it was claimed.
+    /// Number of times that the event was claimed.
     pub attempts: u32,
     pub created_at: Option<String>,
-    /// When it is due, while it waits.
+    /// The due time of a waiting event.
     pub available_at: Option<String>,
-    /// Until when a relay holds it, while it is on its way.
+    /// The lease expiry of a claimed event.
     pub locked_until: Option<String>,
-    /// When it was sent, where the table keeps that.
+    /// When the event was sent, if the table stores that.
     pub sent_at: Option<String>,
-    /// Why it was not, where the table keeps that.
+    /// The last publish error, if the table stores it.
     pub last_error: Option<String>,
-    /// How long ago it was created, by the database's clock.
+    /// Time since the event was created, by the database's clock.
     pub age: Duration,
 }
 
-/// An attempt to publish an event that came to an end.
+/// A finished publish attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TracedAttempt {
     pub relay: String,
@@ -42,78 +42,78 @@ pub struct TracedAttempt {
     pub outcome: String,
     pub detail: Option<String>,
     pub recorded_at: Option<String>,
-    /// From the claim to its end, where the table keeps that.
+    /// Time from the claim to the end of the attempt, if it was recorded.
     pub took: Option<Duration>,
 }
 
-/// What to look for in an outbox.
+/// What to search an outbox for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sought<'s> {
     /// The events of an aggregate.
     Aggregate(&'s str),
-    /// The events whose producer gave them this business key.
+    /// The events with this business key.
     Key(&'s str),
 }
 
-/// What a search came to.
+/// The result of a search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Searched {
     /// The ids of the events, the newest first.
     pub events: Vec<String>,
-    /// There are further ones.
+    /// Whether more events match.
     pub more: bool,
-    /// Older rows than this were not looked at.
+    /// If set, rows older than this timestamp were not searched.
     pub back_to: Option<String>,
 }
 
-/// What a consumer's database has of a message.
+/// What a consumer's database records about a message.
 #[derive(Clone, Debug, Default)]
 pub struct TracedDelivery {
-    /// The marker under the key that the message asks for.
+    /// The marker for the message's business key.
     pub marker: Option<StoredMarker>,
-    /// When the marker was written; also `None` where the table does not keep that.
+    /// When the marker was written, if the table stores that.
     pub applied_at: Option<String>,
-    /// Whether the table keeps when markers were written.
+    /// Whether the marker table has the column `applied_at`.
     pub dated: bool,
-    /// Its record as a conflict.
+    /// The message's conflict record.
     pub conflict: Option<TracedRecord>,
-    /// Its record as a dead delivery.
+    /// The message's dead letter.
     pub dead: Option<TracedRecord>,
-    /// Its place among those that wait in the database.
+    /// The message's parked record.
     pub parked: Option<TracedParked>,
-    /// How far the consumer came with the aggregate that the message's guard protects.
+    /// The consumer's progress on the aggregate that the message's guard protects.
     pub progress: Option<Progress>,
 }
 
-/// A record for operators.
+/// A conflict or dead-letter record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TracedRecord {
-    /// Its number; `None` in a table of the first release.
+    /// The record's id; `None` in a table from the first release.
     pub id: Option<i64>,
-    /// Why there is one, for dead deliveries.
+    /// The reason for a dead letter.
     pub reason: Option<String>,
     pub last_seen_at: Option<String>,
-    /// What was decided, if anything was.
+    /// The operator's resolution, if any.
     pub resolution: Option<String>,
 }
 
-/// A delivery that waits in the database.
+/// A message that is stored in the database for a later attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TracedParked {
-    /// Why it waits.
+    /// Why the message is parked.
     pub detail: String,
     pub attempts: i64,
     pub due_at: Option<String>,
 }
 
-/// What a consumer met under a business key.
+/// What a consumer has recorded for a business key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TracedKey {
-    /// Whether something was applied under it.
+    /// Whether a message with this key was applied.
     pub applied: bool,
-    /// The event that was applied, where that is kept.
+    /// The id of the applied event, if it was stored.
     pub event_id: Option<String>,
     pub applied_at: Option<String>,
-    /// The events that came with other content.
+    /// The ids of the events that had the same key but different content.
     pub conflicting: Vec<String>,
 }

@@ -1,7 +1,7 @@
-//! Units of work: database work that runs to its end, whoever stops waiting for it.
+//! Runs database work to completion, even if the caller is cancelled.
 //!
-//! All units are tasks of one type, and what runs them is no generic code: what tokio and sqlx are compiled to for every
-//! single kind of unit was two thirds of the program, and most of its build.
+//! All work is boxed into one task type. Instantiating tokio and sqlx for each closure made up two thirds of
+//! the binary and most of the build time.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -12,21 +12,20 @@ use tokio::task::JoinHandle;
 use crate::failure;
 use crate::session::Session;
 
-/// Work in a session. What it finds out leaves it by another way.
+/// Type-erased database work. Its result is returned through a [`Found`].
 pub(crate) type Work =
     Box<dyn for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<(), UnitError>> + Send + 'static>;
 
-/// Why a unit of work stopped.
 #[derive(Debug)]
 pub(crate) enum UnitError {
     /// A statement failed.
     Sql(sqlx::Error),
-    /// The unit itself found something wrong.
+    /// consign's own code detected a problem.
     Store(StoreError),
 }
 
 impl UnitError {
-    /// What it means, without noting what it says about the whole server.
+    /// Classifies the error, without checking for a failover.
     pub(crate) fn meaning(&self) -> StoreError {
         match self {
             Self::Sql(error) => failure::store_error(error),
@@ -47,28 +46,28 @@ impl From<StoreError> for UnitError {
     }
 }
 
-/// The value of a unit that succeeded.
+/// Receives the result of successful work.
 pub(crate) struct Found<T>(oneshot::Receiver<T>);
 
 impl<T> Found<T> {
-    /// Call it once the unit has succeeded.
+    /// Returns the result. Panics unless the work has succeeded.
     pub(crate) fn take(mut self) -> T {
-        self.0.try_recv().expect("a unit that succeeded gave its value before it ended")
+        self.0.try_recv().expect("successful work sends its result before it ends")
     }
 }
 
-/// Parts work from its value, so that the work is of one type whatever it finds.
+/// Erases the result type of `unit` by sending the result through a channel.
 pub(crate) fn work<T, W>(unit: W) -> (Work, Found<T>)
 where
     T: Send + 'static,
     W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
 {
-    let (give, found) = oneshot::channel();
+    let (sender, found) = oneshot::channel();
     let work: Work = Box::new(move |session| {
         let unit = unit(session);
         async move {
-            // Nobody takes it when the caller is gone.
-            give.send(unit.await?).ok();
+            // The receiver is gone if the caller was cancelled.
+            sender.send(unit.await?).ok();
             Ok(())
         }
         .boxed()
@@ -76,10 +75,10 @@ where
     (work, Found(found))
 }
 
-/// Runs `unit` in a task that nobody aborts; `None` when the runtime ends under it.
+/// Runs `unit` in a task that is never aborted. Returns `None` if the runtime shuts down first.
 pub(crate) async fn shielded<T: Send + 'static>(unit: impl Future<Output = T> + Send + 'static) -> Option<T> {
-    let (give, found) = oneshot::channel();
-    let task = spawn(async move { drop(give.send(unit.await)) }.boxed());
+    let (sender, found) = oneshot::channel();
+    let task = spawn(async move { drop(sender.send(unit.await)) }.boxed());
     match task.await {
         Ok(()) => found.await.ok(),
         Err(error) => match error.try_into_panic() {

@@ -1,5 +1,5 @@
-//! Walking whole tables by their keys, in pages. No transaction stays open between two pages, so a walk locks nothing and holds up
-//! no purge; what changes meanwhile may be seen or not.
+//! Scans whole tables page by page in key order. No transaction stays open between pages, so a scan holds no
+//! locks and delays no purge. It may or may not see concurrent changes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 
 use crate::database::Database;
 use crate::dialect::Dialect;
-use crate::introspection::{Column, ColumnKind, Index, TableShape, look};
+use crate::introspection::{Column, ColumnKind, Index, TableShape, catalog};
 use crate::mapping::{Identifier, MarkerMapping, Names};
 use crate::session::{Bind, ColumnKey, Query, Row, Session, query};
 use crate::settling::count;
@@ -24,31 +24,31 @@ mod cell;
 pub use cell::{Cell, plain_number};
 use cell::{Form, StorageClass};
 
-/// In `row_walk.sql`, the table's own columns come behind so many others.
+/// Number of columns that precede the table's own in `row_walk.sql`.
 const LEADING: usize = 2;
 
-/// The key of a row, column by column. An empty one lies before all rows. On SQLite a last element holds the storage class of
-/// each value, because SQLite orders values by their class first.
+/// The key of a row, column by column. An empty position precedes all rows. On SQLite, an extra last element
+/// holds each value's storage class, because SQLite sorts by class first.
 pub type Position = Vec<Vec<u8>>;
 
-/// A stretch of a table.
+/// One page of a table scan.
 #[derive(Debug)]
 pub struct Page<T> {
     pub kept: Vec<T>,
-    /// How many rows were read; fewer than asked for at the end of the table.
+    /// Number of rows read, which is less than requested at the end of the table.
     pub rows: u32,
-    /// That of the last row that was read.
+    /// The position of the last row read.
     pub end: Position,
 }
 
-/// An event with its ages by the database's clock, which are `None` for a row without dates.
+/// An event with its ages by the database's clock. They are `None` for a row without timestamps.
 #[derive(Clone, Debug)]
 pub struct WalkedEvent {
     pub event: Event,
     pub is_sent: bool,
-    /// Since it was created.
+    /// Time since the event was created.
     pub age: Option<Duration>,
-    /// Since it was sent last; where that is not known, since it was created.
+    /// Time since the event was last sent, or since it was created if that is unknown.
     pub rest: Option<Duration>,
 }
 
@@ -64,27 +64,26 @@ pub struct OutboxRow {
     pub garbled: Vec<&'static str>,
 }
 
-/// What to read of a table. Columns are named as the table names them.
+/// Selects the rows and columns to scan, by their actual names.
 #[derive(Clone, Debug, Default)]
 pub struct Rows {
     pub table: String,
-    /// Only rows that have this text in this column. Where the key begins with it, no others are read.
+    /// A column and the value that it must have. If the key begins with this column, no other rows are read.
     pub only: Option<(String, String)>,
-    /// A condition in SQL, out of a config.
+    /// An SQL condition from the config.
     pub condition: Option<String>,
     pub columns: Vec<String>,
-    /// The column that says when a row came to be.
+    /// The column that holds a row's creation time.
     pub at: Option<String>,
 }
 
-/// A row that was meant.
+/// A row that matches the scan's conditions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WalkedRow {
     pub position: Position,
-    /// One for each column that was asked for, written alike by all databases: numbers and times without needless zeros,
-    /// `BINARY(16)` as a UUID.
+    /// The requested columns in a database-independent form: no redundant zeros, and `BINARY(16)` as a UUID.
     pub cells: Vec<Option<String>>,
-    /// By the database's clock.
+    /// The row's age, by the database's clock.
     pub age: Option<Duration>,
 }
 
@@ -93,66 +92,63 @@ pub struct WalkedRow {
 #[non_exhaustive]
 pub struct TypedRow {
     pub position: Position,
-    /// One for each column that was asked for.
+    /// The values of the requested columns.
     pub cells: Vec<Cell>,
-    /// By the database's clock.
+    /// The row's age, by the database's clock.
     pub age: Option<Duration>,
 }
 
-/// The event that a row should have had.
+/// An event that is missing for a business row.
 #[derive(Clone, Debug)]
 pub struct LackingEvent {
     pub row: Position,
-    /// The event of an older row may have been there, and be purged.
+    /// Maximum age of the row. The event of an older row may have existed and been purged.
     pub age_max: Duration,
     pub event_type: String,
     pub aggregate_id: String,
-    /// An expression in SQL over the row, out of a config.
+    /// An SQL expression from the config that computes the payload from the row.
     pub payload: String,
 }
 
-/// A table that was looked at, and can be walked.
+/// A table that is prepared for scanning.
 #[derive(Clone, Debug)]
 pub struct TableWalk {
     database: Database,
     names: Names,
     condition: String,
-    /// What the key's first column must be; that column is then no part of `key`.
+    /// The required value of the key's first column, which is then omitted from `key`.
     part: Option<(Read, String)>,
-    /// The same for a column that no key begins with.
+    /// The required value of a column that does not begin the key.
     only: Option<(Read, String)>,
     key: Vec<Read>,
     columns: Vec<Read>,
 }
 
-/// A column, and how it is read.
 #[derive(Clone, Debug)]
 struct Read {
-    /// Quoted, behind its table: SQLite takes an unknown name alone for a text.
+    /// The quoted name, qualified because SQLite treats an unknown unqualified name as a string.
     name: String,
     kind: ColumnKind,
     form: Form,
 }
 
 impl Database {
-    /// Looks at a table, and finds a key to walk it by.
-    ///
-    /// # Errors
-    /// The database cannot be reached; or the table, a column or a key is not there.
+    /// Prepares a scan. Fails if the table or a column does not exist, or if the table has no suitable key.
     pub async fn walk(&self, rows: Rows) -> Result<TableWalk, StoreError> {
         let table = Identifier::table(&rows.table).map_err(unfit)?;
         let mut names = Names::from([(MarkerMapping::TABLE, table.clone())]);
         let (asked, of) = (names.clone(), table.clone());
-        let looking = self.read(move |session| {
+        let reading = self.read(move |session| {
             async move {
-                let shape = look::shape(session, MarkerMapping::TABLE, &asked).await?;
-                Ok((shape, look::indexes(session, &of).await?, look::is_view(session, &of).await?))
+                let shape = catalog::shape(session, MarkerMapping::TABLE, &asked).await?;
+                Ok((shape, catalog::indexes(session, &of).await?, catalog::is_view(session, &of).await?))
             }
             .boxed()
         });
-        let (shape, indexes, is_view) = looking.await?;
-        let shape = shape
-            .ok_or_else(|| unfit(format!("there is no table {table}, or the account may not read it")))?;
+        let (shape, indexes, is_view) = reading.await?;
+        let shape = shape.ok_or_else(|| {
+            unfit(format!("table {table} does not exist, or the account is not allowed to read it"))
+        })?;
         let quote = self.dialect().quote();
         let qualified = |name: &str| {
             let name = name.replace(quote, &format!("{quote}{quote}"));
@@ -171,7 +167,7 @@ impl Database {
         };
         if let Some(at) = &rows.at {
             if read(at)?.kind == ColumnKind::Integer {
-                return Err(unfit(format!("{table}.{at} holds numbers: name a column of dates as `at`")));
+                return Err(unfit(format!("{table}.{at} holds numbers: set `at` to a timestamp column")));
             }
             names.insert("at", Identifier::column(at).map_err(unfit)?);
         }
@@ -182,8 +178,8 @@ impl Database {
             }
             None => {
                 return Err(unfit(format!(
-                    "{table} has no key to walk it by: give it a primary key without ENUM, SET, BIT and FLOAT columns, or name \
-                     the table behind the view"
+                    "{table} has no key that can be scanned in order: give it a primary key without ENUM, \
+                     SET, BIT and FLOAT columns, or name the table behind the view"
                 )));
             }
         };
@@ -197,8 +193,8 @@ impl Database {
     }
 }
 
-/// The columns of a key that orders all rows as comparisons do. An ENUM is ordered by its numbers and compared by its words, and
-/// SQLite compares a column without a type by the type of each value.
+/// Chooses a unique key whose sort order matches its comparisons. That excludes an ENUM, which sorts by
+/// number but compares by text, and an untyped SQLite column, which compares by each value's type.
 fn key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<String>> {
     let orders = |column: &Column| {
         let declared = column.declared.to_ascii_lowercase();
@@ -218,10 +214,7 @@ fn key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<St
 }
 
 impl TableWalk {
-    /// Reads the next `rows` rows behind a position, and keeps those that are meant.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses the condition.
+    /// Reads up to `rows` rows after a position, and returns those that match the conditions.
     pub async fn page(&self, behind: &Position, rows: u32) -> Result<Page<WalkedRow>, StoreError> {
         let Page { kept, rows, end } = self.typed_page(behind, rows).await?;
         let untyped = |TypedRow { position, cells, age }| {
@@ -231,22 +224,16 @@ impl TableWalk {
         Ok(Page { kept: kept.into_iter().map(untyped).collect(), rows, end })
     }
 
-    /// Like [`TableWalk::page`], but different values stay different: NULL is not a text, and bytes are not their hexadecimal digits.
-    ///
-    /// # Errors
-    /// As [`TableWalk::page`].
+    /// Like [`TableWalk::page`], but keeps types, so that bytes and their hexadecimal digits stay distinct.
     pub async fn typed_page(&self, behind: &Position, rows: u32) -> Result<Page<TypedRow>, StoreError> {
         let (range, places) = if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.behind() };
         let values = places.into_iter().map(|place| self.bind(behind, place)).collect::<Result<_, _>>()?;
         self.fetch(&range, values, rows).await
     }
 
-    /// The rows whose first column of [`Rows::columns`] has one of these values, by that column's collation.
-    ///
-    /// # Errors
-    /// As [`TableWalk::page`]; or the walk has no columns.
+    /// Returns the rows whose first column in [`Rows::columns`] equals one of `values`, by its collation.
     pub async fn find(&self, values: &[&str]) -> Result<Vec<TypedRow>, StoreError> {
-        let column = self.columns.first().ok_or_else(|| unfit("the walk has no column to find rows by"))?;
+        let column = self.columns.first().ok_or_else(|| unfit("the scan has no column to search by"))?;
         // `only` filters the result anyway. As part of the range it lets the database use an index that begins with it.
         let only = self.only.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name)).unwrap_or_default();
         let mut found = Vec::new();
@@ -279,13 +266,13 @@ impl TableWalk {
             self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
         let mut page = Page::default();
         for row in &found {
-            let (position, kept) = self.row(row).map_err(|error| self.database.judge_sql(&error))?;
+            let (position, kept) = self.row(row).map_err(|error| self.database.classify_sql(&error))?;
             page.add(position, kept);
         }
         Ok(page)
     }
 
-    /// The key of the row at a position, for messages: `id = 7`.
+    /// Formats a position for messages, such as `id = 7`.
     pub fn describe(&self, position: &Position) -> String {
         let quote = self.database.dialect().quote();
         let columns = self.key.iter().zip(position).map(|(read, value)| {
@@ -306,31 +293,32 @@ impl TableWalk {
         let values = (0..self.key.len()).map(|place| self.bind(&lacking.row, place));
         let values: Vec<_> = values.collect::<Result<_, _>>()?;
         let select = self.select(&payload, &same.join(" AND "), Some("locked")).bind_all(values).bind(1);
-        let refusal = match select.fetch_optional(session).await? {
+        let reason = match select.fetch_optional(session).await? {
             Some(row) if row.get(0)? => match (age(&row, 1)?, row.get(LEADING)?) {
                 (Some(age), Some(payload)) if age <= lacking.age_max => return Ok(payload),
                 (_, Some(_)) => {
-                    "the row has no date, or is older than replay_horizon_days: its event may have been purged"
+                    "the row has no timestamp, or is older than replay_horizon_days: its event may have \
+                     been purged"
                 }
                 (_, None) => "the payload of the row is NULL",
             },
             Some(_) | None => "the row is gone, or no longer meets the condition",
         };
-        Err(StoreError::Data(refusal.into()).into())
+        Err(StoreError::Data(reason.into()).into())
     }
 
-    /// The statement, with the values that come before those of `range`.
+    /// Builds the query, and binds the values that precede those of `range`.
     fn select(&self, columns: &str, range: &str, word: Option<&str>) -> Query {
         let dialect = self.database.dialect();
         let dated = taken([("dated", self.names.get("at").is_some())]);
         let words: BTreeSet<String> = dated.chain(word.map(str::to_owned)).collect();
-        let frame = dialect.rendering().names(&self.names).present(&words).render(dialect.wording(ROW_WALK));
+        let frame = dialect.rendering().names(&self.names).present(&words).render(dialect.template(ROW_WALK));
         let narrowed = |by: &Option<(Read, String)>, condition: &str| {
             let by = by.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name));
             // A condition may end with a comment.
             format!("{}({condition}\n)", by.unwrap_or_default())
         };
-        // From the last to the first, so that nothing of a config is searched.
+        // Substitute from last to first, so that SQL from the config is never searched for markers.
         let sql = frame.replacen("'key'", &self.key_names(), 1).replacen(
             "'range'",
             &narrowed(&self.part, range),
@@ -344,8 +332,8 @@ impl TableWalk {
         query(&Text::written(dialect, sql)).bind_all(self.only.iter().chain(&self.part).map(|(_, text)| text))
     }
 
-    /// The rows behind a position, and which column of the key each placeholder takes. Each database finds a place in an index by
-    /// one of these forms, and reads from the beginning by the other.
+    /// Returns the condition for rows after a position, and the key column for each placeholder. Each
+    /// database can seek in an index with only one of these two forms.
     fn behind(&self) -> (String, Vec<usize>) {
         let places = 0..self.key.len();
         match self.database.dialect() {
@@ -378,7 +366,7 @@ impl TableWalk {
         }
     }
 
-    /// One column of a position as the value of a placeholder.
+    /// Converts one column of a position to a bind value.
     fn bind<'v>(&self, position: &'v Position, place: usize) -> Result<Bind<'v>, StoreError> {
         let (read, value) = (&self.key[place], &position[place]);
         let Some(class) = position.get(self.key.len()).and_then(|classes| classes.get(place)) else {
@@ -422,7 +410,7 @@ impl Read {
         Self { name, kind, form: Form::Text }
     }
 
-    /// Numbers go as numbers: MySQL compares a number with a text in floating point.
+    /// Binds numbers as numbers, because MySQL compares a number with text in floating point.
     fn bind<'v>(&self, value: &'v [u8]) -> Bind<'v> {
         match (self.kind, std::str::from_utf8(value)) {
             (ColumnKind::Bytes, _) | (_, Err(_)) => value.into(),
@@ -433,7 +421,7 @@ impl Read {
     }
 }
 
-/// A column of seconds; what lies in the future has just happened.
+/// Reads an age in seconds. A timestamp in the future has age zero.
 pub(crate) fn age<'n>(row: &Row, column: impl Into<ColumnKey<'n>>) -> Result<Option<Duration>, sqlx::Error> {
     Ok(row.get::<Option<i64>>(column)?.map(|seconds| Duration::from_secs(count(seconds))))
 }

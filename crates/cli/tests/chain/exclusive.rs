@@ -34,7 +34,7 @@ async fn a_rolling_change_to_exclusive_mode_and_back_repeats_nothing() {
         .eventually(SOON, "there is an owner", async || run(&["status"], &config).stdout.contains("owns it;"))
         .await;
     assert!(warns());
-    relays.sort_by_key(|relay| !relay.log().contains("owns the outbox"));
+    relays.sort_by_key(|relay| !relay.log().contains("is now the leader"));
 
     world.insert_many(2000).await;
     for (relay, sent) in relays.into_iter().zip([200, 800]) {

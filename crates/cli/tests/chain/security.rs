@@ -29,7 +29,7 @@ mod strangers {
     /// X1: 0.0.0.0 leads to this machine, and looks like another host.
     #[tokio::test(flavor = "multi_thread")]
     async fn an_unverified_server_is_complained_about_until_the_advice_was_followed() {
-        const COMPLAINT: &str = "is not safe";
+        const COMPLAINT: &str = "is not secure";
         let world = World::migrated().await;
         let server = environment("CONSIGN_TEST_MYSQL_TLS_URL").replacen("localhost", "0.0.0.0", 1);
         let (server, _) = server.rsplit_once('/').unwrap();

@@ -141,12 +141,12 @@ fn words_of_a_status_column_are_told_apart() {
     for (statuses, mistake) in [
         (
             "FRESH = \"a\"",
-            "FRESH: the contract has no status \"FRESH\": it has NEW, SENDING, SENT, DEAD, DISCARDED",
+            "FRESH: \"FRESH\" is not a standard status: use one of NEW, SENDING, SENT, DEAD, DISCARDED",
         ),
-        ("NEW = \"sent\"", "NEW: \"sent\" is the word for SENT too: every status needs its own"),
+        ("NEW = \"sent\"", "NEW: \"sent\" is also the value for SENT: give every status its own value"),
         (
             "NEW = \"a'b\"",
-            "NEW: \"a'b\" cannot be the word for NEW: use 1 to 64 characters without quotes, backslashes, control characters, and blanks at either end",
+            "NEW: \"a'b\" is not a valid value for NEW: use 1 to 64 characters without quotes, backslashes, control characters, or leading and trailing spaces",
         ),
     ] {
         let found = mistakes(&format!("{LEAST}[[outbox]]\nstatuses = {{ {statuses} }}\n"));

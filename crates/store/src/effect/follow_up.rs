@@ -1,4 +1,4 @@
-//! Fits a provider's answer to what the database accepts, so that no answer prevents the record that a call was made.
+//! Shortens a provider's response until the database accepts it, so that the call is always recorded.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use consign_core::event::NewEvent;
 
 use crate::introspection::Column;
 
-/// How much of a provider's answer a settle writes. A settle that the database rejects is repeated with the next level.
+/// How much of a provider's response a settle writes. A rejected settle is retried at the next level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Detail {
     Full,
@@ -24,7 +24,7 @@ pub(crate) enum Detail {
 impl Detail {
     pub(crate) const REDUCED: [Self; 3] = [Self::NoBody, Self::NoReference, Self::StatusOnly];
 
-    /// What this level leaves out, for the log.
+    /// Describes what this level omits, for the log.
     pub(crate) const fn omitted(self) -> &'static str {
         match self {
             Self::Full => "nothing",
@@ -34,12 +34,12 @@ impl Detail {
         }
     }
 
-    /// The ending as the effect tables keep it.
+    /// Returns the response as the result table stores it at this level.
     pub(super) fn recorded(self, ending: &Arc<Ending>) -> Arc<Ending> {
         if self == Self::StatusOnly { Arc::new(self.reduced(ending)) } else { Arc::clone(ending) }
     }
 
-    /// The follow-up event, with as much detail up to this level as the length of the payload column allows.
+    /// Builds the follow-up event at this level of detail, or lower if the payload column is too short.
     pub(super) fn follow_up(self, ending: &Ending, column: &Column) -> Option<NewEvent> {
         let is_narrow =
             column.character_set.as_deref().is_some_and(|set| !matches!(set, "utf8mb4" | "binary"));
@@ -54,7 +54,8 @@ impl Detail {
                     tracing::warn!(
                         event_id,
                         omitted,
-                        "the provider's answer is too long for the outbox's payload column"
+                        "the provider's response is too long for the outbox's payload column; shortening \
+                         the follow-up event"
                     );
                 }
                 event.payload = Some(json.into());
@@ -79,7 +80,7 @@ impl Detail {
     }
 }
 
-/// The same JSON in ASCII. Other characters occur only inside strings, where an escape means the same.
+/// Escapes all non-ASCII characters. JSON allows them only inside strings, where the escape is equivalent.
 fn escaped(json: &str) -> String {
     let mut ascii = String::with_capacity(json.len());
     for unit in json.encode_utf16() {

@@ -1,7 +1,7 @@
-//! The two effect tables as one outbox sees them, and their migration.
+//! Access to `consign_effect_doubt` and `consign_effect_result` for one outbox, and their migration.
 //!
-//! Rows are keyed by event id and outbox, and keep a digest of their request. Tables that have not been migrated are keyed by the
-//! id alone and lack the digest; every statement runs on both layouts.
+//! Rows are keyed by event id and outbox, and store a digest of their request. Unmigrated tables are keyed by
+//! event id alone and lack the digest. Every statement works with both layouts.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, PoisonError};
@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::{EffectRecords, InDoubtRecord, ResultRecord, lists};
 use crate::dialect::Dialect;
-use crate::introspection::look::own_columns;
+use crate::introspection::catalog::own_columns;
 use crate::mapping::{Identifier, Names, OutboxMapping};
 use crate::outbox::prepared::Prepared;
 use crate::session::{Row, Session, query};
@@ -27,12 +27,11 @@ use crate::unit::UnitError;
 
 /// How often a running relay checks whether outdated tables have been migrated.
 const LAYOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// A `created_at` column without fractions rounds by up to this much.
+/// Maximum rounding error of a `created_at` column without fractional seconds.
 const ROUNDING_MICROS: i64 = 1_000_000;
 /// See `sqlite/sql/create_consign_effect_doubt.sql`.
 const DROP_ID_INDEX: &str = "DROP INDEX IF EXISTS \"consign_effect_doubt_id\"";
 
-/// One of the two tables.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Table {
     Doubts,
@@ -53,24 +52,24 @@ impl Table {
         }
     }
 
-    /// `None` when the table does not exist.
+    /// Returns `None` if the table does not exist.
     async fn is_migrated(self, session: &mut Session<'_>) -> Result<Option<bool>, UnitError> {
         Ok(own_columns(session, self.name(), &["digest"]).await?.map(|present| present.contains("digest")))
     }
 }
 
-/// The statements that create or migrate the tables; none when both are up to date.
+/// Returns the statements that create or migrate the tables, or none if both are up to date.
 pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
     let (dialect, mut statements) = (session.dialect(), Vec::new());
     for (table, file) in
         Table::BOTH.into_iter().zip([CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT])
     {
         let create = session.own(file).as_str().to_owned();
-        let name = Identifier::table(table.name()).expect("a constant name");
+        let name = Identifier::table(table.name()).expect("the constant is a valid table name");
         let names = Names::from([(Table::Results.name(), name)]);
         let extend = |restore| {
             let words: BTreeSet<String> = taken([("restore", restore)]).collect();
-            dialect.rendering().names(&names).present(&words).render(dialect.wording(EXTEND_CONSIGN_EFFECT))
+            dialect.rendering().names(&names).present(&words).render(dialect.template(EXTEND_CONSIGN_EFFECT))
         };
         match (table.is_migrated(session).await?, dialect) {
             (None, _) => statements.push(create),
@@ -84,7 +83,7 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
     Ok(statements)
 }
 
-/// Whether the tables were migrated when they were last checked, and when that was.
+/// Caches whether the tables are migrated, with the time of the last check.
 #[derive(Debug, Default)]
 pub(crate) struct Layout(Mutex<Option<(bool, Instant)>>);
 
@@ -105,7 +104,7 @@ impl Layout {
     }
 }
 
-/// The tables, for one outbox.
+/// The two call tables, restricted to one outbox.
 #[derive(Clone, Copy)]
 pub(super) struct Tables<'p> {
     pub prepared: &'p Prepared,
@@ -114,11 +113,11 @@ pub(super) struct Tables<'p> {
     pub migrated: bool,
 }
 
-/// What a row says about the request that it was written for.
+/// Identifies the request that a row was written for.
 pub(super) struct Origin {
     pub outbox: String,
     pub destination: String,
-    /// `None` in a row that was written without one.
+    /// `None` if the row was written without a digest.
     digest: Option<String>,
     /// When the first call of a result started, in microseconds since the Unix epoch.
     started_micros: Option<i64>,
@@ -130,19 +129,19 @@ impl Origin {
     }
 }
 
-/// All rows under some event ids.
+/// All records with a given set of event ids.
 #[derive(Default)]
 pub(super) struct Known {
-    /// Those of this outbox.
+    /// The records of this outbox.
     pub records: EffectRecords,
     doubts: HashMap<String, Origin>,
     results: HashMap<String, Origin>,
-    /// Those of other outboxes.
+    /// The records of other outboxes.
     pub others: HashMap<String, Vec<Origin>>,
 }
 
 impl Known {
-    /// Why the confirmed result under this id must not count for `request`.
+    /// Returns the conflict, if the confirmed result with this id belongs to a request other than `request`.
     pub(super) fn result_conflict(
         &self,
         id: &str,
@@ -154,7 +153,7 @@ impl Known {
         if origin.differs_from(request) {
             return Some(IdConflict::Confirmed(destination));
         }
-        // A producer that writes the same id and content again means the same request. A table that repeats a number does not.
+        // Equal id and content mean the same request, unless the id is auto-increment and can be reused.
         if origin.digest.is_some() && !prepared.shape.columns["event_id"].numbered {
             return None;
         }
@@ -163,13 +162,12 @@ impl Known {
         (prepared.deletes_sent || is_younger).then_some(IdConflict::EarlierRow(destination))
     }
 
-    /// Why the in-doubt call under this id must not count for `request`.
+    /// Returns the conflict, if the in-doubt call with this id belongs to a request other than `request`.
     pub(super) fn doubt_conflict(&self, id: &str, request: &Fingerprint) -> Option<IdConflict> {
         let doubt = self.records.doubt(id)?;
         self.doubts[id].differs_from(request).then(|| IdConflict::InDoubt(doubt.destination.clone()))
     }
 
-    /// True when the provider rejected other content under this id.
     pub(super) fn rejected_another(&self, id: &str, request: &Fingerprint) -> bool {
         let result = self.records.results.get(id);
         result.is_some_and(|result| result.answer.verdict == Verdict::Rejected)
@@ -187,7 +185,7 @@ impl<'p> Tables<'p> {
         [("digest", self.migrated)]
     }
 
-    /// Results are read last, so a settle that ends a doubt meanwhile is seen in one of the two tables.
+    /// Reads the records of `ids`. Results come last, so that a concurrent settle cannot hide a call.
     pub(super) async fn read(
         self,
         session: &mut Session<'_>,
@@ -249,7 +247,7 @@ impl<'p> Tables<'p> {
         insert.bind(Uuid::new_v4().to_string()).execute(session).await.map(drop)
     }
 
-    /// Lets several outboxes have a doubt under one id.
+    /// Allows several outboxes to have an in-doubt record with the same event id.
     pub(super) async fn allow_shared_ids(self, session: &mut Session<'_>) -> Result<(), sqlx::Error> {
         if self.migrated && session.dialect() == Dialect::Sqlite {
             session.run(DROP_ID_INDEX).await?;

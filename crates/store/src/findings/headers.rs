@@ -1,4 +1,4 @@
-//! Waiting rows whose headers cannot be read: a relay will make them DEAD.
+//! Finds waiting rows with invalid headers, which a relay would mark DEAD.
 
 use consign_core::finding::Finding;
 
@@ -12,7 +12,7 @@ use crate::status::UNTAKEN_MAX;
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// Reads the headers of the next [`UNTAKEN_MAX`] waiting rows.
+/// Checks the headers of the next [`UNTAKEN_MAX`] waiting rows.
 pub(super) async fn unreadable(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -34,7 +34,8 @@ pub(super) async fn unreadable(
             "outbox-headers",
             subject(mapping.table(), column),
             format!(
-                "cannot be read in {} of the next {} waiting rows, such as {id:?} ({reason}): a relay marks such events DEAD",
+                "the headers cannot be parsed in {} of the next {} waiting rows, such as {id:?} ({reason}): \
+                 a relay marks such events DEAD",
                 unreadable.len(),
                 rows.len()
             ),

@@ -1,4 +1,4 @@
-//! Whether the events of an outbox can be named by its ids, and by nobody else's.
+//! Checks that the id column of an outbox yields event ids that are usable and unique across outboxes.
 
 use consign_core::finding::Finding;
 use uuid::Uuid;
@@ -13,10 +13,7 @@ use crate::sql::REPLAY_PAGE;
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// How the table keeps its ids, and what speaks against them.
-///
-/// # Errors
-/// Why no event can be named.
+/// Returns the id format of the table with an optional warning, or an error finding if the ids are unusable.
 pub(crate) fn read(
     dialect: Dialect,
     mapping: &OutboxMapping,
@@ -25,7 +22,7 @@ pub(crate) fn read(
     let (table, settings) = (mapping.table(), mapping.ids());
     let column = &shape.columns["event_id"];
     let Some(kind) = IdKind::of(column, settings.bytes) else {
-        let text = format!("is {}, and no event can be named by such a value", column.declared);
+        let text = format!("has type {}, which consign cannot use as an event id", column.declared);
         return Err(Finding::error(
             "outbox-key-type",
             subject(table, column),
@@ -33,10 +30,10 @@ pub(crate) fn read(
             with_text(dialect, mapping, column),
         ));
     };
-    let shared = "is a number, which is unique in its table only: an event of another outbox may have the same id, and \
-                  consumers would take one of the two for a repeat";
+    let shared = "is a number, which is unique only within its table: an event of another outbox may have the same \
+         id, and consumers would skip one of the two as a duplicate";
     let prefix =
-        "write id_prefix = \"NAME-\" under [[outbox]], with a NAME that no other outbox has, in any service";
+        "set id_prefix = \"NAME-\" under [[outbox]], with a NAME that no other outbox in any service uses";
     let numbered = matches!(kind, IdKind::Number { .. });
     let finding = |make: fn(_, _, _, _) -> Finding| {
         make("outbox-id-prefix", subject(table, column), shared.to_owned(), prefix.to_owned())
@@ -48,12 +45,12 @@ pub(crate) fn read(
     }
 }
 
-/// How findings read the ids of rows; `None` for a column that cannot name events.
+/// Returns the id format for findings that quote ids; `None` if the column is unusable as an id.
 pub(super) fn readable(mapping: &OutboxMapping, shape: &TableShape) -> Option<Ids> {
     IdKind::of(&shape.columns["event_id"], mapping.ids().bytes).map(|kind| Ids::new(kind, mapping.ids()))
 }
 
-/// Ids of 16 bytes that the config reads in another order than the application writes.
+/// Reports 16-byte UUIDs that the config reads in a different byte order than the application writes.
 pub(crate) async fn misread(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -72,16 +69,21 @@ pub(crate) async fn misread(
         Finding::warning(
             "outbox-id-bytes",
             subject(mapping.table(), column),
-            format!("the bytes of the ids are {} and read as {}, so events have other ids than in the application", right.word(), order.word()),
-            format!("write id_bytes = {:?} under [[outbox]]", right.word()),
+            format!(
+                "the ids are stored in byte order {} but read as {}, so published event ids differ from the \
+                 application's ids",
+                right.word(),
+                order.word()
+            ),
+            format!("set id_bytes = {:?} under [[outbox]]", right.word()),
         )
     }))
 }
 
-/// How to get a text beside ids of another type, which the application goes on writing.
+/// Returns the fix for an unusable id column: a generated text copy, which needs no change to producers.
 fn with_text(dialect: Dialect, mapping: &OutboxMapping, column: &Column) -> String {
     if dialect == Dialect::Sqlite {
-        return "copy the rows into a table whose column is TEXT, BLOB or INTEGER".into();
+        return "copy the rows into a table whose id column is TEXT, BLOB or INTEGER".into();
     }
     let quoted = |name: &Identifier| name.quoted(dialect.quote());
     let names = mapping.names();

@@ -1,4 +1,4 @@
-//! Ids on their way to statements, and out of rows.
+//! Binds event ids to statements and reads them from rows.
 
 use std::collections::BTreeSet;
 
@@ -6,18 +6,18 @@ use consign_core::event::{EventId, NewEvent};
 use uuid::Uuid;
 
 use super::{IdKind, IdSettings, UuidBytes};
-use crate::append::{AppendError, drawn};
+use crate::append::{AppendError, generate_id};
 use crate::introspection::TableShape;
 use crate::session::{Bind, ColumnKey, Row};
 
-/// How an outbox keeps its ids.
+/// The id format of an outbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ids {
     kind: IdKind,
     prefix: String,
 }
 
-/// An id as its column has it.
+/// An id in the type of its column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Key<'i> {
     Text(&'i str),
@@ -38,17 +38,17 @@ impl Ids {
         &self.prefix
     }
 
-    /// Whether events are named by the very text that the column has.
+    /// Returns whether event ids are exactly the text in the column.
     pub(crate) fn are_plain(&self) -> bool {
         self.kind == IdKind::Text && self.prefix.is_empty()
     }
 
-    /// The id as the column has it; `None` for an id that no row of this table can have.
+    /// Converts an event id to its column value; `None` if no row of this table can have the id.
     pub(crate) fn key<'i>(&self, id: &'i str) -> Option<Key<'i>> {
         self.kind.key(id.strip_prefix(self.prefix.as_str())?)
     }
 
-    /// The id of an event that is to have this UUID; `None` where the table numbers its rows.
+    /// Returns the event id for a UUID; `None` if the table uses numeric ids.
     pub(crate) fn of_uuid(&self, uuid: &EventId) -> Option<EventId> {
         (!matches!(self.kind, IdKind::Number { .. })).then(|| EventId::stored(self.named(uuid.to_string())))
     }
@@ -57,7 +57,7 @@ impl Ids {
         if self.prefix.is_empty() { text } else { format!("{}{text}", self.prefix) }
     }
 
-    /// The id as a value for its column. One that no row can have goes as NULL, which equals nothing.
+    /// Converts an event id to a bind value. An id that no row can have becomes NULL, which matches nothing.
     pub(crate) fn bind<'i>(&self, id: &'i str) -> Bind<'i> {
         match self.key(id) {
             Some(Key::Text(text)) => text.into(),
@@ -67,7 +67,6 @@ impl Ids {
         }
     }
 
-    /// The same for each of a list.
     pub(crate) fn bind_all<'i>(
         &self,
         ids: impl IntoIterator<Item = &'i str>,
@@ -75,17 +74,18 @@ impl Ids {
         ids.into_iter().map(|id| self.bind(id))
     }
 
-    /// The id in a column of a row.
     pub(crate) fn read<'n>(
         &self,
         row: &Row,
         column: impl Into<ColumnKey<'n>>,
     ) -> Result<String, sqlx::Error> {
-        let unreadable = || sqlx::Error::Decode(format!("an id is not {}", self.kind.meaning()).into());
+        let unreadable =
+            || sqlx::Error::Decode(format!("a stored event id is not {}", self.kind.meaning()).into());
         self.find(row, column)?.ok_or_else(unreadable)
     }
 
-    /// The same; `None` for a value of another type, as SQLite takes them: nothing can be settled under it, and `doctor` reports it.
+    /// Like [`Self::read`], but returns `None` for a value of the wrong type, which SQLite allows. Such a row
+    /// cannot be settled, and `doctor` reports it.
     pub(crate) fn find<'n>(
         &self,
         row: &Row,
@@ -112,23 +112,30 @@ impl Ids {
         Ok(text.map(|text| self.named(text)))
     }
 
-    /// The event under an id that the table can keep. It stays without one where the table numbers its events.
+    /// Validates the event's id, or generates one. The event keeps no id if the column is auto-increment.
     pub(crate) fn give(&self, event: NewEvent, shape: &TableShape) -> Result<NewEvent, AppendError> {
         let unfit = |problem| AppendError::Unfit { field: "event_id", problem };
         let column = &shape.columns["event_id"];
         let id = match (event.id.clone(), self.kind) {
             (Some(id), _) => id,
-            (None, IdKind::Text | IdKind::Uuid | IdKind::Bytes(_)) => EventId::stored(self.named(drawn())),
+            (None, IdKind::Text | IdKind::Uuid | IdKind::Bytes(_)) => {
+                EventId::stored(self.named(generate_id()))
+            }
             (None, IdKind::Number { .. }) if column.numbered => return Ok(event),
             (None, IdKind::Number { .. }) => {
-                let text =
-                    format!("{} does not count by itself: give each event its own number", column.name);
+                let text = format!(
+                    "{} is not an auto-increment column: give each event its own number",
+                    column.name
+                );
                 return Err(unfit(text));
             }
         };
         let Some(key) = self.key(id.as_str()) else {
-            let before =
-                if self.prefix.is_empty() { String::new() } else { format!("{:?} and ", self.prefix) };
+            let before = if self.prefix.is_empty() {
+                String::new()
+            } else {
+                format!("{:?} followed by ", self.prefix)
+            };
             return Err(unfit(format!("{:?} is not {before}{}", id.as_str(), self.kind.meaning())));
         };
         if let Key::Text(text) = key
@@ -140,24 +147,24 @@ impl Ids {
         Ok(event.with_id(id))
     }
 
-    /// The name of an event that the table has numbered.
+    /// Returns the event id for an auto-increment value.
     pub(crate) fn numbered(&self, number: i128) -> EventId {
         EventId::stored(self.named(number.to_string()))
     }
 }
 
 impl IdKind {
-    /// What ids of this kind are, for people.
+    /// Describes this id type for error messages.
     pub(crate) const fn meaning(self) -> &'static str {
         match self {
             Self::Text => "text",
             Self::Uuid => "a UUID in lower case",
             Self::Bytes(_) => "a UUID in 16 bytes",
-            Self::Number { .. } => "a whole number",
+            Self::Number { .. } => "an integer",
         }
     }
 
-    /// `None` for a text that the column cannot have, or would give back in another form.
+    /// Returns `None` if the column cannot store `text`, or would return it in another form.
     fn key(self, text: &str) -> Option<Key<'_>> {
         let uuid = || Uuid::try_parse(text).ok().filter(|uuid| uuid.to_string() == text);
         match self {
@@ -172,9 +179,10 @@ impl IdKind {
 }
 
 impl UuidBytes {
-    /// The order that fits these ids of a table when this one does not: those of one origin are all of one version.
+    /// Returns the byte order that fits the sampled `ids` if `self` does not. In the right order, all ids
+    /// from one producer have the same UUID version.
     pub(crate) fn corrected(self, ids: &[Uuid]) -> Option<Self> {
-        // Nobody draws the others (RFC 9562, 5.2 and 5.8).
+        // Versions 2 and 8 are not generated in practice (RFC 9562, 5.2 and 5.8).
         const VERSIONS: [usize; 6] = [1, 3, 4, 5, 6, 7];
         let version = |order: Self, id: &Uuid| order.read(self.write(*id)).get_version_num();
         let fits = |order: Self| {
@@ -202,7 +210,6 @@ impl UuidBytes {
     }
 }
 
-/// The same bytes with the first eight in another order.
 fn moved(bytes: [u8; 16], order: [usize; 8]) -> [u8; 16] {
     std::array::from_fn(|place| bytes[order.get(place).copied().unwrap_or(place)])
 }
@@ -215,7 +222,7 @@ mod tests {
         Ids::new(kind, &IdSettings { prefix: Some(prefix.into()), ..IdSettings::default() })
     }
 
-    /// The bytes are what MySQL 9.7 and .NET 8 write for this UUID.
+    /// The expected bytes are those that MySQL 9.7 and .NET 8 write for this UUID.
     #[test]
     fn a_uuid_is_found_in_each_order_of_its_bytes() {
         let text = "6ccd780c-baba-1026-9564-5b8c656024db";
@@ -231,12 +238,12 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_a_tables_bytes_shows_in_the_versions_of_its_ids() {
+    fn the_byte_order_is_detected_from_uuid_versions() {
         let time: [Uuid; 4] = std::array::from_fn(|number| {
             format!("6ccd{number}80c-baba-1026-9564-5b8c656024db").parse().unwrap()
         });
         for order in UuidBytes::ALL {
-            // Read as if they were in order.
+            // Read the stored bytes as if they were in text order.
             let misread = time.map(|id| Uuid::from_bytes(order.write(id)));
             let wanted = (order != UuidBytes::InOrder).then_some(order);
             assert_eq!(UuidBytes::InOrder.corrected(&misread), wanted);
@@ -245,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_one_name_of_an_event_finds_it() {
+    fn only_the_canonical_form_of_an_id_matches() {
         let (numbers, bytes) = (IdKind::Number { signed: false }, IdKind::Bytes(UuidBytes::default()));
         let uuid = "0190a1b2-0000-7000-8000-0000000000ff";
 

@@ -1,4 +1,4 @@
-//! One operation in a transaction of the caller's own.
+//! Deduplicates one operation inside a transaction that the caller manages.
 
 use consign_core::delivery::Message;
 use consign_core::guard::{Guard, Verdict};
@@ -8,7 +8,7 @@ use consign_core::ports::{Advance, StoreError};
 use futures_util::FutureExt;
 
 use crate::database::Backend;
-use crate::diagnostic::another_key;
+use crate::diagnostic::explain_unexpected_key;
 use crate::failure;
 use crate::inbox::marker::Prepared;
 use crate::inbox::progress::Wanted;
@@ -17,32 +17,32 @@ use crate::record::draft::ConflictDraft;
 use crate::session::Session;
 use crate::unit::UnitError;
 
-/// Begins an operation in somebody else's transaction.
 const BEGIN: &str = "SAVEPOINT consign_operation";
 const KEEP: &str = "RELEASE SAVEPOINT consign_operation";
 const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_operation";
 
 #[cfg(feature = "mysql")]
 impl Inbox<crate::mysql::Database> {
-    /// Applies an operation in a transaction of the caller's own, for consumers with a loop of their own. The business
-    /// change follows in the same transaction when, and only when, the answer is [`Processed::Applied`]; whatever the
-    /// answer, the message is acknowledged after that transaction has committed, and not before.
+    /// Records an operation's marker in the caller's transaction, for applications that run their own
+    /// consumer loop.
     ///
-    /// [`Processed::Conflict`] is recorded in the same transaction. A savepoint keeps the transaction usable when the
-    /// key is taken, or when a guard says no. Any isolation level will do. `applied_at` is in the time zone of the
-    /// caller's session.
+    /// Make the business change in the same transaction if and only if the result is [`Processed::Applied`].
+    /// For every result, acknowledge the message only after the commit. A [`Processed::Conflict`] is recorded
+    /// in the same transaction. A savepoint keeps the transaction usable after a duplicate key or a failed
+    /// guard. Any isolation level works. `applied_at` uses the time zone of the caller's session.
     ///
-    /// A message from before the [cut-off](cutoff) of a marker purge is refused with [`cutoff::REASON`] until it is
+    /// A message older than the [cut-off](cutoff) of a marker purge fails with [`cutoff::REASON`] until it is
     /// [released](cutoff::release).
     ///
     /// # Errors
-    /// [`ProcessError::Gap`], [`ProcessError::Handler`]: this operation cannot be applied now, or ever; the transaction
-    /// is as it was before. [`ProcessError::Store`]: roll it back and receive the message again. That is also the
-    /// answer to a session without a strict `sql_mode`, in which the server would cut what does not fit.
+    /// [`ProcessError::Gap`] and [`ProcessError::Handler`] leave the transaction unchanged. After
+    /// [`ProcessError::Store`], roll back and receive the message again. A session without a strict
+    /// `sql_mode` also gets that error, because the server would truncate values.
     ///
-    /// Await it to its end, in a task that nothing aborts. sqlx loses its place among a connection's answers when a
-    /// statement is dropped while it is prepared, and even ROLLBACK may hang then: whoever drops this future has to
-    /// close the connection.
+    /// # Cancel safety
+    /// This method is not cancel safe. If sqlx is cancelled while it prepares a statement, the connection
+    /// loses protocol synchronization and even ROLLBACK may hang. If you drop the future, close the
+    /// connection.
     pub async fn apply(
         &self,
         tx: &mut sqlx::Transaction<'_, sqlx::MySql>,
@@ -55,31 +55,31 @@ impl Inbox<crate::mysql::Database> {
 
 #[cfg(feature = "sqlite")]
 impl Inbox<crate::sqlite::Database> {
-    /// Applies an operation in a transaction of the caller's own, for consumers with a loop of their own. The business
-    /// change follows in the same transaction when, and only when, the answer is [`Processed::Applied`]; whatever the
-    /// answer, the message is acknowledged after that transaction has committed, and not before.
+    /// Records an operation's marker in the caller's transaction, for applications that run their own
+    /// consumer loop.
     ///
-    /// [`Processed::Conflict`] is recorded in the same transaction. A savepoint keeps the transaction usable when the
-    /// key is taken, or when a guard says no. Begin it by [`Database::begin`](crate::sqlite::Database::begin) or with
-    /// `BEGIN IMMEDIATE`: a deferred one may find the file locked at its first write.
+    /// Make the business change in the same transaction if and only if the result is [`Processed::Applied`].
+    /// For every result, acknowledge the message only after the commit. A [`Processed::Conflict`] is recorded
+    /// in the same transaction. A savepoint keeps the transaction usable after a duplicate key or a failed
+    /// guard. Start the transaction with [`Database::begin`](crate::sqlite::Database::begin) or
+    /// `BEGIN IMMEDIATE`: a deferred transaction may find the file locked at its first write.
     ///
-    /// A message from before the [cut-off](cutoff) of a marker purge is refused with [`cutoff::REASON`] until it is
+    /// A message older than the [cut-off](cutoff) of a marker purge fails with [`cutoff::REASON`] until it is
     /// [released](cutoff::release).
     ///
     /// # Errors
-    /// [`ProcessError::Gap`], [`ProcessError::Handler`]: this operation cannot be applied now, or ever; the transaction
-    /// is as it was before. [`ProcessError::Store`]: roll it back and receive the message again. Dropping the future
-    /// leaves the transaction as it was before.
+    /// [`ProcessError::Gap`] and [`ProcessError::Handler`] leave the transaction unchanged, and so does
+    /// dropping the future. After [`ProcessError::Store`], roll back and receive the message again.
     pub async fn apply(
         &self,
         tx: &mut sqlx::Transaction<'_, sqlx::Sqlite>,
         operation: &Operation,
         message: &Message,
     ) -> Result<Processed, ProcessError> {
-        // sqlx undoes it when this future is dropped.
-        let mut whole = sqlx::Acquire::begin(&mut **tx).await.map_err(|error| self.blame(error))?;
-        let processed = self.apply_in(&mut Session::Sqlite(&mut whole), operation, message).await?;
-        whole.commit().await.map_err(|error| self.blame(error))?;
+        // sqlx rolls this nested transaction back if the future is dropped.
+        let mut nested = sqlx::Acquire::begin(&mut **tx).await.map_err(|error| self.process_error(error))?;
+        let processed = self.apply_in(&mut Session::Sqlite(&mut nested), operation, message).await?;
+        nested.commit().await.map_err(|error| self.process_error(error))?;
         Ok(processed)
     }
 }
@@ -92,27 +92,27 @@ impl<D: Backend> Inbox<D> {
         message: &Message,
     ) -> Result<Processed, ProcessError> {
         let prepared = self.prepared().await.map_err(ProcessError::Store)?;
-        begin(session).await.map_err(|error| self.blame(error))?;
+        begin(session).await.map_err(|error| self.process_error(error))?;
         let applied = match insert(session, &prepared, operation).await {
             Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
             other => other,
         };
         if let Ok(Processed::Applied) = applied {
-            session.run(KEEP).await.map_err(|error| self.blame(error))?;
+            session.run(KEEP).await.map_err(|error| self.process_error(error))?;
             return Ok(Processed::Applied);
         }
-        let undone = session.run(UNDO).await.map_err(|error| self.blame(error));
+        let undone = session.run(UNDO).await.map_err(|error| self.process_error(error));
         match applied {
             Ok(processed) => undone.map(|()| processed),
-            Err(Refusal::Process(error)) => undone.and(Err(error)),
-            Err(Refusal::Taken(refusal)) => {
+            Err(NotApplied::Process(error)) => undone.and(Err(error)),
+            Err(NotApplied::Taken(key_error)) => {
                 undone?;
-                let compared = self.compare(session, &prepared, operation, message, &refusal).await;
-                compared.map_err(|error| self.blame(error))
+                let compared = self.compare(session, &prepared, operation, message, &key_error).await;
+                compared.map_err(|error| self.process_error(error))
             }
-            Err(Refusal::Unit(error)) => {
-                let error = self.blame(error);
-                // After a deadlock the savepoint is gone with everything else, and the first error says why.
+            Err(NotApplied::Unit(error)) => {
+                let error = self.process_error(error);
+                // A deadlock also removes the savepoint, so report it instead of the failed rollback.
                 if matches!(error, ProcessError::Handler(_)) {
                     undone?;
                 }
@@ -121,9 +121,9 @@ impl<D: Backend> Inbox<D> {
         }
     }
 
-    /// Refuses a message whose marker may have been purged. The cut-off is read outside the caller's transaction, whose
-    /// snapshot may be older than the purge.
-    async fn check_cutoff(&self, consumer: &str, message: &Message) -> Result<Processed, Refusal> {
+    /// Rejects a message whose marker may have been purged. The cut-off is read outside the caller's
+    /// transaction, whose snapshot may be older than the purge.
+    async fn check_cutoff(&self, consumer: &str, message: &Message) -> Result<Processed, NotApplied> {
         if cutoff::event_time(message).is_none() {
             return Ok(Processed::Applied);
         }
@@ -132,27 +132,27 @@ impl<D: Backend> Inbox<D> {
         } else {
             let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
             let found = self.store().read(move |session| cutoffs.read(session, consumer).boxed()).await;
-            found.map_err(|error| Refusal::Process(ProcessError::Store(error)))?
+            found.map_err(|error| NotApplied::Process(ProcessError::Store(error)))?
         };
         if found.is_some_and(|time| cutoff::precedes(message, time)) {
-            return Err(Refusal::Process(ProcessError::Handler(cutoff::REASON.into())));
+            return Err(NotApplied::Process(ProcessError::Handler(cutoff::REASON.into())));
         }
         Ok(Processed::Applied)
     }
 
-    /// A unique key refused the marker: the same operation has taken its key, or another one.
+    /// Decides whether a duplicate-key error on the marker means a duplicate message or a conflict.
     async fn compare(
         &self,
         session: &mut Session<'_>,
         prepared: &Prepared,
         operation: &Operation,
         message: &Message,
-        refusal: &sqlx::Error,
+        key_error: &sqlx::Error,
     ) -> Result<Processed, UnitError> {
         let reading = prepared.reading(&[operation])?;
-        // Locked, so that it is the newest marker that is read, not the one of an older snapshot.
+        // A locking read returns the latest marker instead of one from an older snapshot.
         let Some(existing) = reading.run_locked(session).await?.pop().flatten() else {
-            return Err(another_key(failure::store_error(refusal)).into());
+            return Err(explain_unexpected_key(failure::store_error(key_error)).into());
         };
         match operation.same_as(&existing) {
             Ok(true) => Ok(Processed::Duplicate),
@@ -161,48 +161,47 @@ impl<D: Backend> Inbox<D> {
                 record::conflict(session, &draft, self.shared.outbox.as_ref()).await?;
                 Ok(Processed::Conflict)
             }
-            // Nothing is wrong with the message: it waits until the config knows the version.
+            // The message is valid. It waits until the config defines the marker's comparison version.
             Err(unknown) => Err(StoreError::Schema(unknown.to_string()).into()),
         }
     }
 
-    /// What an error means for the caller. A value that the database refuses is the message's fault as a refusal is.
-    fn blame(&self, error: impl Into<UnitError>) -> ProcessError {
-        let error = self.store().judge(&error.into());
-        match self.shared.prepared.noting::<()>(Err(error)) {
+    /// Converts an error for the caller. A value that the database rejects counts as a handler failure.
+    fn process_error(&self, error: impl Into<UnitError>) -> ProcessError {
+        let error = self.store().classify(&error.into());
+        match self.shared.prepared.reset_if_stale::<()>(Err(error)) {
             Err(StoreError::Data(reason)) => ProcessError::Handler(reason),
             Err(error) => ProcessError::Store(error),
-            Ok(()) => unreachable!("an error stays one"),
+            Ok(()) => unreachable!("`reset_if_stale` returns the error unchanged"),
         }
     }
 }
 
-/// Why the operation was not applied.
-enum Refusal {
+enum NotApplied {
     /// A statement failed.
     Unit(UnitError),
-    /// The guard says no.
+    /// A guard or the purge cut-off rejected the operation.
     Process(ProcessError),
-    /// A unique key refused the marker.
+    /// The marker violated a unique key.
     Taken(sqlx::Error),
 }
 
-impl<E: Into<UnitError>> From<E> for Refusal {
+impl<E: Into<UnitError>> From<E> for NotApplied {
     fn from(error: E) -> Self {
         Self::Unit(error.into())
     }
 }
 
-/// Takes the key and asks the guard.
+/// Inserts the marker and checks the guard.
 async fn insert(
     session: &mut Session<'_>,
     prepared: &Prepared,
     operation: &Operation,
-) -> Result<Processed, Refusal> {
+) -> Result<Processed, NotApplied> {
     for (insert, _) in prepared.inserts(&[operation])? {
         match insert.execute(session).await {
             Ok(_) => {}
-            Err(error) if failure::is_duplicate(&error) => return Err(Refusal::Taken(error)),
+            Err(error) if failure::is_duplicate(&error) => return Err(NotApplied::Taken(error)),
             Err(error) => return Err(error.into()),
         }
     }
@@ -212,8 +211,7 @@ async fn insert(
     }
 }
 
-/// Sets the savepoint. A session in which the server would cut a key or a compared value, instead of refusing it, is
-/// itself refused.
+/// Sets the savepoint. Fails if the session's SQL mode would silently truncate a key or a compared value.
 async fn begin(session: &mut Session<'_>) -> Result<(), UnitError> {
     match session {
         #[cfg(feature = "mysql")]
@@ -228,30 +226,30 @@ async fn advance(
     prepared: &Prepared,
     consumer: &str,
     guard: &Guard,
-) -> Result<Processed, Refusal> {
+) -> Result<Processed, NotApplied> {
     let aggregate = guard.aggregate.as_str();
     let wanted = Wanted::new(consumer, &[aggregate])?;
-    let standing = prepared.progress.lock(session, &wanted).await.map_err(failure::migrated)?;
-    let standing = standing.into_iter().next().flatten();
-    let progress = match guard.judge(standing.as_ref()) {
+    let current = prepared.progress.lock(session, &wanted).await.map_err(failure::migrated)?;
+    let current = current.into_iter().next().flatten();
+    let progress = match guard.judge(current.as_ref()) {
         Verdict::Apply(progress) => progress,
         Verdict::Stale => return Ok(Processed::Stale),
         Verdict::Gap { expected, version } => {
             let aggregate = aggregate.to_owned();
-            return Err(Refusal::Process(ProcessError::Gap { aggregate, expected, version }));
+            return Err(NotApplied::Process(ProcessError::Gap { aggregate, expected, version }));
         }
         Verdict::Forbidden { from, to } => {
             let from = from.map_or_else(|| "nothing".to_owned(), |from| format!("{from:?}"));
             let reason = format!("{aggregate} cannot go from {from} to {to:?}");
-            return Err(Refusal::Process(ProcessError::Handler(reason)));
+            return Err(NotApplied::Process(ProcessError::Handler(reason)));
         }
     };
-    let advances = [Advance { aggregate, progress, first: standing.is_none() }];
+    let advances = [Advance { aggregate, progress, first: current.is_none() }];
     for (statement, first) in prepared.progress.save(consumer, &advances)? {
         match statement.execute(session).await {
             Ok(_) => {}
             Err(error) if failure::is_duplicate(&error) => {
-                return Err(prepared.progress.overtaken(session, &first, &error).await?.into());
+                return Err(prepared.progress.classify_duplicate(session, &first, &error).await?.into());
             }
             Err(error) => return Err(failure::migrated(error).into()),
         }

@@ -1,4 +1,4 @@
-//! Conflicts, and what operators decide about them.
+//! Lists and resolves conflicts: messages that reuse a business key with different content.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -18,30 +18,20 @@ use crate::text::Text;
 use crate::unit::UnitError;
 
 impl<D: Backend> Inbox<D> {
-    /// The recorded conflicts that `filter` lets through, the newest first, their payloads cut to
-    /// [`LIST_PAYLOAD_BYTES`].
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the database has no table of conflicts.
+    /// Returns the matching conflicts, newest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
     pub async fn conflicts(&self, filter: &ConflictFilter) -> Result<Vec<ConflictRecord>, StoreError> {
         let filter = filter.clone();
         let reading = self.store().read(move |session| async move { list(session, &filter).await }.boxed());
         reading.await
     }
 
-    /// One conflict, with all that is kept of both payloads.
-    ///
-    /// # Errors
-    /// As [`Inbox::conflicts`].
+    /// Returns one conflict with both stored payloads.
     pub async fn conflict(&self, id: i64) -> Result<Option<ConflictRecord>, StoreError> {
         let reading = self.store().read(move |session| async move { find(session, id, false).await }.boxed());
         reading.await
     }
 
-    /// Decides that what was applied stays. `false` when there is no such conflict, or it was decided before.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses: nothing is changed.
+    /// Resolves a conflict by keeping the applied message. Returns false if it is unknown or resolved.
     pub async fn keep_conflict(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
         let audit = audit.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
@@ -54,13 +44,11 @@ impl<D: Backend> Inbox<D> {
         unit.await
     }
 
-    /// Decides that what was refused is to be applied instead: takes the marker away and parks the message for its
-    /// consumer, due now. What the applied operation changed stays as it is; undoing it is up to the business.
-    /// `false` when there is no such conflict, or it was decided before.
+    /// Resolves a conflict in favour of the rejected message: deletes the marker and parks the message for
+    /// immediate processing. Returns false if the conflict is unknown or already resolved.
     ///
-    /// # Errors
-    /// [`StoreError::Data`]: the message was cut when it was recorded. Otherwise the server cannot be reached, or
-    /// refuses. In either case nothing is changed.
+    /// The changes of the first message are not undone. Fails with [`StoreError::Data`] if the stored message
+    /// is truncated. An error changes nothing.
     pub async fn reprocess_conflict(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
         let (audit, mapping) = (audit.clone(), self.mapping().clone());
         let unit = self.store().transact(Purpose::General, move |session| {
@@ -97,7 +85,7 @@ async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<
     Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
 }
 
-/// One conflict; locked when it is about to be decided, so that only one decision is made.
+/// Reads one conflict. Set `locked` before resolving it, so that two operators cannot both do so.
 async fn find(session: &mut Session<'_>, id: i64, locked: bool) -> Result<Option<ConflictRecord>, UnitError> {
     let text = session.own_where(CONFLICT_SELECT, [("id", true), ("locked", locked)]);
     let select = query(&text).bind(i64::MAX).bind(i64::MAX).bind(id).bind(1);

@@ -1,8 +1,8 @@
-//! The cut-off of marker purges, for each consumer.
+//! The purge cut-off of each consumer: the time before which its markers may have been deleted.
 //!
-//! A consumer does not read the cut-off for every batch: it trusts a reading for [`TRUSTED_FOR`]. A purge commits the cut-off and
-//! then waits longer than that before it deletes a marker. So when an INSERT finds a purged marker missing, every reading that is
-//! still trusted afterwards began after the cut-off was committed.
+//! A consumer caches the cut-off for [`TRUSTED_FOR`]. A purge commits a new cut-off and waits longer than
+//! that before it deletes any marker. So if an INSERT succeeds only because its marker was purged, every
+//! cache entry that is still valid already has the new cut-off.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,12 +20,12 @@ use crate::settling::count;
 use crate::sql::{CUTOFF_RECORD, CUTOFF_SELECT, TRANSACTION_NOW};
 use crate::unit::UnitError;
 
-/// How long a consumer uses a reading. Purges of released versions wait for this value, so it must never grow.
+/// How long a consumer caches a cut-off. Purges of released versions rely on it, so it must never grow.
 const TRUSTED_FOR: Duration = Duration::from_millis(250);
-/// How long a purge waits; the margin is for clocks that run at different rates.
+/// How long a purge waits before deleting. The margin allows for clocks that run at different rates.
 const PURGE_WAITS: Duration = Duration::from_millis(300);
 
-/// The latest reading of each consumer's cut-off. Clones share them.
+/// The cached cut-off of each consumer. Clones share the cache.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cutoffs(Arc<Mutex<HashMap<String, Reading>>>);
 
@@ -36,13 +36,13 @@ pub(super) struct Reading {
 }
 
 impl Cutoffs {
-    /// The latest reading, while it is trusted.
+    /// Returns the cached cut-off unless it has expired.
     pub(super) fn trusted(&self, consumer: &str) -> Option<Reading> {
         let readings = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         readings.get(consumer).copied().filter(|reading| reading.began.elapsed() < TRUSTED_FOR)
     }
 
-    /// Reads the cut-off and keeps the reading. The session must not read from an older snapshot.
+    /// Reads and caches the cut-off. The session must not read from an older snapshot.
     pub(super) async fn read(
         self,
         session: &mut Session<'_>,
@@ -55,7 +55,7 @@ impl Cutoffs {
     }
 }
 
-/// A database without the table has no cut-off. Consumers without guards run without the table.
+/// Reads the cut-off. A missing table means no cut-off, because consumers without guards do not need it.
 async fn select(session: &mut Session<'_>, consumer: &str) -> Result<Option<Duration>, UnitError> {
     let row = query(&session.own(CUTOFF_SELECT)).bind(consumer).fetch_optional(session).await;
     match row.map_err(UnitError::from) {
@@ -66,7 +66,7 @@ async fn select(session: &mut Session<'_>, consumer: &str) -> Result<Option<Dura
     }
 }
 
-/// Records the cut-off of these consumers, and returns when their markers may be deleted.
+/// Records the cut-off for these consumers, then waits until it is safe to delete their markers.
 pub(super) async fn announce(
     database: &Database,
     consumers: Vec<String>,
@@ -97,7 +97,7 @@ pub(super) async fn announce(
     Ok(())
 }
 
-/// Adds a release to the headers of a message that an operator sends back to its consumer, if the cut-off would stop it.
+/// Adds the header that exempts a requeued message from the cut-off, if the message needs it.
 pub(super) async fn add_release(
     session: &mut Session<'_>,
     consumer: &str,

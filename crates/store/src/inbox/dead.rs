@@ -1,4 +1,4 @@
-//! Dead deliveries, and what operators do about them.
+//! Lists, requeues and discards the dead letters of consumers.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -16,32 +16,24 @@ use crate::sql::{DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT};
 use crate::unit::UnitError;
 
 impl<D: Backend> Inbox<D> {
-    /// The dead deliveries that `filter` lets through, the oldest first, their payloads cut to
-    /// [`LIST_PAYLOAD_BYTES`].
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the database has no table of dead deliveries.
+    /// Returns the matching dead letters, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
     pub async fn dead_deliveries(&self, filter: &DeadFilter) -> Result<Vec<DeadDeliveryRecord>, StoreError> {
         let filter = filter.clone();
         let reading = self.store().read(move |session| async move { list(session, &filter).await }.boxed());
         reading.await
     }
 
-    /// One dead delivery, with its whole payload.
-    ///
-    /// # Errors
-    /// As [`Inbox::dead_deliveries`].
+    /// Returns one dead letter with its full payload.
     pub async fn dead_delivery(&self, id: i64) -> Result<Option<DeadDeliveryRecord>, StoreError> {
         let reading = self.store().read(move |session| async move { find(session, id, false).await }.boxed());
         reading.await
     }
 
-    /// Parks a dead delivery for its consumer, due now and with all its attempts. The consumer applies it even if
-    /// its event is older than the cut-off of a marker purge. `false` when there is no such delivery, or it was resolved before.
+    /// Parks a dead letter for immediate processing and resets its attempts. Returns false if it is unknown
+    /// or already resolved.
     ///
-    /// # Errors
-    /// [`StoreError::Data`]: the record holds a part of the message only. Otherwise the server cannot be reached, or
-    /// refuses. In either case nothing is changed.
+    /// The consumer applies the message even if it is older than the cut-off of a marker purge. Fails with
+    /// [`StoreError::Data`] if the record holds only part of the message. An error changes nothing.
     pub async fn requeue_dead_delivery(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
         let audit = audit.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
@@ -59,11 +51,7 @@ impl<D: Backend> Inbox<D> {
         unit.await
     }
 
-    /// Decides that a dead delivery is not to be processed. `false` when there is no such delivery, or somebody dealt
-    /// with it before.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses: nothing is changed.
+    /// Marks a dead letter as discarded. Returns false if it is unknown or already resolved.
     pub async fn discard_dead_delivery(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
         let audit = audit.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
@@ -99,7 +87,7 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
     Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
 }
 
-/// One dead delivery; locked when it is about to be dealt with, so that only one of two operators does.
+/// Reads one dead letter. Set `locked` before resolving it, so that two operators cannot both do so.
 async fn find(
     session: &mut Session<'_>,
     id: i64,

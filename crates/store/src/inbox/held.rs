@@ -1,5 +1,5 @@
-//! Parked messages, for operators. A *held* message failed while no other message succeeded, so its consumer cannot tell yet
-//! whether the message is at fault.
+//! Reports parked messages to operators. A message is *held* if it failed while no other message succeeded,
+//! so the consumer cannot yet know whether the message is at fault.
 
 use std::time::Duration;
 
@@ -20,10 +20,7 @@ use crate::text::Text;
 use crate::unit::UnitError;
 
 impl<D: Backend> Inbox<D> {
-    /// Reads up to `limit` parked messages of each consumer, those that are due first.
-    ///
-    /// # Errors
-    /// The database cannot be reached, the table is missing, or a statement timed out.
+    /// Returns up to `limit` parked messages per consumer, earliest due first.
     pub async fn parked_messages(&self, limit: u32) -> Result<Vec<ParkedMessage>, StoreError> {
         let own = |file| Text::own(self.store().dialect(), file);
         let name = |row: &Row| row.get::<String>("consumer_name");
@@ -44,11 +41,7 @@ impl<D: Backend> Inbox<D> {
         Ok(messages)
     }
 
-    /// Reads the oldest `limit` messages that wait for an operator because their events are older than a marker purge. They
-    /// are stored as dead deliveries.
-    ///
-    /// # Errors
-    /// As [`Inbox::parked_messages`].
+    /// Returns the oldest `limit` messages that were dead-lettered for being older than a marker purge.
     pub async fn messages_before_cutoff(&self, limit: u32) -> Result<Vec<ParkedMessage>, StoreError> {
         let message = |row: &Row| {
             Ok(ParkedMessage {
@@ -64,7 +57,6 @@ impl<D: Backend> Inbox<D> {
     }
 }
 
-/// The held messages of each consumer.
 pub(crate) async fn held(session: &mut Session<'_>) -> Result<Vec<HeldDeliveries>, UnitError> {
     let rows = query(&session.own(PARKED_HELD)).fetch_all(session).await.map_err(migrated)?;
     let held = rows.iter().map(|row| {
@@ -79,7 +71,6 @@ pub(crate) async fn held(session: &mut Session<'_>) -> Result<Vec<HeldDeliveries
     Ok(held.collect::<Result<_, _>>()?)
 }
 
-/// What `doctor` reports about them.
 pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
     let HeldDeliveries { consumer, deliveries, age, reason } = held;
     let (messages, seconds) = (counted(*deliveries, "message"), age.as_secs());

@@ -1,4 +1,4 @@
-//! Markers: the statements for each set of comparison columns.
+//! Builds and runs the statements that insert and read markers (deduplication records).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +10,7 @@ use consign_core::value::Value;
 
 use crate::dialect::Dialect;
 use crate::inbox::progress::ProgressTexts;
-use crate::introspection::{Column, ColumnKind, TableShape, look};
+use crate::introspection::{Column, ColumnKind, TableShape, catalog};
 use crate::mapping::{Identifier, MarkerMapping};
 #[cfg(feature = "mysql")]
 use crate::mysql::each::SetPlans;
@@ -23,20 +23,20 @@ use crate::statement::padded;
 use crate::text::{ListText, RowsText};
 use crate::unit::UnitError;
 
-/// More sets of comparison columns than this are not kept; a config has one per consumer.
-const KEPT_MAX: usize = 256;
+/// Maximum number of cached statements. A config needs one per consumer.
+const CACHE_MAX: usize = 256;
 
-/// The columns of the contract in front of the comparison columns, at most.
-const CONTRACT_VALUES: usize = 5;
+/// Maximum number of standard columns that precede the comparison columns in an INSERT.
+const STANDARD_COLUMNS_MAX: usize = 5;
 
-/// The marker table as it is, and what is known of handlers' statements.
+/// The introspected marker table, with the cached statements for markers and handlers.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     dialect: Dialect,
     mapping: MarkerMapping,
     shape: TableShape,
-    inserts: Kept<Insert>,
-    selects: Kept<Select>,
+    inserts: StatementCache<Insert>,
+    selects: StatementCache<Select>,
     pub(crate) progress: ProgressTexts,
     #[cfg(feature = "mysql")]
     pub(crate) sets: SetPlans,
@@ -44,23 +44,21 @@ pub(crate) struct Prepared {
     pub(crate) described: Described,
 }
 
-/// Statements by the columns they are about.
-type Kept<T> = Mutex<HashMap<Vec<String>, Arc<T>>>;
+/// A statement cache, keyed by comparison columns.
+type StatementCache<T> = Mutex<HashMap<Vec<String>, Arc<T>>>;
 
-/// Inserting markers that compare by one set of columns.
 #[derive(Debug)]
 struct Insert {
     text: RowsText,
     has_event_id: bool,
-    /// What the column holds for a message without an id: nothing, or an empty text where it must hold something.
+    /// The value stored for a message without an id: NULL, or an empty string if the column is NOT NULL.
     no_event_id: Option<&'static str>,
     has_version: bool,
     has_comparison_version: bool,
-    /// How many digits of a second each comparison column keeps; `None` where it is no date.
+    /// The fractional-second digits of each comparison column; `None` for a column that is not a timestamp.
     fractions: Vec<Option<u32>>,
 }
 
-/// Reading markers with one set of columns.
 #[derive(Debug)]
 struct Select {
     text: ListText,
@@ -68,10 +66,10 @@ struct Select {
     columns: Vec<String>,
 }
 
-/// An INSERT of the markers of these operations.
-pub(crate) type ReadyFor<'a, 'o> = (Query, &'a [&'o Operation]);
+/// A bound INSERT and the operations whose markers it inserts.
+pub(crate) type BoundInsert<'a, 'o> = (Query, &'a [&'o Operation]);
 
-/// A read of one consumer's markers, ready to run.
+/// A prepared query for some markers of one consumer.
 pub(crate) struct Reading {
     select: Arc<Select>,
     consumer: String,
@@ -80,12 +78,14 @@ pub(crate) struct Reading {
 
 impl Prepared {
     pub(crate) async fn read(session: &mut Session<'_>, mapping: MarkerMapping) -> Result<Self, UnitError> {
-        let shape = look::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
+        let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
         let table = mapping.table();
         let missing = |what: String| {
-            StoreError::Schema(format!("{what}: run `consign migrate` or map the names in the config"))
+            StoreError::Schema(format!(
+                "{what}: run `consign migrate`, or correct the table and column names in the config"
+            ))
         };
-        let shape = shape.ok_or_else(|| missing(format!("there is no table {table}")))?;
+        let shape = shape.ok_or_else(|| missing(format!("table {table} does not exist")))?;
         let lacking = shape.missing(&["consumer_name", "business_key"]);
         if !lacking.is_empty() {
             return Err(missing(format!("{table} lacks {}", lacking.join(", "))).into());
@@ -112,22 +112,19 @@ impl Prepared {
         &self.shape
     }
 
-    /// The statements that insert these markers, in order, in as few packets as hold them.
-    ///
-    /// # Errors
-    /// Something of an operation would be cut or changed on its way into the table.
+    /// Builds the INSERTs for these markers, in order. Fails if the table would truncate or alter a value.
     pub(crate) fn inserts<'a, 'o>(
         &self,
         operations: &'a [&'o Operation],
-    ) -> Result<Vec<ReadyFor<'a, 'o>>, StoreError> {
+    ) -> Result<Vec<BoundInsert<'a, 'o>>, StoreError> {
         let mut ready = Vec::new();
-        for alike in operations.chunk_by(|left, right| same_columns(&left.comparison, &right.comparison)) {
-            let Some(first) = alike.first() else { continue };
+        for group in operations.chunk_by(|left, right| same_columns(&left.comparison, &right.comparison)) {
+            let Some(first) = group.first() else { continue };
             let insert = self.insert(&first.comparison)?;
-            for operation in alike {
+            for operation in group {
                 self.check(operation)?;
             }
-            for rows in packet::pieces(alike, |rest| packet::rows(rest, |operation| weigh(operation))) {
+            for rows in packet::pieces(group, |rest| packet::rows(rest, |operation| weigh(operation))) {
                 let statement = query(insert.text.sized(rows.len()));
                 let bound =
                     rows.iter().fold(statement, |statement, operation| insert.bind(statement, operation));
@@ -137,7 +134,7 @@ impl Prepared {
         Ok(ready)
     }
 
-    /// The read of these operations' markers. All of them are of one consumer.
+    /// Prepares the query for the markers of `operations`, which must all belong to one consumer.
     pub(crate) fn reading(&self, operations: &[&Operation]) -> Result<Reading, StoreError> {
         let mut columns: Vec<&str> = Vec::new();
         for operation in operations {
@@ -163,7 +160,7 @@ impl Prepared {
             Comparison::Fingerprint(_) => vec!["fingerprint".to_owned()],
         };
         let by_fingerprint = matches!(comparison, Comparison::Fingerprint(_));
-        kept(&self.inserts, columns, |columns| {
+        cached(&self.inserts, columns, |columns| {
             let identifiers = if by_fingerprint {
                 if !self.shape.has("fingerprint") {
                     return Err(self.lacking("fingerprint"));
@@ -189,7 +186,7 @@ impl Prepared {
 
     fn select(&self, columns: &[&str]) -> Result<Arc<Select>, StoreError> {
         let columns = columns.iter().map(|&column| column.to_owned()).collect();
-        kept(&self.selects, columns, |columns| {
+        cached(&self.selects, columns, |columns| {
             let identifiers = self.identifiers(columns)?;
             let rendering = self.dialect.rendering().names(self.mapping.names());
             let rendering = rendering.list("comparison", identifiers.iter().collect());
@@ -215,22 +212,23 @@ impl Prepared {
 
     fn lacking(&self, column: &str) -> StoreError {
         StoreError::Schema(format!(
-            "{} has no comparison column {column}: run `consign migrate`, which adds those that the config names, or add it \
-             yourself; consign's own are not compared",
+            "{} has no comparison column {column}: run `consign migrate` to add the columns that the config \
+             names, or add it yourself; consign's own columns cannot be used for comparison",
             self.mapping.table()
         ))
     }
 
-    /// Checks that nothing of the operation would be cut or changed on its way into the table.
+    /// Checks that the table would store every value of the operation unchanged.
     fn check(&self, operation: &Operation) -> Result<(), StoreError> {
         if operation.comparison_version > 1 && !self.shape.has("comparison_version") {
             return Err(StoreError::Schema(format!(
-                "{} has no column for comparison_version, which is {}: run `consign migrate`",
+                "{} lacks the column comparison_version, which the consumer needs for version {}: run \
+                 `consign migrate`",
                 self.mapping.table(),
                 operation.comparison_version
             )));
         }
-        let keeps = |value: &Value, column: &Column| {
+        let check_stored = |value: &Value, column: &Column| {
             self.dialect.check_value(value, column).map_err(StoreError::Data)
         };
         let event_id = operation.event_id.as_ref().map(EventId::as_str);
@@ -239,7 +237,7 @@ impl Prepared {
             && !matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes)
         {
             return Err(StoreError::Data(format!(
-                "the message has no message id, and {} is {} that cannot be NULL: let it be NULL",
+                "the message has no message id, but column {} is {} NOT NULL: allow NULL in that column",
                 column.name, column.declared
             )));
         }
@@ -250,12 +248,12 @@ impl Prepared {
         ];
         for (name, text) in texts {
             let (Some(column), Some(text)) = (self.shape.column(name), text) else { continue };
-            keeps(&Value::Text(text.into()), column)?;
+            check_stored(&Value::Text(text.into()), column)?;
         }
         if let Comparison::Columns(columns) = &operation.comparison {
             for compared in columns {
                 if let Some(column) = self.column(&compared.column) {
-                    keeps(&compared.value, column)?;
+                    check_stored(&compared.value, column)?;
                 }
             }
         }
@@ -281,7 +279,7 @@ impl Insert {
         }
         match &operation.comparison {
             Comparison::Columns(columns) => insert.bind_all(columns.iter().zip(&self.fractions).map(
-                // MySQL would round it, and MariaDB cut it.
+                // Truncate the fraction here, because MySQL would round it and MariaDB would truncate it.
                 |(compared, fraction)| match (&compared.value, fraction) {
                     (Value::Timestamp(instant), Some(digits)) => {
                         Bind::Text(instant.cut(*digits).to_string().into())
@@ -295,7 +293,6 @@ impl Insert {
 }
 
 impl Reading {
-    /// Reads the markers, in the order of the operations.
     pub(crate) async fn run(
         &self,
         session: &mut Session<'_>,
@@ -303,7 +300,6 @@ impl Reading {
         self.select(session, &self.select.text).await
     }
 
-    /// Reads and locks the markers, in the order of the operations.
     pub(crate) async fn run_locked(
         &self,
         session: &mut Session<'_>,
@@ -323,7 +319,7 @@ impl Reading {
             for row in select.fetch_all(session).await? {
                 let (consumer, key, marker) = self.select.marker(&row)?;
                 if consumer != self.consumer || !keys.contains(&key) {
-                    return Err(self.loose(&consumer, &key));
+                    return Err(self.collation_error(&consumer, &key));
                 }
                 found.insert(key, marker);
             }
@@ -331,12 +327,12 @@ impl Reading {
         Ok(self.keys.iter().map(|key| found.get(key).cloned()).collect())
     }
 
-    /// Going on would answer for another operation: one of the two would be lost. The message is refused, since no
-    /// other one has to wait for the table to be mended.
-    fn loose(&self, consumer: &str, key: &str) -> UnitError {
+    /// Returns the error for a collation that treats two different keys as equal, which would lose one of the
+    /// operations. It is a data error, so only this message has to wait for the fix.
+    fn collation_error(&self, consumer: &str, key: &str) -> UnitError {
         StoreError::Data(format!(
-            "the marker table takes {key:?} of {consumer:?} for a key of {:?} that it is not: give both key columns \
-             a binary collation without padding, which is BINARY in SQLite",
+            "the marker table treats key {key:?} of consumer {consumer:?} as equal to a different key of \
+             consumer {:?}: give both key columns a binary collation without padding (BINARY in SQLite)",
             self.consumer
         ))
         .into()
@@ -349,7 +345,7 @@ impl Select {
         let named = |name: &str| if row.has(name) { row.get::<Option<String>>(name) } else { Ok(None) };
         let version: Option<i64> =
             if row.has("comparison_version") { row.get("comparison_version")? } else { None };
-        // The compared ones come last; their names are the table's own.
+        // The comparison columns come last. Read them by position, because their names are user-defined.
         let first = row.len() - self.columns.len();
         let columns: BTreeMap<String, Option<String>> = self
             .columns
@@ -361,27 +357,27 @@ impl Select {
             event_id: named("event_id")?.filter(|id| !id.is_empty()),
             columns,
             fingerprint: named("fingerprint")?,
-            // A version no config can have is one that no config knows.
+            // Map an out-of-range version to one that no config defines.
             comparison_version: version.map(|version| u32::try_from(version).unwrap_or(u32::MAX)),
         };
         Ok((text(0)?.unwrap_or_default(), text(1)?.unwrap_or_default(), marker))
     }
 }
 
-fn kept<T>(
-    kept: &Kept<T>,
+fn cached<T>(
+    cached: &StatementCache<T>,
     columns: Vec<String>,
     make: impl FnOnce(&[String]) -> Result<T, StoreError>,
 ) -> Result<Arc<T>, StoreError> {
-    let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = kept.get(&columns) {
+    let mut cached = cached.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = cached.get(&columns) {
         return Ok(Arc::clone(known));
     }
     let made = Arc::new(make(&columns)?);
-    if kept.len() >= KEPT_MAX {
-        kept.clear();
+    if cached.len() >= CACHE_MAX {
+        cached.clear();
     }
-    kept.insert(columns, Arc::clone(&made));
+    cached.insert(columns, Arc::clone(&made));
     Ok(made)
 }
 
@@ -404,7 +400,7 @@ fn weigh(operation: &Operation) -> usize {
         Comparison::Fingerprint(digest) => (1, digest.len()),
     };
     let event_id = operation.event_id.as_ref().map_or(0, |id| id.as_str().len());
-    // The two versions have eight and four bytes.
+    // 12 bytes cover the aggregate version (8) and the comparison version (4).
     let content = operation.consumer.len() + operation.key.len() + event_id + 12 + compared;
-    packet::weight(CONTRACT_VALUES + values, content)
+    packet::weight(STANDARD_COLUMNS_MAX + values, content)
 }

@@ -1,4 +1,4 @@
-//! Deliveries that wait in the database.
+//! Parks messages: stores them in the database until their next attempt is due.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::sql::{
 use crate::statement::{LIST_MAX, lists, padded};
 use crate::unit::UnitError;
 
-/// How many held deliveries one statement releases.
+/// Maximum number of held messages that one statement releases.
 const RELEASED_MAX: u64 = 1000;
 
 impl<D: Backend> Parking for Inbox<D> {
@@ -33,21 +33,22 @@ impl<D: Backend> Parking for Inbox<D> {
         let unit = self
             .store()
             .transact(Purpose::General, move |session| async move { insert(session, &draft).await }.boxed());
-        let refusal = match unit.await {
-            Err(StoreError::Data(refusal)) => refusal,
+        let rejection = match unit.await {
+            Err(StoreError::Data(rejection)) => rejection,
             other => return other,
         };
-        // The caller gives up a message that cannot be parked, so the message must be the cause. If the table rejects an empty
-        // message too, this is an outage with an unknown code. The probe is always rolled back.
+        // The caller dead-letters a message that cannot be parked, so verify that the message is the cause.
+        // If the table rejects an empty message too, report an outage instead. The probe is always rolled
+        // back.
         let empty = Message::default();
         let probe = ParkDelivery { business_key: None, message: &empty, detail: "", step: None, ..*parked };
         let probe = ParkedDraft::new(&probe)?;
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 Err(match insert(session, &probe).await {
-                    Ok(()) => StoreError::Data(refusal).into(),
+                    Ok(()) => StoreError::Data(rejection).into(),
                     Err(error) if matches!(error.meaning(), StoreError::Data(_)) => {
-                        StoreError::Unavailable(refusal).into()
+                        StoreError::Unavailable(rejection).into()
                     }
                     Err(error) => error,
                 })
@@ -68,8 +69,8 @@ impl<D: Backend> Parking for Inbox<D> {
             return Ok(Vec::new());
         }
         let name = consumer.to_owned();
-        let look = self.store().read(move |session| async move { look(session, &name, limit).await }.boxed());
-        let found = look.await?;
+        let poll = self.store().read(move |session| async move { poll(session, &name, limit).await }.boxed());
+        let found = poll.await?;
         if !found.due && found.next.is_empty() {
             return Ok(Vec::new());
         }
@@ -126,9 +127,9 @@ impl<D: Backend> Parking for Inbox<D> {
         unit.await
     }
 
-    async fn adopt(&self, strays: &str, consumer: &str, event_types: &[String]) -> Result<(), StoreError> {
+    async fn adopt(&self, unhandled: &str, consumer: &str, event_types: &[String]) -> Result<(), StoreError> {
         for list in lists(event_types) {
-            let (names, list) = ([consumer, strays].map(str::to_owned), list.to_vec());
+            let (names, list) = ([consumer, unhandled].map(str::to_owned), list.to_vec());
             let unit = self.store().transact(Purpose::General, move |session| {
                 async move {
                     let text = session.own_list(PARKED_ADOPT, list.len());
@@ -144,15 +145,15 @@ impl<D: Backend> Parking for Inbox<D> {
     }
 }
 
-/// What a look without locks finds.
+/// The result of a poll that takes no locks.
 struct Found {
-    /// Some delivery's time has come.
+    /// Whether any parked message is due.
     due: bool,
-    /// Gaps whose time has not come, and whose step is the next one.
+    /// Messages that are not due yet, but whose missing predecessor has now been applied.
     next: Vec<i64>,
 }
 
-/// Parks a delivery in the unit at hand.
+/// Parks a message in the current transaction.
 pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Result<(), UnitError> {
     check_packet(session, &draft.message).await?;
     query(&session.own(PARK))
@@ -176,7 +177,7 @@ pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Re
     Ok(())
 }
 
-async fn look(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Found, UnitError> {
+async fn poll(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Found, UnitError> {
     let select = query(&session.own(PARKED_LOOK)).bind(consumer).bind(consumer).bind(limit);
     let mut found = Found { due: false, next: Vec::new() };
     for row in select.fetch_all(session).await.map_err(migrated)? {
@@ -189,7 +190,7 @@ async fn look(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<F
     Ok(found)
 }
 
-/// Locks what may be leased, the oldest first: gaps that are next have a time in the future.
+/// Locks up to `limit` messages: first the due ones, oldest first, then those whose version gap has closed.
 async fn lock(
     session: &mut Session<'_>,
     consumer: &str,
@@ -203,7 +204,7 @@ async fn lock(
             ids.push(row.get("id")?);
         }
     }
-    // The time of a gap may have come between the two statements.
+    // A message whose gap has closed may have become due since the poll, so avoid locking it twice.
     let next = found.next.iter().copied().filter(|id| !ids.contains(id));
     let next: Vec<i64> = next.take((limit as usize).saturating_sub(ids.len())).collect();
     if !next.is_empty() {
@@ -222,14 +223,14 @@ async fn hold(session: &mut Session<'_>, ids: &[i64], token: &str, lease: Durati
     let changed = update.execute(session).await?;
     if changed != ids.len() as u64 {
         let wanted = ids.len();
-        return Err(
-            StoreError::Mismatch(format!("the lease changed {changed} rows instead of {wanted}")).into()
-        );
+        return Err(StoreError::Mismatch(format!(
+            "leasing parked messages changed {changed} rows instead of {wanted}"
+        ))
+        .into());
     }
     Ok(())
 }
 
-/// The leased rows, in the order of `ids`.
 async fn fetch(
     session: &mut Session<'_>,
     ids: &[i64],
@@ -244,7 +245,7 @@ async fn fetch(
     }
     let fetched = |id: &i64| {
         rows.remove(id).ok_or_else(|| {
-            StoreError::Mismatch(format!("parked delivery {id} was leased and could not be read")).into()
+            StoreError::Mismatch(format!("parked message {id} was leased but cannot be read back")).into()
         })
     };
     ids.iter().map(fetched).collect()
@@ -273,7 +274,7 @@ fn delivery(row: &Row, token: &str) -> Result<ParkedDelivery, sqlx::Error> {
     })
 }
 
-/// A record's headers; with what is wrong with them when somebody changed them into something else.
+/// Parses the headers of a record. If they are invalid, returns empty headers and the parse error.
 pub(super) fn headers_of(row: &Row) -> Result<(Headers, Option<String>), sqlx::Error> {
     let text: Option<String> = row.get("headers")?;
     Ok(match headers::read(text.as_deref().unwrap_or("null").as_bytes()) {

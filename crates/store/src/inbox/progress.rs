@@ -1,11 +1,11 @@
-//! Progress: how far a consumer came with its aggregates.
+//! Stores the latest version and state that a consumer has applied for each aggregate, for its guards.
 
 use std::collections::HashMap;
 
 use consign_core::guard::Progress;
 use consign_core::ports::{Advance, StoreError};
 
-use crate::diagnostic::another_key;
+use crate::diagnostic::explain_unexpected_key;
 use crate::dialect::Dialect;
 use crate::failure::store_error;
 use crate::packet;
@@ -15,7 +15,6 @@ use crate::sql::{PROGRESS_INSERT, PROGRESS_SELECT, PROGRESS_UPDATE};
 use crate::statement::padded;
 use crate::text::{ListText, RowsText};
 
-/// The statements on `consign_progress`.
 #[derive(Debug)]
 pub(crate) struct ProgressTexts {
     select: ListText,
@@ -23,7 +22,7 @@ pub(crate) struct ProgressTexts {
     update: RowsText,
 }
 
-/// What is to be locked.
+/// The keys of the progress rows to lock.
 #[derive(Debug)]
 pub(crate) struct Wanted {
     consumer: String,
@@ -40,7 +39,7 @@ impl ProgressTexts {
         }
     }
 
-    /// Reads and locks, in the order wanted.
+    /// Locks and reads the progress rows, in the order of `wanted`.
     pub(super) async fn lock(
         &self,
         session: &mut Session<'_>,
@@ -57,26 +56,25 @@ impl ProgressTexts {
         Ok(wanted.aggregates.iter().map(|aggregate| found.get(aggregate).cloned()).collect())
     }
 
-    /// What it means that a unique key refused these first steps.
-    pub(super) async fn overtaken(
+    /// Classifies a duplicate-key error from inserting the first progress rows of some aggregates.
+    pub(super) async fn classify_duplicate(
         &self,
         session: &mut Session<'_>,
         first: &Wanted,
-        refusal: &sqlx::Error,
+        error: &sqlx::Error,
     ) -> Result<StoreError, sqlx::Error> {
         let found = self.lock(session, first).await?;
         Ok(if found.iter().any(Option::is_some) {
-            StoreError::Contended("somebody else took an aggregate's first step".into())
+            StoreError::Contended(
+                "another transaction applied the first event of the same aggregate concurrently".into(),
+            )
         } else {
-            another_key(store_error(refusal))
+            explain_unexpected_key(store_error(error))
         })
     }
 
-    /// The statements that write the advances, each with the first steps it inserts: those come before further ones, and may
-    /// meet a duplicate.
-    ///
-    /// # Errors
-    /// A name is longer than its column.
+    /// Builds the statements that save `advances`, INSERTs first. Each comes with the keys that it inserts,
+    /// for [`Self::classify_duplicate`]. Fails if a value is longer than its column.
     pub(super) fn save(
         &self,
         consumer: &str,
@@ -110,8 +108,7 @@ impl ProgressTexts {
 }
 
 impl Wanted {
-    /// # Errors
-    /// A name is longer than its column.
+    /// Fails if a name is longer than its column.
     pub(super) fn new(consumer: &str, aggregates: &[&str]) -> Result<Self, StoreError> {
         Ok(Self {
             consumer: whole_consumer(consumer)?,

@@ -1,4 +1,4 @@
-//! Purging markers beyond their retention, page by page in the order of their key.
+//! Purges markers that are older than the retention period, page by page in key order.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -11,7 +11,7 @@ use crate::database::{Backend, Purpose};
 use crate::demand::Typing;
 use crate::dialect::Dialect;
 use crate::inbox::{Inbox, cutoff};
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::introspection::{ColumnKind, TableShape};
 use crate::mapping::MarkerMapping;
 use crate::packet;
@@ -23,53 +23,47 @@ use crate::statement::padded;
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
 
-/// More markers than this in one transaction would hold locks for too long.
+/// Maximum number of markers per transaction, which limits how long locks are held.
 const PAGE_MAX: u32 = 10_000;
 
-/// The statements of one walk.
 struct Texts {
     first_page: Text,
     next_page: Text,
     purge: ListText,
 }
 
-/// A marker's key.
+/// The consumer name and business key of a marker.
 type Key = (String, String);
 
-/// One page of the table.
 #[derive(Default)]
 struct Page {
     examined: u64,
     undated: u64,
-    /// The markers that are old, in order.
+    /// The markers to delete, in key order.
     old: Vec<Key>,
-    /// The date of the oldest of them.
+    /// The timestamp of the oldest marker in `old`.
     oldest: Option<String>,
-    /// Where it ends.
+    /// The key of the last marker examined.
     last: Option<Key>,
-    /// The table goes on behind it.
+    /// Whether more markers may follow.
     more: bool,
 }
 
 impl<D: Backend> Inbox<D> {
-    /// Deletes the markers that were applied longer ago than the retention. Each page is read without locks, and its old
-    /// markers are deleted in one short transaction. A marker without a date is kept.
+    /// Deletes the markers that are older than the retention period. Each page is read without locks and
+    /// deleted in one short transaction. Markers without a timestamp are kept.
     ///
-    /// The purge first records its [cut-off](consign_core::inbox::cutoff) for each consumer whose markers it deletes. A duplicate
-    /// of an older event then waits for an operator. A duplicate without an event time is applied again, so the retention
-    /// must exceed every retry and replay.
+    /// The purge first records a [cut-off](consign_core::inbox::cutoff) for each affected consumer, so a
+    /// duplicate of an older event waits for an operator. A duplicate without an event time is applied again,
+    /// so the retention period must exceed every retry and replay.
     ///
-    /// # Errors
-    /// [`StoreError::Schema`]: the table has no `applied_at`, or one that is no date. Otherwise the server cannot be
-    /// reached, or refuses; pages before that are deleted.
+    /// Fails with [`StoreError::Schema`] unless `applied_at` is a timestamp column. After any error, earlier
+    /// pages stay deleted.
     pub async fn purge_markers(&self, purge: &PurgeMarkers) -> Result<PurgeReport, StoreError> {
         self.purge_markers_while(purge, |_| ControlFlow::Continue(())).await
     }
 
-    /// As [`Inbox::purge_markers`], and asks `observe` after every page whether to go on.
-    ///
-    /// # Errors
-    /// As [`Inbox::purge_markers`].
+    /// Like [`Inbox::purge_markers`], but calls `observe` after every page, which can stop the purge.
     pub async fn purge_markers_while(
         &self,
         purge: &PurgeMarkers,
@@ -81,11 +75,11 @@ impl<D: Backend> Inbox<D> {
         let mut announced = BTreeSet::new();
         let mut after: Option<Key> = None;
         loop {
-            let room = purge.limit.map_or(u64::MAX, |limit| limit.saturating_sub(report.purged));
-            if room == 0 {
+            let remaining = purge.limit.map_or(u64::MAX, |limit| limit.saturating_sub(report.purged));
+            if remaining == 0 {
                 return Ok(report);
             }
-            let read = self.page(&texts, applied_before.clone(), after.take(), page, room).await?;
+            let read = self.page(&texts, applied_before.clone(), after.take(), page, remaining).await?;
             report.examined += read.examined;
             report.undated += read.undated;
             let consumers = read.old.iter().map(|(consumer, _)| consumer.clone());
@@ -109,10 +103,7 @@ impl<D: Backend> Inbox<D> {
         }
     }
 
-    /// Counts what [`Inbox::purge_markers`] would delete, page by page, and changes nothing.
-    ///
-    /// # Errors
-    /// As [`Inbox::purge_markers`].
+    /// Counts the markers that [`Inbox::purge_markers`] would delete, without changing anything.
     pub async fn plan_purge(&self, purge: &PurgeMarkers) -> Result<PurgePlan, StoreError> {
         let (texts, applied_before, _) = self.dated(purge).await?;
         let page = purge.page.clamp(1, PAGE_MAX);
@@ -123,7 +114,7 @@ impl<D: Backend> Inbox<D> {
             plan.examined += read.examined;
             plan.undated += read.undated;
             plan.old += read.old.len() as u64;
-            // Dates of this form sort by time.
+            // These timestamps sort chronologically as text.
             plan.oldest_applied_at = plan.oldest_applied_at.into_iter().chain(read.oldest).min();
             if !read.more {
                 return Ok(plan);
@@ -132,8 +123,8 @@ impl<D: Backend> Inbox<D> {
         }
     }
 
-    /// The statements for the table, and the date before which markers are old, once for a whole walk, so that it ends.
-    /// The date comes as text and in microseconds since the Unix epoch.
+    /// Returns the statements and the cut-off time, as text and in microseconds since the Unix epoch. The
+    /// cut-off is computed once, so that the purge terminates.
     async fn dated(&self, purge: &PurgeMarkers) -> Result<(Texts, String, i64), StoreError> {
         let mapping = self.mapping().clone();
         let retention = micros(purge.retention);
@@ -150,14 +141,14 @@ impl<D: Backend> Inbox<D> {
         reading.await
     }
 
-    /// Reads the next markers, up to the one that fills the room there is.
+    /// Reads the next page, stopping early once `remaining` old markers are found.
     async fn page(
         &self,
         texts: &Texts,
         applied_before: String,
         after: Option<Key>,
         limit: u32,
-        room: u64,
+        remaining: u64,
     ) -> Result<Page, StoreError> {
         let text = if after.is_some() { texts.next_page.clone() } else { texts.first_page.clone() };
         let reading = self.store().read(move |session| {
@@ -178,7 +169,7 @@ impl<D: Backend> Inbox<D> {
                         page.oldest = page.oldest.take().into_iter().chain([applied_at]).min();
                     }
                     page.last = Some(key);
-                    if page.old.len() as u64 == room {
+                    if page.old.len() as u64 == remaining {
                         break;
                     }
                 }
@@ -190,8 +181,8 @@ impl<D: Backend> Inbox<D> {
         reading.await
     }
 
-    /// Deletes old markers: many at a time, or one by one when that would wait. For many of a small table's keys the
-    /// server may read all of a consumer's, and wait for operations under way.
+    /// Deletes old markers in batches, or one by one after a lock timeout. On a small table, the server may
+    /// scan all markers of a consumer for a batch, and so wait for running transactions.
     async fn purge(&self, texts: &Texts, applied_before: String, old: Vec<Key>) -> Result<u64, StoreError> {
         let old = Arc::new(old);
         match self.delete(texts, applied_before.clone(), Arc::clone(&old), false).await {
@@ -239,23 +230,23 @@ impl Texts {
     }
 }
 
-/// The table's columns, `applied_at` among them, as a date: the server would compare any other type with one by a
-/// meaning nobody meant.
+/// Returns the table's columns after checking that `applied_at` is a timestamp. The server would convert any
+/// other type in the comparison and delete the wrong markers.
 async fn dated(session: &mut Session<'_>, mapping: &MarkerMapping) -> Result<TableShape, UnitError> {
-    let shape = look::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
+    let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
     let table = mapping.table();
     let Some((shape, column)) = shape.as_ref().and_then(|shape| Some((shape, shape.column("applied_at")?)))
     else {
         return Err(StoreError::Schema(format!(
-            "{table} has no column applied_at, so no marker is known to be old: run `consign migrate` or map the \
-             column in the config"
+            "cannot purge markers, because {table} has no column applied_at: run `consign migrate`, or map \
+             the column in the config"
         ))
         .into());
     };
-    // SQLite keeps dates as text, and the statements take only text of their form.
+    // SQLite stores timestamps as text, and its statements ignore values in any other format.
     if session.dialect().typing() == Typing::Declared && column.kind != ColumnKind::DateTime {
         return Err(StoreError::Schema(format!(
-            "{table}.{} is {}, so no marker is known to be old: make it DATETIME(6)",
+            "cannot purge markers, because {table}.{} has type {}: change the column to DATETIME(6)",
             column.name, column.declared
         ))
         .into());

@@ -1,4 +1,4 @@
-//! Records for operators: conflicts and dead deliveries, in tables of consign's own.
+//! Writes and counts the records of conflicts and dead letters.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -8,7 +8,7 @@ use crate::failure::migrated;
 use crate::findings;
 use crate::inbox::held::held;
 use crate::introspection::TableShape;
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use crate::outbox::status::Counter;
 use crate::record::draft::{ConflictDraft, DeadDraft, MessageDraft, PAYLOAD_BYTES_MAX};
@@ -22,14 +22,13 @@ use crate::status::{InboxStatus, OpenDeliveries};
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// Smaller messages fit the packets of any server.
+/// Messages up to this size fit the packet limit of any server, so they are not checked.
 const UNCHECKED_BYTES_MAX: usize = 512 * 1024;
 
-/// What is written beside a message's body and headers takes less than this.
-const OTHERS_BYTES_MAX: usize = 16 * 1024;
+/// Upper bound on the size of a record without its body and headers.
+const OVERHEAD_BYTES_MAX: usize = 16 * 1024;
 
-/// Records a conflict in the unit at hand, with the payload of the applied event when the outbox is in the same
-/// database.
+/// Records a conflict in the current transaction, with the applied event's payload if it is available.
 pub(super) async fn conflict(
     session: &mut Session<'_>,
     draft: &ConflictDraft,
@@ -62,32 +61,32 @@ pub(super) async fn conflict(
     Ok(())
 }
 
-/// What is kept of the applied event's payload, and its real length. A record without it is worth having, so nothing
-/// that fails here counts.
+/// Returns the truncated payload of the applied event and its full length. Errors are ignored, because the
+/// conflict record is useful without the payload.
 async fn payload(
     session: &mut Session<'_>,
     outbox: &OutboxMapping,
     event_id: &str,
 ) -> Option<(Vec<u8>, i64)> {
-    let shape = look::shape(session, OutboxMapping::TABLE, outbox.names()).await.ok()??;
+    let shape = catalog::shape(session, OutboxMapping::TABLE, outbox.names()).await.ok()??;
     let (ids, _) = findings::ids::read(session.dialect(), outbox, &shape).ok()?;
     let select = Text::new(session.dialect(), EVENT_PAYLOAD, outbox.names(), &shape);
     let select = query(&select).bind(i64::try_from(PAYLOAD_BYTES_MAX).ok()?).bind(ids.bind(event_id));
     let row = select.fetch_optional(session).await.ok()??;
     let mut payload: Vec<u8> = row.get::<Option<_>>("payload").ok()??;
-    // The server counted characters where the column has them.
+    // For a text column, the server truncated to characters, not bytes.
     payload.truncate(PAYLOAD_BYTES_MAX);
     Some((payload, row.get("payload_bytes").ok()?))
 }
 
-/// How many bytes of a message, headers included, the server takes at once; `None` where there is no server.
+/// Returns the maximum size of a message and its headers in one statement, in bytes; `None` for SQLite.
 pub(super) async fn largest_message(session: &mut Session<'_>) -> Result<Option<u64>, UnitError> {
-    let packet = look::packet_bytes_max(session).await?;
-    Ok(packet.map(|bytes| bytes.saturating_sub(OTHERS_BYTES_MAX) as u64))
+    let packet = catalog::packet_bytes_max(session).await?;
+    Ok(packet.map(|bytes| bytes.saturating_sub(OVERHEAD_BYTES_MAX) as u64))
 }
 
-/// The largest message, when that is less than this one. The server would hang up instead of answering,
-/// and nothing would tell that from a failure of the network.
+/// Returns the server's size limit if `message` exceeds it. The server would close the connection on an
+/// oversized packet, which looks like a network failure.
 async fn smaller_limit(session: &mut Session<'_>, message: &MessageDraft) -> Result<Option<u64>, UnitError> {
     let bytes = message.body.len() + message.headers.len();
     if bytes <= UNCHECKED_BYTES_MAX {
@@ -97,24 +96,24 @@ async fn smaller_limit(session: &mut Session<'_>, message: &MessageDraft) -> Res
     Ok(largest.filter(|largest| bytes as u64 > *largest))
 }
 
-/// Refuses a message that no packet takes whole.
 pub(super) async fn check_packet(session: &mut Session<'_>, message: &MessageDraft) -> Result<(), UnitError> {
     let Some(largest) = smaller_limit(session, message).await? else { return Ok(()) };
     let bytes = message.body.len() + message.headers.len();
     Err(StoreError::Data(format!(
-        "the message has {bytes} bytes and the server takes {largest} at once: raise its max_allowed_packet"
+        "the message has {bytes} bytes, but the server accepts at most {largest} in one statement: raise \
+         max_allowed_packet"
     ))
     .into())
 }
 
-/// Records a dead delivery in the unit at hand: in parts, when no packet takes it whole, since it has no other place.
+/// Records a dead letter. An oversized message is stored in parts, because no other copy is kept.
 pub(super) async fn dead(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
     let Some(largest) = smaller_limit(session, &draft.message).await? else {
         return dead_part(session, draft).await;
     };
     let largest = usize::try_from(largest).unwrap_or(usize::MAX);
-    let room = largest.saturating_sub(draft.message.headers.len()).max(OTHERS_BYTES_MAX);
-    for part in draft.parts(room) {
+    let part_bytes = largest.saturating_sub(draft.message.headers.len()).max(OVERHEAD_BYTES_MAX);
+    for part in draft.parts(part_bytes) {
         dead_part(session, &part).await?;
     }
     Ok(())
@@ -139,7 +138,7 @@ async fn dead_part(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), U
     Ok(())
 }
 
-/// Counts what is not done with.
+/// Counts unresolved conflicts, dead letters and parked messages, by consumer.
 pub(super) async fn open(session: &mut Session<'_>) -> Result<Vec<OpenDeliveries>, UnitError> {
     let rows = query(&session.own(INBOX_OPEN)).fetch_all(session).await.map_err(migrated)?;
     let open = rows.iter().map(|row| {
@@ -148,9 +147,9 @@ pub(super) async fn open(session: &mut Session<'_>) -> Result<Vec<OpenDeliveries
     Ok(open.collect::<Result<_, sqlx::Error>>()?)
 }
 
-/// Counts markers and records; `None` for tables that do not exist, and for numbers that the server gave up on.
+/// Counts markers and records. A count is `None` if its table does not exist or its query timed out.
 pub(super) async fn status(database: &Database, mapping: &MarkerMapping) -> Result<InboxStatus, StoreError> {
-    let own = |name| Identifier::table(name).expect("a constant name");
+    let own = |name| Identifier::table(name).expect("the constant is a valid table name");
     let dialect = database.dialect();
     let own_text = |file| Text::own(dialect, file);
     let markers = Text::new(dialect, MARKER_COUNT, mapping.names(), &TableShape::default());
@@ -167,9 +166,9 @@ pub(super) async fn status(database: &Database, mapping: &MarkerMapping) -> Resu
         ),
         ("parked_deliveries", own("consign_parked_delivery"), own_text(PARKED_COUNT), &mut status.parked),
     ] {
-        let looking =
-            database.read(move |session| async move { look::exists(session, &table).await }.boxed());
-        if looking.await? {
+        let exists =
+            database.read(move |session| async move { catalog::exists(session, &table).await }.boxed());
+        if exists.await? {
             *number = counter.number(name, &text).await?;
         }
     }

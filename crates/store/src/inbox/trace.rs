@@ -1,4 +1,4 @@
-//! Following an event into a consumer's database: what became of its message there.
+//! Looks up what a consumer's database records about a message, for `consign trace`.
 
 use std::collections::HashMap;
 
@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use crate::database::Backend;
 use crate::inbox::Inbox;
 use crate::inbox::marker::Prepared;
-use crate::introspection::look::own_columns;
+use crate::introspection::catalog::own_columns;
 use crate::record::draft::{comparison_digest, message_digest};
 use crate::session::{Row, Session, query};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_SELECT};
@@ -20,10 +20,10 @@ use crate::text::Text;
 use crate::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::unit::UnitError;
 
-/// Of the conflicts under one key, so many are named.
+/// Maximum number of conflicts reported for one business key.
 const CONFLICTS_MAX: usize = 100;
 
-/// A table of consign's own, and the statement that finds rows of a consumer in it by a list.
+/// One of consign's own tables, with the query that looks up a consumer's rows by a list of keys.
 type Records = (&'static str, File);
 
 const PARKED: Records = ("consign_parked_delivery", PARKED_FIND);
@@ -32,11 +32,8 @@ const CONFLICTS: Records = ("consign_conflict", CONFLICT_FIND);
 const PROGRESS: Records = ("consign_progress", PROGRESS_SELECT);
 
 impl<D: Backend> Inbox<D> {
-    /// What became of a message at a consumer, who reads `operation` out of it, if anything. Tables of consign's own that a
-    /// database lacks hold nothing.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the marker table does not fit.
+    /// Returns what `consumer` has recorded about a message. `operation` is the consumer's reading of the
+    /// message, if it has one. A missing consign table counts as empty.
     pub async fn trace(
         &self,
         consumer: &str,
@@ -50,10 +47,7 @@ impl<D: Backend> Inbox<D> {
         Ok(traced)
     }
 
-    /// The same for many messages, in their order, without the dates of their markers.
-    ///
-    /// # Errors
-    /// As [`Inbox::trace`].
+    /// Like [`Inbox::trace`] for many messages, in order, but without the timestamps of their markers.
     pub async fn trace_all(
         &self,
         consumer: &str,
@@ -65,7 +59,7 @@ impl<D: Backend> Inbox<D> {
         let guards = operations.iter().filter_map(|operation| operation.guard.as_ref());
         let aggregates: Vec<String> = guards.map(|guard| guard.aggregate.clone()).collect();
         let (name, sought) = (consumer.to_owned(), digests.clone());
-        // In the order in which a delivery moves on, so that one that does so meanwhile is seen somewhere.
+        // Read the tables in the order that a message moves through them, so a move cannot hide it.
         let reading = self.store().read(move |session| {
             async move {
                 let parked = find(session, PARKED, &name, &sought, parked).await?;
@@ -95,18 +89,12 @@ impl<D: Backend> Inbox<D> {
         Ok(traced.collect())
     }
 
-    /// Whether the marker table has this column of the contract.
-    ///
-    /// # Errors
-    /// As [`Inbox::trace`].
+    /// Returns whether the marker table has the standard column `column`.
     pub async fn keeps(&self, column: &str) -> Result<bool, StoreError> {
         Ok(self.prepared().await?.shape().has(column))
     }
 
-    /// What a consumer met under a business key.
-    ///
-    /// # Errors
-    /// As [`Inbox::trace`].
+    /// Returns the marker and the conflicts that a consumer has for a business key.
     pub async fn trace_key(&self, consumer: &str, key: &str) -> Result<TracedKey, StoreError> {
         let prepared = self.prepared().await?;
         let (consumer, key) = (consumer.to_owned(), key.to_owned());
@@ -126,7 +114,7 @@ impl<D: Backend> Inbox<D> {
     }
 }
 
-/// The event of a marker, and when it was written.
+/// Returns the event id and timestamp of a marker.
 async fn applied(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -143,7 +131,7 @@ async fn applied(
     Ok(row.map(read).transpose()?)
 }
 
-/// The rows for each of `sought`, which is what their first column says.
+/// Looks up the rows for the keys in `sought`, grouped by their first column.
 async fn find<T>(
     session: &mut Session<'_>,
     (table, file): Records,
@@ -168,7 +156,7 @@ async fn find<T>(
     Ok(found)
 }
 
-/// The digest of a content that was refused, its event, and its record.
+/// Reads the content digest, event id and record of a conflict.
 fn conflict(row: &Row) -> Result<(String, Option<String>, TracedRecord), sqlx::Error> {
     Ok((row.get("content_digest")?, row.get("event_id")?, record(row)?))
 }

@@ -1,4 +1,4 @@
-//! One open inbox transaction.
+//! An open inbox transaction, which holds the markers and the handler's business writes.
 
 use std::error::Error;
 use std::fmt;
@@ -17,45 +17,45 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::database::{Backend, Database, Live};
-use crate::diagnostic::another_key;
+use crate::diagnostic::explain_unexpected_key;
 use crate::failure::{self, is_duplicate, is_savepoint_gone, migrated};
+use crate::handler_error;
 use crate::inbox::Shared;
 use crate::inbox::marker::Prepared;
 use crate::inbox::progress::Wanted;
-use crate::met;
 use crate::session::{Query, Session, query};
 use crate::text::Text;
 use crate::unit::{self, UnitError, Work, shielded};
 
-/// Before others than consign use a transaction: the savepoint is gone when they end it, and what they do afterwards is
-/// not committed by itself.
+/// Sets the guard savepoint, and stops a handler that ends the transaction from autocommitting later writes.
 #[cfg(feature = "mysql")]
 const WATCH: &str = "SET autocommit = 0; SAVEPOINT consign_unit";
-/// Tells in the middle of a transaction whether the savepoint still stands.
-const STANDS: &str = "RELEASE SAVEPOINT consign_unit; SAVEPOINT consign_unit";
-/// The same without a savepoint from the start: outside a transaction, a savepoint is gone with its own statement.
+/// Fails if the guard savepoint no longer exists, and sets it again otherwise.
+const CHECK_SAVEPOINT: &str = "RELEASE SAVEPOINT consign_unit; SAVEPOINT consign_unit";
+/// Fails if no transaction is open, because a savepoint outside a transaction ends with its own statement.
 const IS_OPEN: &str = "SAVEPOINT consign_open; RELEASE SAVEPOINT consign_open";
 
-/// One open inbox transaction. Dropping it rolls back.
+/// An open inbox transaction. Dropping it rolls back.
 ///
-/// Each step runs in a task of its own: a dropped future lets the statement end and then rolls back.
+/// Each step runs in its own task. If a step's future is dropped, the statement finishes and the transaction
+/// is rolled back.
 #[must_use = "a dropped transaction is rolled back"]
 pub struct Transaction<D = Database> {
     pub(crate) open: Open,
     backend: PhantomData<fn() -> D>,
 }
 
-/// The transaction, whichever database it is in.
+/// The dialect-independent state of a [`Transaction`].
 pub(crate) struct Open {
     live: Option<Live>,
-    /// Why it must not be committed any more.
+    /// The error that forbids a commit.
     failed: Option<StoreError>,
-    /// A savepoint stands that is gone when somebody else ends the transaction.
+    /// Whether the guard savepoint is set, which detects a handler that ends the transaction.
     watched: bool,
-    /// The database has answered a statement with an error, and the last such error is no lock wait.
+    /// Whether the last error response from the database was something other than a lock wait.
     rejected: AtomicBool,
     prepared: Arc<Prepared>,
-    /// To look at the table afresh after it did not fit.
+    /// Used to invalidate the cached schema after a schema error.
     shared: Arc<Shared>,
 }
 
@@ -65,25 +65,25 @@ impl<D> fmt::Debug for Transaction<D> {
     }
 }
 
-/// Each dialect's handlers get a transaction of its own type.
+/// Implements `inner` for one dialect's sqlx transaction type.
 macro_rules! handlers {
     ($backend:ty, $database:ty, $live:ident) => {
         impl Transaction<$backend> {
-            /// The transaction itself, for handlers that bring their own statements and for appending events to an outbox in
-            /// the same database.
+            /// Returns the sqlx transaction, for running the handler's own statements or appending events to
+            /// an outbox.
             ///
-            /// It stays the inbox's to end. A handler that commits it, runs a statement that commits by itself, or goes on
-            /// after the database rolled it back is found out: the commit is refused then, and what it did since is rolled
-            /// back. What the handler committed itself stays committed.
+            /// Only the inbox may end the transaction. If the handler commits, runs a statement with an
+            /// implicit commit, or continues after the database rolled back, the inbox's commit fails and
+            /// rolls back the later statements. Changes that the handler committed itself remain.
             ///
-            /// # Errors
-            /// A step of it was dropped or failed: it can only be rolled back.
+            /// Fails if an earlier step failed or was cancelled. The transaction can then only be rolled
+            /// back.
             pub async fn inner(&mut self) -> Result<&mut sqlx::Transaction<'static, $database>, StoreError> {
                 self.open.watch().await?;
                 match self.open.usable()? {
                     Live::$live(live) => Ok(live),
                     #[cfg(all(feature = "mysql", feature = "sqlite"))]
-                    _ => unreachable!("an inbox begins its transactions in its own database"),
+                    _ => unreachable!("the transaction has the dialect of its inbox"),
                 }
             }
         }
@@ -124,18 +124,18 @@ impl Open {
         }
     }
 
-    /// Sets the savepoint that tells whether the transaction is still the one that began.
+    /// Sets the guard savepoint, which detects whether the transaction has been ended early.
     async fn watch(&mut self) -> Result<(), StoreError> {
         #[cfg(feature = "mysql")]
         if !self.watched {
             let set = self.step(|session| async move { Ok(session.run(WATCH).await?) }.boxed()).await;
-            set.map_err(|error| self.judge(&error))?;
+            set.map_err(|error| self.classify(&error))?;
             self.watched = true;
         }
         Ok(())
     }
 
-    /// Runs one statement to its end, whatever becomes of the caller.
+    /// Runs one step to completion, even if the caller is cancelled.
     pub(crate) async fn step<T, W>(&mut self, work: W) -> Result<T, UnitError>
     where
         T: Send + 'static,
@@ -158,41 +158,44 @@ impl Open {
         }
     }
 
-    /// Runs a statement; gives how many rows it changed.
     pub(crate) async fn run(&mut self, statement: Query) -> Result<u64, UnitError> {
         self.step(move |session| async move { Ok(statement.execute(session).await?) }.boxed()).await
     }
 
-    /// What it means that a unique key refused the markers of these operations. The key's name does not tell: one on the
-    /// first characters of the columns is called PRIMARY, too. A marker that is there stays, since the refused INSERT has
-    /// locked it.
-    async fn taken(&mut self, operations: &[&Operation], refusal: &sqlx::Error) -> Result<Mark, StoreError> {
+    /// Classifies a duplicate-key error on these markers by reading them. The key's name is not enough,
+    /// because a key on column prefixes is also called PRIMARY. The failed INSERT has locked any existing
+    /// marker.
+    async fn taken(
+        &mut self,
+        operations: &[&Operation],
+        key_error: &sqlx::Error,
+    ) -> Result<Mark, StoreError> {
         let reading = self.prepared.reading(operations)?;
         let found = self.step(move |session| async move { reading.run(session).await }.boxed()).await;
-        let found = found.map_err(|error| self.judge(&error)).map_err(|error| self.fail(error))?;
+        let found = found.map_err(|error| self.classify(&error)).map_err(|error| self.fail(error))?;
         if found.iter().any(Option::is_some) {
-            self.fail(StoreError::Data("the marker is taken".into()));
+            self.fail(StoreError::Data("a marker with this business key already exists".into()));
             return Ok(Mark::Taken);
         }
-        Err(self.fail(another_key(failure::store_error(refusal))))
+        Err(self.fail(explain_unexpected_key(failure::store_error(key_error))))
     }
 
-    /// What an error means; only a refused value leaves the transaction usable.
-    pub(crate) fn judge(&mut self, error: &UnitError) -> StoreError {
+    /// Classifies an error. Any error other than a rejected value marks the transaction as failed.
+    pub(crate) fn classify(&mut self, error: &UnitError) -> StoreError {
         if let UnitError::Sql(error) = error {
             self.note_rejection(error);
         }
-        let error = self.database().judge(error);
-        let _ = self.shared.prepared.noting::<()>(Err(error.clone()));
+        let error = self.database().classify(error);
+        let _ = self.shared.prepared.reset_if_stale::<()>(Err(error.clone()));
         if !matches!(error, StoreError::Data(_)) {
-            // A lock wait timeout undoes one statement only: committing the rest would commit half.
+            // A lock wait timeout undoes only one statement, so committing would apply a partial change.
             self.failed.get_or_insert_with(|| error.clone());
         }
         error
     }
 
     fn note_rejection(&self, error: &(dyn Error + 'static)) {
-        if let Some(answer) = met::answer(error) {
+        if let Some(answer) = handler_error::answer(error) {
             self.rejected.store(!failure::is_lock_wait(answer), Ordering::Relaxed);
         }
     }
@@ -201,7 +204,7 @@ impl Open {
         if !self.rejected.load(Ordering::Relaxed) {
             return false;
         }
-        // A failed transaction takes no statement but this check.
+        // A failed transaction accepts no statements, so clear the failure for this one check.
         let failed = self.failed.take();
         let open = self.check_open().await.is_ok();
         self.failed = failed;
@@ -214,13 +217,13 @@ impl Open {
         }
         let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
         let step = self.step(move |session| cutoffs.read(session, consumer).boxed());
-        step.await.map_err(|error| self.judge(&error))
+        step.await.map_err(|error| self.classify(&error))
     }
 
-    /// As [`Open::judge`] for a handler's statement, which may have ended the transaction by failing: what came next would commit by
-    /// itself.
-    pub(crate) async fn judge_statement(&mut self, error: &UnitError) -> StoreError {
-        let error = self.judge(error);
+    /// Like [`Open::classify`], but also checks whether the handler's failed statement ended the transaction.
+    /// Later statements would otherwise be autocommitted.
+    pub(crate) async fn classify_statement(&mut self, error: &UnitError) -> StoreError {
+        let error = self.classify(error);
         if matches!(error, StoreError::Data(_))
             && let Err(gone) = self.check_open().await
         {
@@ -230,17 +233,17 @@ impl Open {
         error
     }
 
-    /// Fails unless the connection works and the transaction is still open. Call it after a failed statement: an error's code
-    /// does not tell whether the server undid the statement or the whole transaction.
+    /// Fails unless the connection works and the transaction is still open. Call it after a failed statement,
+    /// because the error code does not show whether the server undid the statement or the whole transaction.
     pub(crate) async fn check_open(&mut self) -> Result<(), UnitError> {
-        let check = if self.watched { STANDS } else { IS_OPEN };
+        let check = if self.watched { CHECK_SAVEPOINT } else { IS_OPEN };
         self.step(move |session| async move { Ok(session.run(check).await?) }.boxed()).await
     }
 
     fn ended_early(&self, error: &UnitError) -> StoreError {
         match error {
             UnitError::Sql(error) if is_savepoint_gone(error) => ended_by_handler(),
-            error => self.database().judge(error),
+            error => self.database().classify(error),
         }
     }
 
@@ -248,20 +251,20 @@ impl Open {
         &self.prepared
     }
 
-    /// Refuses to be committed, for this reason.
+    /// Marks the transaction as failed, so that it cannot be committed. The first error is kept.
     pub(crate) fn fail(&mut self, error: StoreError) -> StoreError {
         self.failed.get_or_insert(error).clone()
     }
 
     async fn mark_all(&mut self, operations: &[&Operation]) -> Result<Mark, StoreError> {
         let prepared = Arc::clone(&self.prepared);
-        for (insert, operations) in self.shared.prepared.noting(prepared.inserts(operations))? {
+        for (insert, operations) in self.shared.prepared.reset_if_stale(prepared.inserts(operations))? {
             match self.run(insert).await {
                 Ok(_) => {}
                 Err(UnitError::Sql(error)) if is_duplicate(&error) => {
                     return self.taken(operations, &error).await;
                 }
-                Err(error) => return Err(self.judge(&error)),
+                Err(error) => return Err(self.classify(&error)),
             }
         }
         Ok(Mark::Inserted)
@@ -277,7 +280,7 @@ impl Open {
         let step = self.step(move |session| {
             async move { prepared.progress.lock(session, &wanted).await.map_err(migrated) }.boxed()
         });
-        step.await.map_err(|error| self.judge(&error))
+        step.await.map_err(|error| self.classify(&error))
     }
 
     async fn save_progress(&mut self, consumer: &str, advances: &[Advance<'_>]) -> Result<(), StoreError> {
@@ -287,18 +290,18 @@ impl Open {
                 Err(UnitError::Sql(error)) if is_duplicate(&error) => {
                     let prepared = Arc::clone(&self.prepared);
                     let step = self.step(move |session| {
-                        async move { Ok(prepared.progress.overtaken(session, &first, &error).await?) }.boxed()
+                        async move { Ok(prepared.progress.classify_duplicate(session, &first, &error).await?) }.boxed()
                     });
-                    let meaning = step.await.unwrap_or_else(|error| self.judge(&error));
+                    let meaning = step.await.unwrap_or_else(|error| self.classify(&error));
                     return Err(self.fail(meaning));
                 }
-                Err(error) => return Err(self.judge(&migrated(error))),
+                Err(error) => return Err(self.classify(&migrated(error))),
             }
         }
         Ok(())
     }
 
-    /// Runs a statement from the config or the handler's code; payload fields are bound.
+    /// Runs a statement from the config or the handler. Payload fields are passed as bound values.
     pub(crate) async fn execute(&mut self, sql: &str, values: &[Value]) -> Result<u64, StoreError> {
         if may_end_transactions(sql) {
             self.watch().await?;
@@ -308,7 +311,7 @@ impl Open {
             self.step(move |session| async move { run(session, &prepared, &sql, &values).await }.boxed());
         match step.await {
             Ok(rows) => Ok(rows),
-            Err(error) => Err(self.judge_statement(&error).await),
+            Err(error) => Err(self.classify_statement(&error).await),
         }
     }
 
@@ -327,7 +330,7 @@ impl Open {
 
     async fn commit(mut self) -> Result<(), CommitError> {
         if let Err(error) = self.usable() {
-            // Whether the rollback works or costs the connection, nothing is committed.
+            // Nothing is committed, whether the rollback succeeds or the connection is lost.
             let _ = self.rollback().await;
             return Err(CommitError::RolledBack(error));
         }
@@ -340,9 +343,9 @@ impl Open {
             Some(Ok(Err(error))) if is_savepoint_gone(&error) => {
                 Err(CommitError::RolledBack(ended_by_handler()))
             }
-            Some(Ok(Err(error))) => Err(self.database().judge_commit(&error)),
-            Some(Err(_)) => Err(unknown("the server does not answer")),
-            None => Err(unknown("the runtime ended")),
+            Some(Ok(Err(error))) => Err(self.database().classify_commit(&error)),
+            Some(Err(_)) => Err(unknown("the server did not respond to COMMIT")),
+            None => Err(unknown("the async runtime shut down")),
         }
     }
 
@@ -350,8 +353,8 @@ impl Open {
         let Some(live) = self.live.take() else { return Ok(()) };
         let limit = self.database().unit_timeout();
         match shielded(async move { tokio::time::timeout(limit, live.rollback()).await }).await {
-            Some(Ok(result)) => result.map_err(|error| self.database().judge(&error.into())),
-            Some(Err(_)) => Err(StoreError::Unavailable("the server does not answer to ROLLBACK".into())),
+            Some(Ok(result)) => result.map_err(|error| self.database().classify(&error.into())),
+            Some(Err(_)) => Err(StoreError::Unavailable("the server did not respond to ROLLBACK".into())),
             None => Err(ended()),
         }
     }
@@ -392,7 +395,7 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
 
     fn meaning(&self, error: &(dyn Error + 'static)) -> StoreError {
         self.open.note_rejection(error);
-        met::meaning(error, |error| self.open.database().judge_sql(error))
+        handler_error::meaning(error, |error| self.open.database().classify_sql(error))
     }
 
     async fn only_statement_failed(&mut self) -> bool {
@@ -412,8 +415,7 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
     }
 }
 
-/// `None` when the statement took too long: the transaction is dropped here, and its connection ends in the pool's bounded
-/// ROLLBACK.
+/// Runs `work`. On a timeout, returns `None` and drops the transaction, which the pool rolls back.
 fn run_step(
     mut live: Live,
     limit: Duration,
@@ -429,7 +431,7 @@ fn run_step(
 /// Runs a handler's statement and counts the rows it matched.
 async fn run(
     session: &mut Session<'_>,
-    #[cfg_attr(not(feature = "sqlite"), expect(unused_variables, reason = "only SQLite is asked"))]
+    #[cfg_attr(not(feature = "sqlite"), expect(unused_variables, reason = "only SQLite uses it"))]
     prepared: &Prepared,
     sql: &str,
     values: &[Value],
@@ -447,7 +449,6 @@ async fn run(
     }
 }
 
-/// True unless the statement only reads or changes rows.
 fn may_end_transactions(sql: &str) -> bool {
     let word = sql.trim_start().split(|next: char| !next.is_ascii_alphabetic()).next().unwrap_or_default();
     !["INSERT", "UPDATE", "DELETE", "REPLACE", "SELECT", "WITH"]
@@ -457,16 +458,17 @@ fn may_end_transactions(sql: &str) -> bool {
 
 fn ended_by_handler() -> StoreError {
     StoreError::Data(
-        "the handler ended the transaction itself, with COMMIT, ROLLBACK, a statement that does either by itself, or by \
-         going on after a deadlock: leave the transaction's end to the inbox, and return the database's errors"
+        "the handler ended the transaction itself (by COMMIT, ROLLBACK, an implicit commit, or by \
+         continuing after a deadlock): let the inbox end the transaction, and return database errors from \
+         the handler"
             .into(),
     )
 }
 
 fn abandoned() -> StoreError {
-    StoreError::Unavailable("a step of the transaction was dropped: it was rolled back".into())
+    StoreError::Unavailable("the transaction was rolled back because one of its steps was cancelled".into())
 }
 
 fn ended() -> StoreError {
-    StoreError::Unavailable("the runtime ended".into())
+    StoreError::Unavailable("the async runtime shut down".into())
 }

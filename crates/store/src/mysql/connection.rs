@@ -1,9 +1,8 @@
-//! Connections: pools whose connections are ready for use, and units of work that run to their end.
+//! Connection pools and cancel-safe transactions for MySQL.
 //!
-//! sqlx 0.9 puts a connection whose `begin` was dropped back into its pool with the transaction open
-//! (`transact-rs/sqlx#4385`). Three things prevent that here: units of work run in tasks of their own that nobody
-//! aborts, each connection is rolled back on its way into the pool, and a unit that outlives its limit loses its
-//! connection.
+//! If `begin` is cancelled, sqlx 0.9 returns the connection to its pool with the transaction open
+//! (`transact-rs/sqlx#4385`). Three measures prevent that: transactions run in tasks that are never aborted,
+//! the pool rolls back every returned connection, and a transaction that times out loses its connection.
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -23,51 +22,50 @@ use crate::database::Purpose;
 use crate::dialect::Dialect;
 use crate::mysql::encryption::{self, Encryption};
 use crate::mysql::failure;
-use crate::mysql::reserve::{Lent, Reserve};
+use crate::mysql::fast_pool::{Borrowed, FastPool};
 use crate::session::Session;
 use crate::unit::{UnitError, Work};
 
-/// Gives a session what every unit relies on.
 const SESSION: &str = include_str!("sql/session.sql");
 const SESSION_ISOLATION: &str = include_str!("sql/session_isolation.sql");
 const SESSION_UNLIMITED: &str = include_str!("sql/session_unlimited.sql");
 const MIGRATE_LOCK: &str = include_str!("sql/migrate_lock.sql");
 const MIGRATE_UNLOCK: &str = include_str!("sql/migrate_unlock.sql");
 
-/// Commits, unless the transaction that set the savepoint has ended.
+/// Commits, but fails first if the transaction that set the guard savepoint has ended.
 const COMMIT_WATCHED: &str = "RELEASE SAVEPOINT consign_unit; COMMIT; SET autocommit = 1";
-/// Leaves nothing behind for whoever uses the connection next.
+/// Resets a connection before it returns to the pool.
 const RESET: &str = "ROLLBACK; SET autocommit = 1";
 
-/// How long a ROLLBACK or a check of a connection may take before the connection is given up.
+/// Time limit for a ROLLBACK or a ping, after which the connection is closed.
 pub(crate) const CLEANUP_LIMIT: Duration = Duration::from_secs(5);
 
-/// A connection idle for longer is checked before use.
+/// A connection that has been idle for this long is pinged before use.
 pub(crate) const IDLE_CHECK_AFTER: Duration = Duration::from_secs(1);
 
-/// How to reach a server.
+/// Connection settings for a MySQL or MariaDB server.
 #[derive(Clone)]
 pub struct Options {
     /// `mysql://user:password@host:port/database`.
     pub url: String,
-    /// Overrides the url's password.
+    /// Overrides the password in the URL.
     pub password: Option<String>,
-    /// The session time zone: the one producers write dates in. `None` is the server's own.
+    /// The session time zone, which must match the producers' timestamps. `None` uses the server's.
     pub time_zone: Option<String>,
     pub encryption: Encryption,
-    /// A file with the certificate authority to trust.
+    /// The file with the certificate authority to trust.
     pub certificate_authority: Option<PathBuf>,
-    /// Connections for inbox transactions, status and migrations; claims and settles have their own few.
+    /// Size of the pool for inbox transactions, status and migrations. Claims and settles have their own.
     pub connections_max: u32,
     /// How long to wait for a connection.
     pub connect_timeout: Duration,
-    /// How long a unit of work may take before its connection is closed; shorter than a lease. The server itself ends
-    /// single statements after 10 s (MariaDB: any, MySQL: SELECTs) and lock waits after 2 s.
+    /// Time limit for a transaction, after which its connection is closed. It must be shorter than a lease.
+    /// The server also limits statements to 10 s (on MySQL, only SELECTs) and lock waits to 2 s.
     pub unit_timeout: Duration,
 }
 
 impl Options {
-    /// The defaults for a server at `url`.
+    /// Returns the default options for the server at `url`.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
@@ -82,13 +80,13 @@ impl Options {
     }
 
     pub(super) fn connect_options(&self) -> Result<MySqlConnectOptions, StoreError> {
-        let refused = |text: String| StoreError::Data(text);
-        let malformed = || refused("url is not of the form mysql://user:password@host:port/database".into());
-        // Without the two slashes sqlx would take everything, the password too, for the database's name.
+        let invalid = |text: String| StoreError::Data(text);
+        let malformed = || invalid("url is not of the form mysql://user:password@host:port/database".into());
+        // Without `//`, sqlx would treat the rest of the URL, including the password, as the database name.
         if !["mysql://", "mariadb://"].iter().any(|scheme| self.url.starts_with(scheme)) {
             return Err(malformed());
         }
-        // sqlx's own message may quote parts of the url.
+        // Discard sqlx's error message, which may quote parts of the URL.
         let mut options = self
             .url
             .parse::<MySqlConnectOptions>()
@@ -98,15 +96,16 @@ impl Options {
         if let Some(zone) = &self.time_zone {
             let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_+-:/".contains(&byte);
             if zone.is_empty() || !zone.bytes().all(plain) {
-                return Err(refused(format!(
-                    "time_zone {zone:?} is no time zone: use one like '+09:00' or 'Europe/Paris'"
+                return Err(invalid(format!(
+                    "time_zone {zone:?} is not a valid time zone: use a value such as '+09:00' or \
+                     'Europe/Paris'"
                 )));
             }
         }
         if let Some(password) = &self.password {
             options = options.password(password);
         }
-        // The url has an IPv6 address in brackets, and neither the resolver nor a certificate knows it so.
+        // Remove the brackets around an IPv6 address, which DNS and certificate checks do not accept.
         let host = options.get_host().trim_matches(['[', ']']).to_owned();
         options = self.encryption.apply(options.host(&host));
         if let Some(file) = &self.certificate_authority {
@@ -127,16 +126,16 @@ impl fmt::Debug for Options {
     }
 }
 
-/// A server as consign uses it. Cloning it shares the connections.
+/// The connection pools for a MySQL or MariaDB server. Clones share them.
 #[derive(Clone)]
 pub struct Database {
-    claims: Arc<Reserve>,
-    settles: Arc<Reserve>,
+    claims: Arc<FastPool>,
+    settles: Arc<FastPool>,
     general: MySqlPool,
-    trust: Arc<Trust>,
+    failover: Arc<Failover>,
     options: Arc<MySqlConnectOptions>,
     time_zone: Option<String>,
-    /// Going without encryption was decided, and not only left to the url.
+    /// Whether the options explicitly disable encryption, rather than leaving it to the URL.
     plain: bool,
     unit_timeout: Duration,
 }
@@ -153,37 +152,28 @@ impl fmt::Debug for Database {
 }
 
 impl Database {
-    /// Prepares the pools and connects once, to tell a wrong address or password at once.
-    ///
-    /// # Errors
-    /// An option is invalid, the server cannot be reached, or it refuses READ COMMITTED.
+    /// Creates the pools and connects once, so that a wrong address or password fails immediately.
     pub async fn connect(options: &Options) -> Result<Self, StoreError> {
         let database = Self::open(options)?;
         database.reach().await?;
         Ok(database)
     }
 
-    /// Connects once, to tell a wrong address or password at once.
-    ///
-    /// # Errors
-    /// The server cannot be reached, or it refuses READ COMMITTED.
+    /// Opens and closes one connection. Fails if the server is unreachable or does not allow READ COMMITTED.
     pub async fn reach(&self) -> Result<(), StoreError> {
         let connection = self.dedicated().await?;
-        // The server takes the session down in any case.
+        // The server ends the session even if closing fails.
         let _ = connection.close().await;
         Ok(())
     }
 
-    /// Prepares the pools and connects when the first unit of work needs it. Needs a tokio runtime.
-    ///
-    /// # Errors
-    /// An option is invalid.
+    /// Creates the pools without connecting. Fails if an option is invalid. Requires a tokio runtime.
     pub fn open(options: &Options) -> Result<Self, StoreError> {
         Ok(Self::with(options.connect_options()?, options))
     }
 
-    /// The database that a service's own pool is connected to, by connections of consign's own: a session of the service's
-    /// may have any settings. Needs a tokio runtime.
+    /// Connects to the same database as the application's `pool`, but with separate connections, because the
+    /// application's sessions may have any settings. Requires a tokio runtime.
     pub fn beside(pool: &MySqlPool) -> Self {
         let connect = pool.connect_options().as_ref().clone().pipes_as_concat(false).timezone(None);
         Self::with(connect, &Options::new(""))
@@ -191,15 +181,15 @@ impl Database {
 
     fn with(connect: MySqlConnectOptions, options: &Options) -> Self {
         let connect = Arc::new(connect);
-        let trust = Arc::new(Trust::default());
+        let failover = Arc::new(Failover::default());
         let reserve =
-            || Arc::new(Reserve::new(Arc::clone(&connect), options.connect_timeout, Arc::clone(&trust)));
-        let general = pool_options(options, &trust, RESET).max_connections(options.connections_max.max(1));
+            || Arc::new(FastPool::new(Arc::clone(&connect), options.connect_timeout, Arc::clone(&failover)));
+        let general = pool_options(options, &failover, RESET).max_connections(options.connections_max.max(1));
         Self {
             claims: reserve(),
             settles: reserve(),
             general: general.connect_lazy_with(connect.as_ref().clone()),
-            trust,
+            failover,
             options: connect,
             time_zone: options.time_zone.clone(),
             plain: options.encryption == Encryption::Off,
@@ -207,13 +197,14 @@ impl Database {
         }
     }
 
-    /// The same server with a pool for the requests of an API. The server ends a session of it that is `silent` for so long, and
-    /// with it the hold of a process that hangs; nothing in one commits by itself, also after a deadlock.
+    /// Returns a handle with a separate pool for idempotent API requests. The server ends sessions that are
+    /// idle for `silent`, which releases the locks of a hung process. Autocommit stays off, even after a
+    /// deadlock.
     pub(crate) fn for_requests(&self, connections: u32, silent: Duration) -> Self {
         let seconds = silent.as_secs().max(1);
         let mut options = Options::new("");
         options.connect_timeout = self.general.options().get_acquire_timeout();
-        let pool = pool_options(&options, &self.trust, "ROLLBACK").max_connections(connections.max(1));
+        let pool = pool_options(&options, &self.failover, "ROLLBACK").max_connections(connections.max(1));
         let pool = pool.idle_timeout(Duration::from_secs(seconds) / 3).after_connect(move |connection, _| {
             async move {
                 prepare_session(connection).await?;
@@ -225,33 +216,32 @@ impl Database {
         Self { general: pool.connect_lazy_with(self.options.as_ref().clone()), ..self.clone() }
     }
 
-    /// The pool behind inbox transactions; for producers that have none of their own.
+    /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
     pub fn pool(&self) -> &MySqlPool {
         &self.general
     }
 
-    /// The session time zone, when one is configured.
+    /// Returns the configured session time zone, if any.
     pub fn time_zone(&self) -> Option<&str> {
         self.time_zone.as_deref()
     }
 
-    /// What `doctor` says about who can read the connections; `encrypted` is what a session found.
+    /// Builds the `doctor` finding about TLS. `encrypted` is the state observed on a live session.
     pub(crate) fn encryption_finding(&self, encrypted: bool) -> Finding {
         encryption::exposure(&self.options, self.plain, Some(encrypted)).unwrap_or_else(|| {
-            Finding::fine(encryption::CODE, "session", "nobody on the way can read or change what it says")
+            Finding::fine(encryption::CODE, "session", "the connection is local or uses verified TLS")
         })
     }
 
-    /// Warns when somebody on the way can read or change what connections say.
     pub(crate) fn warn_of_exposure(&self) {
         if let Some(Finding { subject, text, fix, .. }) =
             encryption::exposure(&self.options, self.plain, None)
         {
-            tracing::warn!(reason = text, fix, "the {subject} is not safe");
+            tracing::warn!(reason = text, fix, "the {subject} is not secure");
         }
     }
 
-    /// Closes all connections, after the units under way.
+    /// Closes all connections once the running transactions have finished.
     pub async fn close(&self) {
         self.claims.close().await;
         self.settles.close().await;
@@ -262,7 +252,6 @@ impl Database {
         self.unit_timeout
     }
 
-    /// A connection outside the pools, ready for use, for work that may take long.
     pub(crate) async fn dedicated(&self) -> Result<MySqlConnection, StoreError> {
         let limit = self.general.options().get_acquire_timeout();
         let connect = async {
@@ -271,49 +260,47 @@ impl Database {
             Ok(connection)
         };
         match tokio::time::timeout(limit, connect).await {
-            Ok(result) => result.map_err(|error| self.judge(&error)),
-            Err(_) => Err(StoreError::Unavailable(format!("no connection within {limit:?}"))),
+            Ok(result) => result.map_err(|error| self.classify(&error)),
+            Err(_) => Err(StoreError::Unavailable(format!("cannot connect to the server within {limit:?}"))),
         }
     }
 
-    /// Notes what an error says about the whole server.
+    /// Marks all current connections for replacement if `error` shows that the server has become read-only.
     pub(crate) fn note(&self, error: &sqlx::Error) {
         if failure::is_read_only(error) {
-            self.trust.condemn();
+            self.failover.retire_connections();
         }
     }
 
-    /// The same for an error met while connecting or beginning a transaction, with what it means.
-    fn judge(&self, error: &sqlx::Error) -> StoreError {
+    /// Classifies an error from connecting or from BEGIN.
+    fn classify(&self, error: &sqlx::Error) -> StoreError {
         self.note(error);
         encryption::explained(failure::connect_error(error))
     }
 
-    /// The same for a failed COMMIT.
-    pub(crate) fn judge_commit(&self, error: &sqlx::Error) -> CommitError {
+    pub(crate) fn classify_commit(&self, error: &sqlx::Error) -> CommitError {
         self.note(error);
         failure::commit_error(error)
     }
 
-    /// Begins a transaction that lasts for several units.
     pub(crate) async fn begin(&self) -> Result<sqlx::Transaction<'static, MySql>, StoreError> {
         match tokio::time::timeout(self.unit_timeout, self.general.begin()).await {
-            Ok(begun) => begun.map_err(|error| self.judge(&error)),
-            Err(_) => Err(StoreError::Unavailable("the server does not answer to BEGIN".into())),
+            Ok(begun) => begun.map_err(|error| self.classify(&error)),
+            Err(_) => Err(StoreError::Unavailable("the server did not respond to BEGIN".into())),
         }
     }
 
-    /// Runs reads, each its own transaction.
+    /// Runs read-only queries in autocommit mode.
     pub(crate) fn run_reads(self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
         async move {
             let mut connection = self.acquire(Purpose::General).await?;
             let mut session = Session::MySql(&mut connection);
             if let Ok(result) = tokio::time::timeout(self.unit_timeout, work(&mut session)).await {
                 connection.give_back();
-                result.map_err(|error| self.judge_unit(&error))
+                result.map_err(|error| self.classify_unit(&error))
             } else {
                 connection.discard();
-                Err(self.overdue())
+                Err(self.timeout_error())
             }
         }
         .boxed()
@@ -321,14 +308,13 @@ impl Database {
 
     async fn acquire(&self, purpose: Purpose) -> Result<Held, StoreError> {
         let held = match purpose {
-            Purpose::Claim => self.claims.acquire().await.map(Held::Lent),
-            Purpose::Settle => self.settles.acquire().await.map(Held::Lent),
+            Purpose::Claim => self.claims.acquire().await.map(Held::Borrowed),
+            Purpose::Settle => self.settles.acquire().await.map(Held::Borrowed),
             Purpose::General => self.general.acquire().await.map(Held::Pooled),
         };
-        held.map_err(|error| self.judge(&error))
+        held.map_err(|error| self.classify(&error))
     }
 
-    /// Runs a unit in one transaction.
     pub(crate) fn run_transaction(
         self,
         purpose: Purpose,
@@ -345,13 +331,13 @@ impl Database {
             match tokio::time::timeout(self.unit_timeout, body).await {
                 Ok(Ok(())) => self.commit(connection).await,
                 Ok(Err(error)) => {
-                    let error = self.judge_unit(&error);
+                    let error = self.classify_unit(&error);
                     roll_back(connection).await;
                     Err(error)
                 }
                 Err(_) => {
                     connection.discard();
-                    Err(self.overdue())
+                    Err(self.timeout_error())
                 }
             }
         }
@@ -367,30 +353,33 @@ impl Database {
             }
             Ok(Err(error)) => {
                 roll_back(connection).await;
-                match self.judge_commit(&error) {
+                match self.classify_commit(&error) {
                     CommitError::RolledBack(error) | CommitError::Unknown(error) => Err(error),
                 }
             }
             Err(_) => {
                 connection.discard();
-                Err(StoreError::CommitUnknown(format!("no answer within {:?}", self.unit_timeout)))
+                Err(StoreError::CommitUnknown(format!(
+                    "the server did not respond within {:?}",
+                    self.unit_timeout
+                )))
             }
         }
     }
 
-    fn judge_unit(&self, error: &UnitError) -> StoreError {
+    fn classify_unit(&self, error: &UnitError) -> StoreError {
         if let UnitError::Sql(error) = error {
             self.note(error);
         }
         error.meaning()
     }
 
-    fn overdue(&self) -> StoreError {
-        StoreError::Unavailable(format!("the unit of work took longer than {:?}", self.unit_timeout))
+    fn timeout_error(&self) -> StoreError {
+        StoreError::Unavailable(format!("the database operation took longer than {:?}", self.unit_timeout))
     }
 }
 
-/// Ends a transaction that lasted for several units; one in which a savepoint stands only together with that.
+/// Commits a multi-step transaction. If `watched` is set, fails when the guard savepoint no longer exists.
 pub(crate) async fn commit(
     mut live: sqlx::Transaction<'static, MySql>,
     watched: bool,
@@ -398,11 +387,11 @@ pub(crate) async fn commit(
     if !watched {
         return live.commit().await;
     }
-    // An error skips the statements behind it. The transaction object is dropped and rolls back what is open.
+    // An error skips the remaining statements. Dropping `live` then rolls back whatever is open.
     raw_sql(COMMIT_WATCHED).execute(&mut *live).await.map(|_| ())
 }
 
-/// Takes the lock that one migration at a time has in a database.
+/// Takes the named lock that allows only one migration per database at a time.
 pub(crate) async fn lock_schema(connection: &mut MySqlConnection) -> Result<(), UnitError> {
     let plain = Dialect::MySql.rendering();
     raw_sql(AssertSqlSafe(plain.render(SESSION_UNLIMITED))).execute(&mut *connection).await?;
@@ -416,7 +405,6 @@ pub(crate) async fn lock_schema(connection: &mut MySqlConnection) -> Result<(), 
     Err(StoreError::Contended("another migration is running".into()).into())
 }
 
-/// Releases it.
 pub(crate) async fn unlock_schema(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
     let unlock = AssertSqlSafe(Dialect::MySql.rendering().render(MIGRATE_UNLOCK));
     match raw_sql(unlock).fetch_one(connection).await {
@@ -425,8 +413,7 @@ pub(crate) async fn unlock_schema(connection: &mut MySqlConnection) -> Result<()
     }
 }
 
-/// Sets a savepoint in somebody else's transaction. A session in which the server would cut a value that does not fit, instead
-/// of refusing it, is itself refused.
+/// Sets a savepoint in the caller's transaction. Fails if the SQL mode would silently truncate values.
 pub(crate) async fn begin_operation(
     connection: &mut MySqlConnection,
     savepoint: &str,
@@ -437,26 +424,27 @@ pub(crate) async fn begin_operation(
         return Ok(());
     }
     Err(StoreError::Schema(format!(
-        "the session's sql_mode is {mode:?}, in which values that do not fit are cut: add STRICT_TRANS_TABLES"
+        "the session's sql_mode is {mode:?}, which silently truncates values that are too long: add \
+         STRICT_TRANS_TABLES"
     ))
     .into())
 }
 
-/// The connection of one unit.
+/// A connection borrowed from either kind of pool.
 enum Held {
     Pooled(PoolConnection<MySql>),
-    Lent(Lent),
+    Borrowed(Borrowed),
 }
 
 impl Held {
-    /// For the next unit. The server has ended the transaction.
+    /// Returns the connection to its pool. Its transaction must have ended.
     fn give_back(self) {
-        if let Self::Lent(connection) = self {
+        if let Self::Borrowed(connection) = self {
             connection.give_back();
         }
     }
 
-    /// Closes the socket without a word: the server rolls back when it notices.
+    /// Closes the socket abruptly. The server rolls back when it notices.
     fn discard(self) {
         if let Self::Pooled(connection) = self {
             drop(connection.detach());
@@ -470,7 +458,7 @@ impl Deref for Held {
     fn deref(&self) -> &MySqlConnection {
         match self {
             Self::Pooled(connection) => connection,
-            Self::Lent(connection) => connection,
+            Self::Borrowed(connection) => connection,
         }
     }
 }
@@ -479,12 +467,11 @@ impl DerefMut for Held {
     fn deref_mut(&mut self) -> &mut MySqlConnection {
         match self {
             Self::Pooled(connection) => connection,
-            Self::Lent(connection) => connection,
+            Self::Borrowed(connection) => connection,
         }
     }
 }
 
-/// Ends the transaction by name; a connection that cannot even do that is closed.
 async fn roll_back(mut connection: Held) {
     let rollback = raw_sql("ROLLBACK").execute(&mut *connection);
     match tokio::time::timeout(CLEANUP_LIMIT, rollback).await {
@@ -493,29 +480,28 @@ async fn roll_back(mut connection: Held) {
     }
 }
 
-/// Whether the server can still be trusted with connections that look healthy.
+/// Tracks when the server was last found to be read-only, so that older connections are replaced.
 ///
-/// After a failover the old primary answers pings and refuses every write (`brettwooldridge/HikariCP#1971`).
-/// One refusal condemns all connections made before it.
+/// After a failover, the old primary answers pings but rejects every write (`brettwooldridge/HikariCP#1971`).
 #[derive(Debug, Default)]
-pub(crate) struct Trust {
-    condemned: Mutex<Option<Instant>>,
+pub(crate) struct Failover {
+    read_only_at: Mutex<Option<Instant>>,
 }
 
-impl Trust {
-    fn condemn(&self) {
-        *self.condemned.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+impl Failover {
+    fn retire_connections(&self) {
+        *self.read_only_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
 
-    /// Whether to use a connection of this age.
+    /// Returns whether a connection of this age was opened after the last read-only error.
     pub(crate) fn admits(&self, age: Duration) -> bool {
-        let condemned = *self.condemned.lock().unwrap_or_else(PoisonError::into_inner);
-        condemned.is_none_or(|since| age < since.elapsed())
+        let read_only_at = *self.read_only_at.lock().unwrap_or_else(PoisonError::into_inner);
+        read_only_at.is_none_or(|since| age < since.elapsed())
     }
 }
 
-fn pool_options(options: &Options, trust: &Arc<Trust>, reset: &'static str) -> MySqlPoolOptions {
-    let (on_acquire, on_release) = (Arc::clone(trust), Arc::clone(trust));
+fn pool_options(options: &Options, failover: &Arc<Failover>, reset: &'static str) -> MySqlPoolOptions {
+    let (on_acquire, on_release) = (Arc::clone(failover), Arc::clone(failover));
     MySqlPoolOptions::new()
         .acquire_timeout(options.connect_timeout)
         .test_before_acquire(false)
@@ -539,14 +525,14 @@ fn pool_options(options: &Options, trust: &Arc<Trust>, reset: &'static str) -> M
                 }
                 match tokio::time::timeout(CLEANUP_LIMIT, raw_sql(reset).execute(connection)).await {
                     Ok(result) => result.map(|_| true),
-                    Err(_) => Err(sqlx::Error::Protocol("no answer to ROLLBACK".into())),
+                    Err(_) => Err(sqlx::Error::Protocol("the server did not respond to ROLLBACK".into())),
                 }
             }
             .boxed()
         })
 }
 
-/// Gives a session what every unit relies on, and verifies the isolation level.
+/// Applies consign's session settings and verifies the isolation level.
 pub(crate) async fn prepare_session(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
     let plain = Dialect::MySql.rendering();
     raw_sql(AssertSqlSafe(plain.render(SESSION))).execute(&mut *connection).await?;
@@ -554,7 +540,7 @@ pub(crate) async fn prepare_session(connection: &mut MySqlConnection) -> Result<
     let level: String = row.try_get_unchecked(0)?;
     if level != "READ-COMMITTED" {
         return Err(sqlx::Error::Configuration(
-            format!("the session's isolation level is {level} although READ COMMITTED was asked for").into(),
+            format!("the session's isolation level is {level}, although consign set READ COMMITTED").into(),
         ));
     }
     Ok(())

@@ -1,11 +1,12 @@
-//! One statement for many operations, where the result is provably that of one statement after another.
+//! Merges the runs of a handler's statement into one statement, if the result is provably the same.
 //!
 //! ```text
 //! INSERT INTO t (…) VALUES (…), (…), (…)
 //! UPDATE JSON_TABLE(?, '$[*]' COLUMNS (…)) AS consign_each STRAIGHT_JOIN t SET … WHERE key = consign_each.consign_p1 …
 //! ```
 //!
-//! A round trip costs ten times what the change of a row costs. Whatever is in doubt runs one after another.
+//! A round trip costs ten times as much as changing a row. Statements that cannot be proved safe run one by
+//! one.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,7 +17,7 @@ use consign_core::value::Value;
 use futures_util::FutureExt;
 
 use crate::inbox::transaction::Open;
-use crate::introspection::{ColumnKind, Index, TableShape, look};
+use crate::introspection::{ColumnKind, Index, TableShape, catalog};
 use crate::mapping::{Identifier, Names};
 use crate::mysql::each::insert::InsertPlan;
 use crate::mysql::each::update::UpdatePlan;
@@ -27,14 +28,13 @@ use crate::unit::UnitError;
 mod insert;
 mod update;
 
-/// More statements than this are not kept; a config has a few per consumer.
-const KEPT_MAX: usize = 256;
+/// Maximum number of cached plans. A config has a few statements per consumer.
+const CACHE_MAX: usize = 256;
 
-/// How statements run for many, by their text.
+/// The batching plans, cached by statement text.
 #[derive(Debug, Default)]
 pub(crate) struct SetPlans(Mutex<HashMap<String, Arc<SetPlan>>>);
 
-/// How one statement runs for many.
 #[derive(Debug)]
 enum SetPlan {
     Insert(InsertPlan),
@@ -42,14 +42,14 @@ enum SetPlan {
     OneByOne,
 }
 
-/// A statement for some of the operations.
+/// A merged statement for some operations of a batch.
 struct Run {
-    /// The operations, by their places.
+    /// The indexes of those operations in the batch.
     members: Vec<usize>,
     statement: Query,
 }
 
-/// A table as it is.
+/// The table that a statement changes.
 struct Target {
     shape: TableShape,
     /// The columns of each unique index, in lower case.
@@ -64,7 +64,7 @@ impl SetPlans {
     fn keep(&self, sql: &str, plan: SetPlan) -> Arc<SetPlan> {
         let plan = Arc::new(plan);
         let mut plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if plans.len() >= KEPT_MAX {
+        if plans.len() >= CACHE_MAX {
             plans.clear();
         }
         plans.insert(sql.to_owned(), Arc::clone(&plan));
@@ -80,7 +80,7 @@ impl SetPlan {
         }
     }
 
-    /// The statements in their order; `None` when the values call for one after another.
+    /// Returns the merged statements in order; `None` if these values must run one by one.
     fn runs(&self, values: &[&[Value]]) -> Option<Vec<Run>> {
         match self {
             Self::Insert(insert) => Some(insert.runs(values)),
@@ -91,7 +91,7 @@ impl SetPlan {
 }
 
 impl Target {
-    /// What is known of a table whose rows change alone: an InnoDB table without triggers. `None` for others.
+    /// Returns `None` unless the table is InnoDB without triggers, where batching cannot change the result.
     async fn read(session: &mut Session<'_>, table: &Identifier) -> Result<Option<Self>, UnitError> {
         let Some(connection) = session.mysql() else { return Ok(None) };
         let engine = engine(connection, table).await?;
@@ -101,8 +101,8 @@ impl Target {
             return Ok(None);
         }
         let names = Names::from([("target", table.clone())]);
-        let shape = look::shape(session, "target", &names).await?;
-        let indexes = look::indexes(session, table).await?;
+        let shape = catalog::shape(session, "target", &names).await?;
+        let indexes = catalog::indexes(session, table).await?;
         let unique = indexes.iter().filter(|index| index.unique).map(Index::columns).collect();
         Ok(shape.map(|shape| Self { shape, unique }))
     }
@@ -111,19 +111,18 @@ impl Target {
         self.shape.others.get(&column.to_ascii_lowercase()).map(|column| column.kind)
     }
 
-    /// True when no two rows have the same value in this column.
+    /// Returns whether this column alone is unique.
     fn is_key(&self, column: &str) -> bool {
         self.unique.iter().any(|columns| matches!(&columns[..], [only] if only.eq_ignore_ascii_case(column)))
     }
 
-    /// True when some unique index holds the column.
     fn is_in_key(&self, column: &str) -> bool {
         self.unique.iter().flatten().any(|known| known.eq_ignore_ascii_case(column))
     }
 }
 
 impl Open {
-    /// Runs the statement once for each list of values, in as few statements as are provably the same.
+    /// Runs the statement for each list of values, merging the runs where that is safe.
     pub(crate) async fn in_sets(
         &mut self,
         statement: &Statement,
@@ -145,35 +144,35 @@ impl Open {
                 continue;
             }
             match self.run(all).await {
-                // No operation matches more than one row, so that this many rows are one for each.
+                // Each operation matches at most one row, so this total means exactly one each.
                 Ok(total) if total == members.len() as u64 => members.iter().for_each(|&at| rows[at] = 1),
                 Ok(total) => {
                     let error = self.fail(StoreError::Mismatch(format!(
-                        "{} operations matched {total} rows together",
+                        "a batch of {} operations matched {total} rows instead of one each",
                         members.len()
                     )));
                     return Err(EachError { at: None, error });
                 }
-                // The server undid the statement and nothing else. One after another tells whose fault it was.
-                Err(error) if self.may_go_on_after(&error, statement) => {
+                // Only this statement was undone. Run the operations one by one to find the one that fails.
+                Err(error) if self.can_continue_after(&error, statement) => {
                     if self.check_open().await.is_err() {
-                        let error = self.judge(&error);
+                        let error = self.classify(&error);
                         return Err(EachError { at: None, error: self.fail(error) });
                     }
                     self.one_by_one(statement, values, &members, &mut rows).await?;
                 }
-                Err(error) => return Err(EachError { at: None, error: self.judge(&error) }),
+                Err(error) => return Err(EachError { at: None, error: self.classify(&error) }),
             }
         }
         Ok(rows)
     }
 
-    /// True for errors of the statement alone. One that the server does not understand is not tried again.
-    fn may_go_on_after(&self, error: &UnitError, statement: &Statement) -> bool {
+    /// Returns whether the error affects only this statement. A schema error disables its batching.
+    fn can_continue_after(&self, error: &UnitError, statement: &Statement) -> bool {
         match error.meaning() {
             StoreError::Data(_) => true,
             StoreError::Schema(reason) => {
-                tracing::debug!(%reason, "the server does not take a statement for many operations at once");
+                tracing::debug!(%reason, "the server rejected a batched statement; running its operations one by one");
                 let _ = self.prepared().sets.keep(statement.sql(), SetPlan::OneByOne);
                 true
             }
@@ -198,7 +197,7 @@ impl Open {
         Ok(())
     }
 
-    /// How the statement runs for many, from its text and its table, looked at once.
+    /// Returns the statement's batching plan, introspecting its table on first use.
     async fn set_plan(&mut self, statement: &Statement) -> Result<Option<Arc<SetPlan>>, StoreError> {
         let Some(shape) = statement.shape().filter(|shape| serves(shape, statement.expect_rows)) else {
             return Ok(None);
@@ -212,7 +211,7 @@ impl Open {
             Ok(table) => {
                 let reading =
                     self.step(move |session| async move { Target::read(session, &table).await }.boxed());
-                reading.await.map_err(|error| self.judge(&error))?
+                reading.await.map_err(|error| self.classify(&error))?
             }
             Err(_) => None,
         };
@@ -221,7 +220,8 @@ impl Open {
     }
 }
 
-/// True when one row for each is what is expected. Where no row is fine, too, the total would not tell who had one.
+/// Returns whether `expected` can be verified from a batch's total. If an UPDATE may match no row, the total
+/// does not show which operations matched.
 fn serves(shape: &SetShape, expected: ExpectRows) -> bool {
     match shape {
         SetShape::Insert(_) => expected.accepts(1),

@@ -1,4 +1,4 @@
-//! Whether connections are encrypted, and whether it is known who answers at their other end.
+//! TLS settings, and the check for connections that are unencrypted or unverified.
 
 use std::net::IpAddr;
 
@@ -6,19 +6,19 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 
-/// Whether connections are encrypted.
+/// The TLS mode of connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Encryption {
-    /// As the url says; without a word there, encrypted when the server offers it.
+    /// Use the URL's `ssl-mode`. Without one, encrypt if the server supports it.
     #[default]
     AsUrl,
-    /// Never.
+    /// Never encrypt.
     Off,
-    /// Always, without verifying the server.
+    /// Always encrypt, without verifying the server.
     Required,
-    /// Always, the server's certificate verified.
+    /// Always encrypt, and verify the server's certificate.
     VerifyCertificate,
-    /// Always, the server's certificate and its name verified.
+    /// Always encrypt, and verify the server's certificate and host name.
     VerifyIdentity,
 }
 
@@ -35,12 +35,12 @@ impl Encryption {
 }
 
 pub(super) const CODE: &str = "session-encryption";
-const FIX: &str = "have the server verified: tls_ca_file in [store] names the authority that signed its certificate, and tls = \
-                   \"verified\" is enough for a public one; a pool of your own needs MySqlSslMode::VerifyIdentity. See \
-                   docs/operations/security.md";
+const FIX: &str = "verify the server: in [store], set tls_ca_file to the authority that signed its certificate, or tls = \
+     \"verified\" for a public authority; if you pass your own pool, use MySqlSslMode::VerifyIdentity. See \
+     docs/operations/security.md";
 
-/// What is to be said about connections to another machine on which others can read, or answer in the server's place; `None` when
-/// nobody can. `encrypted` is what a session found, and `accepted` that going without encryption was decided.
+/// Reports a remote connection that could be read or intercepted. `encrypted` is the state observed on a live
+/// session, and `accepted` means that the config disables TLS on purpose.
 pub(super) fn exposure(
     options: &MySqlConnectOptions,
     accepted: bool,
@@ -52,28 +52,29 @@ pub(super) fn exposure(
     let subject = format!("connection to {}", options.get_host());
     let text = match (options.get_ssl_mode(), encrypted) {
         (MySqlSslMode::VerifyIdentity, _) => return None,
-        // The driver adds the configured authority to the public ones.
+        // The driver trusts the public authorities in addition to the configured one.
         (MySqlSslMode::VerifyCa, _) => {
-            let text = "the server's certificate is verified and its name is not: whoever has a certificate of any public \
-                        authority can answer in its place";
+            let text = "the server's certificate is verified, but its host name is not: any certificate from a \
+                 public authority can impersonate the server";
             return Some(Finding::warning(CODE, subject, text, FIX));
         }
         (MySqlSslMode::Disabled, _) | (MySqlSslMode::Preferred, Some(false)) => {
-            "it is not encrypted: whoever is on the way reads all payloads"
+            "the connection is not encrypted: an attacker on the network can read all payloads"
         }
         (MySqlSslMode::Preferred, None) => {
-            "it is encrypted only if the server offers that, and nobody checks who answers: whoever is on the way can read and \
-             change everything"
+            "the connection is encrypted only if the server offers TLS, and the server is not verified: an \
+             attacker on the network can read and modify all traffic"
         }
         (MySqlSslMode::Preferred | MySqlSslMode::Required, _) => {
-            "it is encrypted, and nobody checks who answers: whoever is on the way can read and change everything"
+            "the connection is encrypted, but the server is not verified: an attacker on the network can \
+             read and modify all traffic"
         }
     };
     let finding = if accepted { Finding::warning } else { Finding::error };
     Some(finding(CODE, subject, text.to_owned(), FIX.to_owned()))
 }
 
-/// Says what to do when a server could not prove that it is the right one.
+/// Appends advice to a TLS error.
 pub(super) fn explained(error: StoreError) -> StoreError {
     let StoreError::Unavailable(text) = error else { return error };
     // rustls cannot parse such a certificate, so it fails even where nothing is verified (launchbadge/sqlx#3091).
@@ -82,16 +83,17 @@ pub(super) fn explained(error: StoreError) -> StoreError {
          certificate, which consign cannot use even without verification. Replace it with a version 3 certificate (one with \
          extensions, such as subjectAltName), or write tls = \"off\" in [store] to connect without encryption"
     } else if text.contains("invalid peer certificate") {
-        ": connect by a name that is in its certificate, and name the authority that signed it in tls_ca_file"
+        ": connect with a host name that is in the server's certificate, and set tls_ca_file to the \
+         authority that signed it"
     } else if text.contains("server does not support TLS") {
-        ": give it a certificate, or write tls = \"off\" in [store] if others may read along"
+        ": give the server a certificate, or set tls = \"off\" in [store] if unencrypted traffic is \
+         acceptable"
     } else {
         ""
     };
     StoreError::Unavailable(text + advice)
 }
 
-/// Whether connections to a host stay on this machine, as far as its name tells.
 fn is_this_machine(host: &str) -> bool {
     if let Ok(address) = host.parse::<IpAddr>() {
         return address.to_canonical().is_loopback();
@@ -113,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_1_certificate_is_named_with_both_ways_out() {
+    fn a_version_1_certificate_error_names_both_fixes() {
         let error = "invalid peer certificate: Other(OtherError(UnsupportedCertVersion))";
 
         let text = explained(StoreError::Unavailable(error.into())).to_string();

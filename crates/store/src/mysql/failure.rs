@@ -1,4 +1,4 @@
-//! What the server's errors mean.
+//! Classifies MySQL and MariaDB errors.
 
 use consign_core::ports::{CommitError, StoreError};
 use sqlx::error::DatabaseError;
@@ -6,37 +6,35 @@ use sqlx::mysql::MySqlDatabaseError;
 
 use crate::failure::store_error;
 
-/// Longer server messages are cut.
 const MESSAGE_BYTES_MAX: usize = 300;
 
-/// Errors that concern the whole server: it is read-only; the session is gone or killed; there are no more connections, prepared
-/// statements, memory or locks; a disk is full or fails; the replication group refuses; access is denied.
+/// Errors that affect the whole server: read-only mode; a lost or killed session; exhausted connections,
+/// prepared statements, memory or locks; a full or failing disk; a rejection by group replication; denied
+/// access.
 const OUTAGES: [u16; 31] = [
     1290, 1792, 1836, 1036, 1874, 1053, 2006, 2013, 4031, 1317, 1927, 1040, 1203, 1226, 1461, 1037, 1041,
     1135, 1206, 1637, 1021, 1114, 1026, 1030, 1180, 1598, 3100, 3101, 1045, 1044, 1698,
 ];
 
-/// What a failed COMMIT means. Only these answers prove that nothing was committed.
+/// Classifies a failed COMMIT. Only the listed errors prove that nothing was committed.
 pub(crate) fn commit_error(error: &sqlx::Error) -> CommitError {
-    // Deadlock and lock wait (certification in clusters), refused by the replication group, read-only.
+    // Deadlock and lock wait (certification in clusters), rejection by group replication, read-only mode.
     match server_error(error).map(MySqlDatabaseError::number) {
         Some(1213 | 1205 | 3101 | 1290 | 1792 | 1836) => CommitError::RolledBack(store_error(error)),
         _ => CommitError::Unknown(StoreError::CommitUnknown(error.to_string())),
     }
 }
 
-/// True when there is no savepoint of that name.
 pub(crate) fn is_savepoint_gone(answer: &dyn DatabaseError) -> bool {
     answer.try_downcast_ref::<MySqlDatabaseError>().is_some_and(|server| server.number() == 1305)
 }
 
-/// True when the server has become read-only, as after a failover: every connection to it must be given up, since
-/// they look healthy.
+/// Returns whether the server is read-only, as after a failover. Its connections must then be replaced.
 pub(crate) fn is_read_only(error: &sqlx::Error) -> bool {
     server_error(error).is_some_and(|server| matches!(server.number(), 1290 | 1792 | 1836))
 }
 
-/// True when the server is a cluster that knows no named locks.
+/// Returns whether the server is a cluster that does not support named locks.
 pub(crate) fn is_lock_unknown(error: &sqlx::Error) -> bool {
     server_error(error)
         .is_some_and(|server| matches!(server.number(), 1105 | 1235) && server.message().contains("_LOCK"))
@@ -46,37 +44,37 @@ fn server_error(error: &sqlx::Error) -> Option<&MySqlDatabaseError> {
     error.as_database_error().and_then(|database| database.try_downcast_ref::<MySqlDatabaseError>())
 }
 
-/// Classifies an error that the server sent.
+/// Classifies an error response from the server.
 ///
-/// Only errors that are known to concern the server, the schema or a lock are listed. Every other error is
-/// [`StoreError::Data`]: the server is up and rejected this statement, so the caller retries the rows one by one and learns from
-/// the others whether a row is at fault.
+/// Only errors known to concern the server, the schema or a lock are listed. Any other error is
+/// [`StoreError::Data`]: the server is up and rejected this statement, so the caller retries the rows one by
+/// one to find out whether a row is at fault.
 pub(crate) fn classify(server: &MySqlDatabaseError) -> StoreError {
     let text = format!("{} ({})", readable(server.message()), server.number());
     let class = server.code().and_then(|state| state.get(..2)).unwrap_or_default();
     match (server.number(), class) {
-        // A SIGNAL of a trigger or routine, by its default numbers or its conventional class. A packet that is too large has the
-        // class of connection errors.
+        // A SIGNAL from a trigger or routine (default numbers, or class 45). Error 1153, packet too large, is
+        // listed here because its class would mark it as a connection error.
         (1643 | 1644 | 1153, _) | (_, "45") => StoreError::Data(text),
-        // Deadlock, lock wait, NOWAIT, snapshot changed (MariaDB), statement limit (MySQL, MariaDB).
+        // Deadlock, lock wait, NOWAIT, snapshot changed (MariaDB), statement timeout (MySQL, MariaDB).
         (1213 | 1205 | 3572 | 1020 | 3024 | 1969, _) => StoreError::Contended(text),
         (number, _) if OUTAGES.contains(&number) => StoreError::Unavailable(text),
-        // ProxySQL, between a session that it has bound to one server and a rule that sends the statement to another.
+        // ProxySQL has pinned the session to one server, but a query rule routes the statement to another.
         (9006, _) => StoreError::Unavailable(format!(
-            "{text}: let it send all statements of consign's user to the writer"
+            "{text}: configure ProxySQL to send all statements of consign's user to the writer"
         )),
-        // Unknown column, table or database, missing privileges, syntax, no default, statement-based binary log; a sort
-        // that has no room for one row, which no statement needs as long as the indexes are there.
+        // Unknown column, table or database, missing privileges, syntax, no default, statement-based binary
+        // log, and out of sort memory, which occurs only if an index is missing.
         (1038 | 1054 | 1146 | 1049 | 1142 | 1143 | 1227 | 1370 | 1064 | 1364 | 1136 | 1305 | 1665, _)
         | (_, "42") => StoreError::Schema(text),
         (_, "40") => StoreError::Contended(text),
-        // Errors of the client library, which a proxy passes on, and a proxy's own; the standard's class of connection errors.
+        // Client library errors that a proxy forwards, a proxy's own errors, and SQLSTATE class 08.
         (2000..3000 | 9000..10_000, _) | (_, "08") => StoreError::Unavailable(text),
         _ => StoreError::Data(text),
     }
 }
 
-/// Classifies an error met while connecting or beginning a transaction. No row was sent yet, so none can be at fault.
+/// Classifies an error from connecting or from BEGIN. No row was sent yet, so it cannot be a data error.
 pub(crate) fn connect_error(error: &sqlx::Error) -> StoreError {
     match store_error(error) {
         StoreError::Data(text) => StoreError::Unavailable(text),
@@ -84,8 +82,7 @@ pub(crate) fn connect_error(error: &sqlx::Error) -> StoreError {
     }
 }
 
-/// The server's message without the values it quotes: they may come from payloads. What is quoted last, after
-/// `column`, `key`, `table` and the like, is a name and stays.
+/// Redacts quoted values, which may come from payloads, but keeps the names of columns, keys and tables.
 fn readable(message: &str) -> String {
     let opening = [": '", "entry '", "string '"]
         .iter()

@@ -1,4 +1,4 @@
-//! Findings about a MySQL server and the tables on it.
+//! The `doctor` checks for a MySQL server and its tables.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -7,12 +7,12 @@ use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, MySqlConnection, Row, query, raw_sql};
 
 use crate::dialect::Dialect;
-use crate::findings::{ANOTHER_COLUMN, subject, words};
+use crate::findings::{ANOTHER_COLUMN, status_column, subject};
 use crate::introspection::{Column, ColumnKind, Index, TableShape, Unit};
 use crate::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use crate::mysql::connection::Database;
 use crate::mysql::introspection;
-use crate::mysql::rights::Rights;
+use crate::mysql::privileges::Privileges;
 use crate::sql::CLAIM_SELECT;
 use crate::text::Text;
 use crate::unit::UnitError;
@@ -24,11 +24,7 @@ const SESSION_FACTS: &str = include_str!("sql/session_facts.sql");
 const SESSION_CIPHER: &str = include_str!("sql/session_cipher.sql");
 
 impl Database {
-    /// Checks the server and the sessions consign uses. `process_micros` is the process's own clock, in microseconds
-    /// since the Unix epoch: consign never relies on it, but people compare its logs with the database's dates.
-    ///
-    /// # Errors
-    /// The server cannot be reached.
+    /// Checks the server and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
         let (server, database) = (self.clone(), crate::Database::from(self.clone()));
         let reading = database.read(move |session| {
@@ -38,7 +34,7 @@ impl Database {
                 let mut findings = server::findings(&facts, server.time_zone(), process_micros)?;
                 let cipher = raw_sql(SESSION_CIPHER).fetch_one(&mut *connection).await?;
                 findings.push(server.encryption_finding(!cell(&cipher, "Value")?.is_empty()));
-                findings.push(Rights::read(connection).await?.finding());
+                findings.push(Privileges::read(connection).await?.finding());
                 Ok(findings)
             }
             .boxed()
@@ -47,7 +43,7 @@ impl Database {
     }
 }
 
-/// Checks what is MySQL's own about an outbox table. `indexed` is true when it has the index of pending rows.
+/// Runs the MySQL-specific checks of an outbox table. `indexed` means that it has the index on pending rows.
 pub(crate) async fn outbox(
     connection: &mut MySqlConnection,
     mapping: &OutboxMapping,
@@ -61,7 +57,6 @@ pub(crate) async fn outbox(
     Ok(findings)
 }
 
-/// Checks what is MySQL's own about a marker table.
 pub(crate) async fn markers(
     connection: &mut MySqlConnection,
     mapping: &MarkerMapping,
@@ -71,7 +66,7 @@ pub(crate) async fn markers(
     let mut findings = engine(connection, mapping.table()).await?;
     findings.extend(marker_columns(mapping.table(), shape));
     findings.extend(keys::markers(mapping, shape, indexes));
-    findings.extend(Rights::read(connection).await?.trigger_finding());
+    findings.extend(Privileges::read(connection).await?.trigger_finding());
     Ok(findings)
 }
 
@@ -82,7 +77,7 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
         findings.extend(shape.column(name).and_then(|column| date(table, column)));
     }
     findings.extend(shape.column("lease_token").and_then(|column| short(table, column)));
-    findings.extend(words::lacking(mapping, shape));
+    findings.extend(status_column::lacking(mapping, shape));
     if let Some(column) = shape.column("event_id") {
         findings.extend(key_column("outbox-key-collation", table, column, Finding::warning));
     }
@@ -92,8 +87,11 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
         findings.push(Finding::warning(
             "outbox-attempts-type",
             subject(table, column),
-            format!("is {} and overflows early", column.declared),
-            words::modified(table, column, "INT"),
+            format!(
+                "the column's type is {}, which cannot count a large number of attempts",
+                column.declared
+            ),
+            status_column::modified(table, column, "INT"),
         ));
     }
     findings.extend(shape.column("payload").and_then(|column| payload(table, column)));
@@ -101,7 +99,6 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
     findings
 }
 
-/// Reports a payload column that cannot hold all of Unicode.
 fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
     const COMPLETE: [&str; 6] = ["utf8mb4", "utf16", "utf16le", "utf32", "gb18030", "binary"];
     let set = column.character_set.as_deref().filter(|set| !COMPLETE.contains(set))?;
@@ -110,9 +107,10 @@ fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
         "outbox-payload-charset",
         subject(table, column),
         format!(
-            "has the character set {set}, so the database refuses a payload with other characters, such as an emoji"
+            "the column has the character set {set}, so the database rejects a payload with other \
+             characters, such as an emoji"
         ),
-        words::modified(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
+        status_column::modified(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
     ))
 }
 
@@ -122,23 +120,23 @@ fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
         return Some(Finding::warning(
             "outbox-payload-json",
             subject(table, column),
-            "not byte-exact: the JSON type changes key order and spacing and rounds numbers beyond a double's \
-             precision; rows already rounded cannot be told from others",
+            "payloads are not stored byte for byte: the JSON type changes key order and spacing, and rounds \
+             numbers beyond the precision of a double; rows that were already rounded cannot be detected",
             format!(
-                "when consumers verify signatures or carry numbers beyond 2^53: {}",
-                words::modified(table, column, "LONGBLOB")
+                "if consumers verify signatures, or payloads contain numbers above 2^53: {}",
+                status_column::modified(table, column, "LONGBLOB")
             ),
         ));
     }
     if column.length.is_some_and(|length| length < SMALL_BYTES) {
         let large = if column.kind == ColumnKind::Text { "LONGTEXT" } else { "LONGBLOB" };
-        // Such a type has no default.
+        // TEXT and BLOB columns cannot have a literal default.
         let column = &Column { default: None, ..column.clone() };
         return Some(Finding::warning(
             "outbox-payload-small",
             subject(table, column),
-            format!("{} holds little", column.declared),
-            words::modified(table, column, large),
+            format!("the column's type is {}, which limits payloads to less than 1 MiB", column.declared),
+            status_column::modified(table, column, large),
         ));
     }
     None
@@ -149,11 +147,11 @@ fn date(table: &Identifier, column: &Column) -> Option<Finding> {
         return Some(Finding::error(
             "outbox-date-type",
             subject(table, column),
-            format!("is {}, not a date", column.declared),
+            format!("the column's type is {}, but consign needs a timestamp", column.declared),
             ANOTHER_COLUMN,
         ));
     }
-    // From milliseconds on, what a date loses is less than a claim takes.
+    // With millisecond precision or better, the rounding error is shorter than a claim takes.
     let lost = match column.fraction.unwrap_or(0) {
         0 => "whole seconds",
         1 => "tenths of a second",
@@ -163,20 +161,23 @@ fn date(table: &Identifier, column: &Column) -> Option<Finding> {
     Some(Finding::error(
         "outbox-date-precision",
         subject(table, column),
-        format!("{} rounds or cuts to {lost}, so delays and leases are off by up to one", column.declared),
-        words::redeclared(table, column),
+        format!("the type {} stores only {lost}, so delays and leases are imprecise", column.declared),
+        status_column::redeclared(table, column),
     ))
 }
 
-/// Whether a lease token fits.
+/// Reports a column that is too short for a lease token.
 fn short(table: &Identifier, column: &Column) -> Option<Finding> {
     const LEAST: u64 = 32;
     column.length.is_some_and(|length| length < LEAST).then(|| {
         Finding::error(
             "outbox-column-short",
             subject(table, column),
-            format!("{} holds fewer than {LEAST} characters", column.declared),
-            words::modified(table, column, "VARCHAR(64)"),
+            format!(
+                "the type {} is too short for a lease token, which has {LEAST} characters",
+                column.declared
+            ),
+            status_column::modified(table, column, "VARCHAR(64)"),
         )
     })
 }
@@ -207,7 +208,8 @@ async fn claim_plan(
             "outbox-claim-plan",
             table,
             format!(
-                "the claim reads the table with access {access}, index {key:?}, {extra:?}: it would lock rows it does not take"
+                "the claim query does not read an index in order (access {access}, index {key:?}, \
+                 {extra:?}), so it locks more rows than it claims"
             ),
             format!(
                 "run `consign migrate`, then ANALYZE TABLE {}",
@@ -215,10 +217,10 @@ async fn claim_plan(
             ),
         ));
     }
-    Ok(Finding::fine("outbox-claim-plan", table, format!("the claim reads index {key} in order")))
+    Ok(Finding::fine("outbox-claim-plan", table, format!("the claim query reads index {key} in order")))
 }
 
-/// Compares a number of a plan, which MySQL gives as an integer and MariaDB as text.
+/// Compares a number in an EXPLAIN row, which MySQL returns as an integer and MariaDB as text.
 fn is_at_most(plan: &MySqlRow, name: &str, limit: u32) -> bool {
     let text = || plan.try_get_unchecked::<String, _>(name).ok()?.parse().ok();
     plan.try_get::<u64, _>(name).ok().or_else(text).is_some_and(|number| number <= limit.into())
@@ -232,8 +234,11 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
         findings.push(Finding::warning(
             "marker-comparison-float",
             subject(table, column),
-            format!("is {}: values close to each other may compare equal", column.declared),
-            "make it DECIMAL when consumers compare it",
+            format!(
+                "the column's type is {}, so values that are close to each other may compare equal",
+                column.declared
+            ),
+            "if consumers compare this column, change it to DECIMAL",
         ));
     }
     findings
@@ -241,41 +246,42 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
 
 async fn engine(connection: &mut MySqlConnection, table: &Identifier) -> Result<Vec<Finding>, UnitError> {
     let engine = introspection::engine(connection, table).await?.unwrap_or_default();
-    // A view has none; what stands behind it is not this user's to see.
+    // A view has no engine, and this account may be unable to see the underlying table.
     if engine.is_empty() || engine.eq_ignore_ascii_case("innodb") {
         return Ok(Vec::new());
     }
     Ok(vec![Finding::error(
         "table-engine",
         table.as_str(),
-        format!("the engine is {engine:?}, which has no transactions"),
+        format!("the table uses the engine {engine:?}, which does not support transactions"),
         format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted(Dialect::MySql.quote())),
     )])
 }
 
-/// Reports a collation that takes different keys for the same: as `loud` says for case, as a warning for padding.
+/// Reports a collation that treats different keys as equal. `severity` sets the severity for ignoring case;
+/// ignoring trailing spaces is always a warning.
 pub(crate) fn key_column(
     code: &'static str,
     table: &Identifier,
     column: &Column,
-    loud: fn(&'static str, String, String, String) -> Finding,
+    severity: fn(&'static str, String, String, String) -> Finding,
 ) -> Option<Finding> {
     let collation = column.collation.as_deref()?;
     let exact = collation.ends_with("_bin") || collation.contains("_cs") || collation == "binary";
     let unpadded = collation.contains("_0900_") || collation.contains("nopad") || collation == "binary";
-    let fix = "use utf8mb4_0900_bin (MySQL) or utf8mb4_nopad_bin (MariaDB)".to_owned();
+    let fix =
+        "change the column's collation to utf8mb4_0900_bin (MySQL) or utf8mb4_nopad_bin (MariaDB)".to_owned();
     if !exact {
-        let text = format!("{collation} takes Order:42 and order:42 for the same key");
-        return Some(loud(code, subject(table, column), text, fix));
+        let text = format!("the collation {collation} treats Order:42 and order:42 as the same key");
+        return Some(severity(code, subject(table, column), text, fix));
     }
     if !unpadded && column.unit == Unit::Characters {
-        let text = format!("{collation} ignores spaces at the end of a key");
+        let text = format!("the collation {collation} ignores spaces at the end of a key");
         return Some(Finding::warning(code, subject(table, column), text, fix));
     }
     None
 }
 
-/// A text cell of the facts.
 fn cell(row: &MySqlRow, name: &str) -> Result<String, sqlx::Error> {
     Ok(row.try_get_unchecked::<Option<String>, _>(name)?.unwrap_or_default())
 }

@@ -1,14 +1,14 @@
-//! Reads from the server what a table really has.
+//! Reads table definitions from MySQL's catalog.
 //!
-//! The statements stay prepared. Closing one gets no answer, and sqlx sets no `TCP_NODELAY`, so that whatever follows would wait some
-//! 40 ms for the acknowledgement.
+//! The statements stay prepared. Closing one gets no response and sqlx does not set `TCP_NODELAY`, so the
+//! next statement would wait about 40 ms for a delayed ACK.
 
 use sqlx::mysql::MySqlRow;
 use sqlx::{MySqlConnection, Row, query};
 
 use crate::introspection::{Column, ColumnKind, Index, IndexPart, Unit};
 use crate::mapping::Identifier;
-use crate::mysql::rights::Rights;
+use crate::mysql::privileges::Privileges;
 
 const INTROSPECT_TABLE: &str = include_str!("sql/introspect_table.sql");
 const INTROSPECT_COLUMNS: &str = include_str!("sql/introspect_columns.sql");
@@ -16,7 +16,7 @@ const INTROSPECT_INDEXES: &str = include_str!("sql/introspect_indexes.sql");
 const INTROSPECT_TRIGGERS: &str = include_str!("sql/introspect_triggers.sql");
 const PACKET_LIMIT: &str = include_str!("sql/packet_limit.sql");
 
-/// The engine of `table`; `None` when there is no such table.
+/// Returns the storage engine of `table`; `None` if the table does not exist.
 pub(crate) async fn engine(
     connection: &mut MySqlConnection,
     table: &Identifier,
@@ -26,7 +26,7 @@ pub(crate) async fn engine(
     row.map(|row| Ok(text(&row, 0)?.unwrap_or_default())).transpose()
 }
 
-/// The columns of `table`; none when there is no such table.
+/// Returns the columns of `table`, or none if the table does not exist.
 pub(crate) async fn columns(
     connection: &mut MySqlConnection,
     table: &Identifier,
@@ -36,13 +36,12 @@ pub(crate) async fn columns(
     rows.iter().map(column).collect()
 }
 
-/// The largest packet that the session takes, in bytes.
 pub(crate) async fn packet_bytes_max(connection: &mut MySqlConnection) -> Result<usize, sqlx::Error> {
     let bytes: i64 = query(PACKET_LIMIT).fetch_one(connection).await?.try_get_unchecked(0)?;
     Ok(usize::try_from(bytes).unwrap_or(usize::MAX))
 }
 
-/// Whether `table` has triggers, or may have some that are hidden from the account.
+/// Returns whether `table` has triggers, or may have triggers that the account cannot see.
 pub(crate) async fn has_triggers(
     connection: &mut MySqlConnection,
     table: &Identifier,
@@ -52,10 +51,9 @@ pub(crate) async fn has_triggers(
         .bind(table.local())
         .fetch_one(&mut *connection)
         .await?;
-    Ok(text(&row, 0)?.as_deref() != Some("0") || !Rights::read(connection).await?.show_triggers(table))
+    Ok(text(&row, 0)?.as_deref() != Some("0") || !Privileges::read(connection).await?.show_triggers(table))
 }
 
-/// Every index of `table`.
 pub(crate) async fn indexes(
     connection: &mut MySqlConnection,
     table: &Identifier,
@@ -86,7 +84,6 @@ fn part(column: &str, characters: u64) -> IndexPart {
     IndexPart { column: column.to_owned(), characters, collation: None }
 }
 
-/// Reads a text column by position.
 fn text(row: &MySqlRow, index: usize) -> Result<Option<String>, sqlx::Error> {
     row.try_get_unchecked(index)
 }
@@ -106,7 +103,7 @@ fn column(row: &MySqlRow) -> Result<Column, sqlx::Error> {
         fraction: number(6)?.and_then(|digits: u64| u32::try_from(digits).ok()),
         nullable: text(row, 7)?.as_deref() == Some("YES"),
         numbered: text(row, 8)?.is_some_and(|extra| extra.contains("auto_increment")),
-        // MariaDB writes a text in quotes, and the word NULL.
+        // MariaDB reports string defaults in quotes, and a NULL default as the word NULL.
         default: text(row, 9)?.filter(|default| default != "NULL").map(|default| {
             let unquoted = default.strip_prefix('\'').and_then(|default| default.strip_suffix('\''));
             unquoted.unwrap_or(&default).to_owned()

@@ -1,4 +1,4 @@
-//! Values bound exactly: no number passes through a float.
+//! Binds values exactly, without converting numbers to floating point.
 
 use consign_core::value::Value;
 use sqlx::encode::{Encode, IsNull};
@@ -10,7 +10,7 @@ use sqlx::{Arguments, MySql, Type};
 use crate::introspection::{Column, ColumnKind};
 use crate::session::Bind;
 
-/// A decimal number as its digits. As plain text the server would compute with it in floating point.
+/// A number bound as DECIMAL. If it were bound as text, the server would compute with it in floating point.
 struct Digits<'d>(&'d str);
 
 impl Type<MySql> for Digits<'_> {
@@ -39,32 +39,32 @@ pub(crate) fn add(arguments: &mut MySqlArguments, value: Bind<'_>) {
         Bind::Digits(digits) => arguments.add(Digits(digits)),
         Bind::After(micros) | Bind::Before(micros) => arguments.add(micros),
     };
-    added.expect("numbers, bytes and text encode in every case");
+    added.expect("encoding numbers, bytes and text cannot fail");
 }
 
-/// Refuses a value the column would change on its way in: the stored one must compare equal later.
-///
-/// # Errors
-/// Says what the column would do.
+/// Rejects a value that `column` would alter, because the stored value must compare equal later.
 pub(crate) fn check_value(value: &Value, column: &Column) -> Result<(), String> {
     match value {
         Value::Text(text) => match column.excess(text) {
             Some(length) => {
                 let limit = column.length.unwrap_or(length);
-                Err(format!("{} holds {limit} and the value has {length}: widen the column", column.name))
+                Err(format!(
+                    "column {} has length {limit}, but the value has length {length}: widen the column",
+                    column.name
+                ))
             }
             None => Ok(()),
         },
         Value::Decimal(digits) if digits.contains('.') && column.kind == ColumnKind::Integer => {
-            Err(format!("{} holds whole numbers and would round {digits}", column.name))
+            Err(format!("column {} stores integers and would round {digits}", column.name))
         }
-        // DATETIME and DATETIME(3) get the time cut to them, and are compared that far.
+        // For DATETIME and DATETIME(3), timestamps are truncated and compared at the column's precision.
         Value::Timestamp(instant) => match column.kind {
             ColumnKind::DateTime if matches!(column.fraction, None | Some(0 | 3)) => Ok(()),
             ColumnKind::DateTime if instant.fits(column.fraction.unwrap_or(0)) => Ok(()),
             ColumnKind::Text if column.excess(&instant.to_string()).is_none() => Ok(()),
             _ => Err(format!(
-                "{} is {} and would not keep a time: make it DATETIME(6)",
+                "column {} has type {} and cannot store the timestamp exactly: change it to DATETIME(6)",
                 column.name, column.declared
             )),
         },

@@ -1,4 +1,4 @@
-//! What `doctor` reports about order on any database.
+//! The `doctor` checks for ordered mode that apply to every dialect.
 
 use consign_core::finding::Finding;
 
@@ -6,19 +6,24 @@ use crate::introspection::{ColumnKind, TableShape};
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::order::{index_columns, index_holds_type};
 
-/// What the columns of a table promise.
+/// Checks that the table's columns define a reliable order.
 pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.push(if shape.has("sequence") {
-        Finding::fine("outbox-order-sequence", table.as_str(), "sequence is the order within an aggregate")
+        Finding::fine(
+            "outbox-order-sequence",
+            table.as_str(),
+            "the sequence column defines the order within an aggregate",
+        )
     } else {
         Finding::warning(
             "outbox-order-sequence",
             table.as_str(),
-            "lacks sequence, so the order is that of created_at, then event_id: events of one aggregate with the same \
-             created_at come in any order, and producers whose clocks differ, or that write another time zone, \
-             exchange theirs",
-            "add an auto-increment column and map it to sequence, when no event is waiting, and run `consign migrate`",
+            "the table lacks the column sequence, so events are ordered by created_at, then event_id: \
+             events of one aggregate can be published out of order if they have the same created_at, or if \
+             their producers differ in clock or time zone",
+            "while no event is waiting, add an auto-increment column and map it to sequence, then run \
+             `consign migrate`",
         )
     });
     if let Some(column) = shape.column("sequence")
@@ -27,8 +32,8 @@ pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
         findings.push(Finding::error(
             "outbox-order-sequence",
             format!("{table}.{}", column.name),
-            format!("is {}, which may sort otherwise than it counts", column.declared),
-            "make it BIGINT NOT NULL AUTO_INCREMENT with a unique key",
+            format!("the column's type is {}, which may not sort in numeric order", column.declared),
+            "change the column to BIGINT NOT NULL AUTO_INCREMENT with a unique key",
         ));
     }
     if let Some(column) = shape.column("aggregate_id")
@@ -37,14 +42,18 @@ pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
         findings.push(Finding::error(
             "outbox-order-type",
             format!("{table}.{}", column.name),
-            format!("is {}: aggregates may be taken for each other, or not be found again", column.declared),
-            "make it BIGINT or VARCHAR(128)",
+            format!(
+                "the column's type is {}, so different aggregates may compare equal, and equal ones may not \
+                 match",
+                column.declared
+            ),
+            "change the column to BIGINT or VARCHAR(128)",
         ));
     }
     findings
 }
 
-/// The table has no index to find the earliest rows of an aggregate by.
+/// Builds the finding for a table without an index on the rows of each aggregate.
 pub(crate) fn missing_index(mapping: &OutboxMapping, shape: &TableShape, quote: char) -> Finding {
     let mut names = index_columns(shape).to_vec();
     if shape.has("aggregate_type") && index_holds_type(shape) {

@@ -1,5 +1,5 @@
-//! Which of the due rows one ordered claim takes, and which stand in the way. Decides from rows that were read without
-//! locks; what it takes is locked afterwards.
+//! Chooses which due rows an ordered claim takes and which it postpones. The input is read without locks; the
+//! chosen rows are locked afterwards.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -7,94 +7,93 @@ use std::time::Duration;
 use crate::order::DEAD_DELAY;
 use crate::row::cut;
 
-/// Rows behind one that is SENDING come back soon: it takes a broker's answer.
+/// Postponement for rows behind a SENDING row. It is short, because they wait only for the broker's confirm.
 const HELD_DELAY: Duration = Duration::from_millis(100);
-/// Those that lie pages behind the head of their aggregate have other rows to wait for too. If they came back as soon, the
-/// rows of one long aggregate would be moved about without a pause.
+/// Postponement for rows that are pages behind their aggregate's head. With a shorter one, claims would
+/// constantly reschedule the rows of one long aggregate.
 const FAR_DELAY: Duration = Duration::from_secs(1);
 
-/// A NEW row as ordered claims see it.
+/// A NEW row, as read by an ordered claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Waiting {
-    /// `event_id`.
+    /// The row's event id.
     pub id: String,
-    /// `event_id` of the aggregate's earliest NEW row; a row without an aggregate is its own.
+    /// The event id of the aggregate's earliest NEW row. A row without an aggregate is its own head.
     pub head: String,
-    /// True when a row of the aggregate is SENDING.
+    /// Whether any row of the aggregate is SENDING.
     pub held: bool,
-    /// True when a row of the aggregate before this one is DEAD, and the policy says block.
+    /// Whether an earlier row of the aggregate is DEAD and blocks this one.
     pub dead: bool,
-    /// Microseconds until the row is due; not positive when it is.
+    /// Microseconds until the row is due; zero or negative if it is due.
     pub wait_micros: i64,
-    /// The payload's size.
+    /// The size of the payload.
     pub payload_bytes: u64,
-    /// True when the row was swept twice.
+    /// Whether the row is a suspected poison message, because its lease expired twice.
     pub suspect: bool,
 }
 
-/// What one claim may take.
+/// The limits of one claim.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     pub rows: usize,
-    /// Payload bytes, though always one row.
+    /// Maximum total payload size. A claim always takes at least one row.
     pub bytes: usize,
-    /// The number of rows that were looked for; fewer mean that nothing is behind them.
+    /// Number of rows to read. A shorter page means that no more rows are due.
     pub page: usize,
 }
 
 impl Limits {
-    /// For a request of so many rows and bytes: a few rows more are looked at, since some will have to wait.
+    /// Returns the limits for a claim. The page is larger than `rows`, because some rows will be blocked.
     pub fn new(rows: u32, bytes: usize) -> Self {
         let rows = rows as usize;
         Self { rows, bytes, page: rows + rows / 8 + 8 }
     }
 }
 
-/// What a claim takes, and what it moves out of the way.
+/// The rows that a claim takes, and the rows that it postpones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// The rows to take, each with the head of its chain: all heads first, then all second rows, and so on, so that the
-    /// rows of an aggregate are in their order and a limit cuts the ends of chains.
+    /// The rows to claim: all heads, then all second rows, and so on, so that limits only shorten chains.
     pub rows: Vec<Planned>,
-    /// True when the only row is a suspect.
+    /// Whether the only row is a suspected poison message.
     pub suspect: bool,
-    /// Rows that cannot be published for now, by the delay in microseconds after which they are looked at again.
+    /// The ids of blocked rows, grouped by their postponement in microseconds.
     pub deferred: BTreeMap<i64, Vec<String>>,
-    /// True when it is worth coming again at once.
+    /// Whether more rows may be due, so that another claim should follow immediately.
     pub more: bool,
 }
 
-/// A row to take.
+/// A row to claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Planned {
-    /// `event_id`.
+    /// The row's event id.
     pub id: String,
-    /// The first row of its chain.
+    /// The event id of the first row in its chain.
     pub head: String,
     pub payload_bytes: u64,
 }
 
-/// The due rows of one aggregate, in the order of the page.
+/// The due rows of one aggregate, in page order.
 struct Group<'a> {
     head: &'a str,
     due: Vec<&'a Waiting>,
 }
 
-/// The heads whose chains must be read before planning, each with the number of rows to read: those of aggregates with
-/// several rows in the page, and those that are not in the page themselves.
+/// Returns the heads whose chains must be read before planning, each with the number of rows to read. A chain
+/// is needed if its aggregate has several rows in the page, or if its head is not in the page.
 pub fn chains_wanted(page: &[Waiting], limits: Limits) -> Vec<(String, u32)> {
     let groups = groups(page).into_iter().filter(|group| !group.is_plain() && !group.is_held());
     groups
         .map(|group| {
-            // One more, since the head itself may be none of them.
+            // Read one extra row, because the head may not be in the page.
             let length = (group.due.len() + 1).min(limits.rows);
             (group.head.to_owned(), u32::try_from(length).unwrap_or(u32::MAX))
         })
         .collect()
 }
 
-/// Decides. `page` holds due rows, the longest waiting first; `chains` what was read for [`chains_wanted`], each the
-/// aggregate's earliest NEW rows in order, due or not.
+/// Plans a claim. `page` holds the due rows, longest waiting first. `chains` holds the earliest NEW rows, due
+/// or not, of each aggregate that [`chains_wanted`] returned.
 pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: Limits) -> Plan {
     let mut deferral = Deferral::default();
     let mut taken: Vec<Vec<&Waiting>> = Vec::new();
@@ -107,7 +106,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
         let links: Vec<&Waiting> = if group.is_plain() {
             group.due.clone()
         } else {
-            // Without its head the chain has changed since; the next claim sees it as it is.
+            // A chain without its head has changed since the page was read. Leave it to the next claim.
             chains
                 .get(group.head)
                 .filter(|links| links.first().is_some_and(|link| link.id == group.head))
@@ -129,11 +128,11 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
             taken.push(chain.to_vec());
         }
     }
-    let rows = side_by_side(&taken, limits.rows);
+    let rows = interleave(&taken, limits.rows);
     let weights: Vec<(u64, bool)> = rows.iter().map(|row| (row.payload_bytes, row.suspect)).collect();
     let fitting = cut(&weights, limits.bytes);
     let full = page.len() >= limits.page;
-    // Rows that wait for a broker's answer are moved only when they keep others from being seen.
+    // Postpone rows behind a SENDING row only if they crowd claimable rows out of the page.
     if full && fitting <= limits.rows / 2 {
         let heads: HashSet<&str> =
             page.iter().filter(|row| row.id == row.head).map(|row| row.id.as_str()).collect();
@@ -158,13 +157,13 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
     }
 }
 
-/// The planned rows that the claim could lock, in their order: a chain ends before its first row that it could not lock.
-pub fn unbroken(planned: &[Planned], had: impl Fn(&str) -> bool) -> Vec<&Planned> {
+/// Returns the planned rows in order, ending each chain before its first row that could not be locked.
+pub fn unbroken(planned: &[Planned], is_locked: impl Fn(&str) -> bool) -> Vec<&Planned> {
     let mut broken = HashSet::new();
     planned
         .iter()
         .filter(|row| {
-            let whole = !broken.contains(row.head.as_str()) && had(&row.id);
+            let whole = !broken.contains(row.head.as_str()) && is_locked(&row.id);
             if !whole {
                 broken.insert(row.head.as_str());
             }
@@ -174,7 +173,7 @@ pub fn unbroken(planned: &[Planned], had: impl Fn(&str) -> bool) -> Vec<&Planned
 }
 
 impl Group<'_> {
-    /// One row, which is the head: nothing else needs to be known.
+    /// Returns whether the group is just the head, so that its chain need not be read.
     fn is_plain(&self) -> bool {
         self.due.len() == 1 && self.due[0].id == self.head
     }
@@ -189,7 +188,7 @@ impl Waiting {
         !self.held && !self.dead && self.wait_micros <= 0
     }
 
-    /// For how long the rows behind this one have to wait, when it is not ready.
+    /// Returns how long the rows behind this blocked row must wait.
     fn delay(&self) -> Duration {
         if self.dead {
             return DEAD_DELAY;
@@ -211,7 +210,7 @@ fn groups(page: &[Waiting]) -> Vec<Group<'_>> {
     groups
 }
 
-/// A suspect goes alone, so a chain ends before it, or with it when it is the head.
+/// Ends a chain before a suspected poison message, or after it if it is the head, so it is claimed alone.
 fn chain<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
     match ready.iter().position(|row| row.suspect) {
         Some(0) => &ready[..1],
@@ -220,20 +219,19 @@ fn chain<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
     }
 }
 
-/// All first rows, then all second ones, and so on, at most `rows_max`.
-fn side_by_side<'a>(chains: &[Vec<&'a Waiting>], rows_max: usize) -> Vec<&'a Waiting> {
+/// Interleaves the chains: all first rows, then all second rows, and so on, up to `rows_max`.
+fn interleave<'a>(chains: &[Vec<&'a Waiting>], rows_max: usize) -> Vec<&'a Waiting> {
     let longest = chains.iter().map(Vec::len).max().unwrap_or(0);
     let rows =
         (0..longest).flat_map(|place| chains.iter().filter_map(move |chain| chain.get(place).copied()));
     rows.take(rows_max).collect()
 }
 
-/// Rows by the delay they get.
 #[derive(Default)]
 struct Deferral(BTreeMap<i64, Vec<String>>);
 
 impl Deferral {
-    /// Notes rows. Delays are rounded up by at most an eighth: one statement moves all rows of one delay.
+    /// Adds rows. Delays are rounded up by at most an eighth, so that one statement can postpone many rows.
     fn push<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
         let micros = i64::try_from(delay.as_micros()).unwrap_or(i64::MAX);
         let ids: Vec<String> = rows.map(|row| row.id.clone()).collect();
@@ -243,7 +241,7 @@ impl Deferral {
     }
 }
 
-/// The next number that has only its four leading binary digits set.
+/// Rounds up to four significant binary digits.
 fn rounded(micros: i64) -> i64 {
     let unit = 1_i64 << (micros.max(1).ilog2().saturating_sub(3));
     micros.saturating_add(unit - 1) / unit * unit

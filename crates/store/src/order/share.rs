@@ -1,40 +1,40 @@
-//! Which partitions a relay keeps, takes and gives up at one look at all of them.
+//! Decides which partitions a relay keeps, acquires and releases.
 
 use std::collections::BTreeSet;
 
-/// One partition as it stands in the table.
+/// One row of the partition table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slot {
     pub number: u16,
     pub holder: Holder,
 }
 
-/// Whose a partition is.
+/// The holder of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Holder {
-    /// Nobody's: free, or its holder's lease has ended.
+    /// The partition is unassigned, or its lease has expired.
     Nobody,
-    /// This relay's, under the token it knows.
+    /// This relay holds the partition, with a token that it knows.
     Me,
-    /// Another relay's.
+    /// Another relay holds the partition.
     Other,
 }
 
-/// What a relay does with the partitions.
+/// The changes that a relay makes to its partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rebalance {
-    /// The partitions it keeps, under the tokens they have.
+    /// The partitions to keep, with their current tokens.
     pub keep: Vec<u16>,
-    /// The partitions it takes, each under a new token.
+    /// The partitions to acquire, with a new token.
     pub take: Vec<u16>,
-    /// The partitions it gives up.
+    /// The partitions to release.
     pub give: Vec<u16>,
 }
 
-/// Decides. `relays` are the names of all live relays, this one called `me`.
+/// Computes the changes for the relay `me`, given the names of all live relays.
 ///
-/// The share of each follows from the names alone, so the shares add up to all partitions and every relay reaches its
-/// own without talking to the others: who has too many gives, who has too few takes what is free.
+/// Each relay's share follows from the names alone, so the shares add up without coordination. A relay above
+/// its share releases partitions, and a relay below its share acquires free ones.
 pub fn rebalance(slots: &[Slot], relays: &BTreeSet<String>, me: &str) -> Rebalance {
     let share = share(slots.len(), relays, me);
     let of = |holder| slots.iter().filter(move |slot| slot.holder == holder).map(|slot| slot.number);
@@ -55,7 +55,7 @@ fn share(slots: usize, relays: &BTreeSet<String>, me: &str) -> usize {
 mod tests {
     use super::*;
 
-    /// Partitions and relays that look at them one after the other.
+    /// Simulates relays that rebalance one after another.
     struct World {
         slots: Vec<Option<&'static str>>,
         relays: BTreeSet<String>,
@@ -89,7 +89,7 @@ mod tests {
             result
         }
 
-        fn die(&mut self, relay: &str) {
+        fn crash(&mut self, relay: &str) {
             self.relays.remove(relay);
             for slot in self.slots.iter_mut().filter(|slot| **slot == Some(relay)) {
                 *slot = None;
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn two_four_and_one_relays_reach_their_shares_within_two_looks_each() {
+    fn relays_reach_their_shares_within_two_rebalances() {
         let mut world = World::new(64);
         for _ in 0..2 {
             for relay in ["a", "b"] {
@@ -129,7 +129,7 @@ mod tests {
         assert_eq!(["a", "b", "c", "d"].map(|relay| world.count(relay)), [16; 4]);
 
         for relay in ["a", "c", "d"] {
-            world.die(relay);
+            world.crash(relay);
         }
         world.tick("b");
         assert_eq!(world.count("b"), 64);

@@ -1,4 +1,4 @@
-//! One ordered claim: look, plan, lock, mark, move what stands in the way; in one short transaction.
+//! An ordered claim: read, plan, lock, mark and postpone rows in one short transaction.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -15,9 +15,9 @@ use crate::ids::Ids;
 use crate::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
 use crate::order::{DEAD_DELAY, OrderSettings};
 use crate::outbox::claim::{SUSPECT_ATTEMPTS, delay, mark, stored};
+use crate::outbox::duplicate_ids::{self, POSTPONEMENT};
 use crate::outbox::prepared::Prepared;
-use crate::outbox::repeated::{self, POSTPONEMENT};
-use crate::refusals::Passed;
+use crate::rejected_rows::Skipped;
 use crate::row::StoredRow;
 use crate::session::{Bind, Row, Session, query};
 use crate::settling::count;
@@ -26,10 +26,9 @@ use crate::statement::{bucket, lists, padded};
 use crate::text::{ListText, RowsText};
 use crate::unit::UnitError;
 
-/// Chains read by one statement at most.
+/// Maximum number of chains that one statement reads.
 const CHAINS_MAX: usize = 32;
 
-/// What a claim works with.
 pub(super) struct Claiming {
     pub(super) prepared: Arc<Prepared>,
     pub(super) texts: Arc<Texts>,
@@ -38,22 +37,22 @@ pub(super) struct Claiming {
 }
 
 impl Claiming {
-    /// One unit of work; its rows are given out only after COMMIT.
+    /// Runs the claim in one transaction, and returns its rows only after COMMIT.
     pub(super) async fn run(self, database: &Database, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let (claiming, request) = (Arc::new(self), Arc::new(request));
-        let unit = |passed: Passed| {
+        let unit = |skipped: Skipped| {
             let (claiming, request) = (Arc::clone(&claiming), Arc::clone(&request));
             database.transact(Purpose::Claim, move |session| {
-                async move { claiming.claim(session, &passed, &request).await }.boxed()
+                async move { claiming.claim(session, &skipped, &request).await }.boxed()
             })
         };
-        claiming.prepared.refusals.around(unit).await
+        claiming.prepared.rejected_rows.around(unit).await
     }
 
     async fn claim(
         &self,
         session: &mut Session<'_>,
-        passed: &BTreeSet<String>,
+        skipped: &BTreeSet<String>,
         request: &ClaimRequest,
     ) -> Result<Claimed, UnitError> {
         let partitions = match &self.fence {
@@ -64,8 +63,8 @@ impl Claiming {
             },
         };
         let limits = Limits::new(request.limit, request.bytes_max);
-        let mut page = self.page(session, partitions.as_deref(), limits.page + passed.len()).await?;
-        page.retain(|row| !passed.contains(&row.head));
+        let mut page = self.page(session, partitions.as_deref(), limits.page + skipped.len()).await?;
+        page.retain(|row| !skipped.contains(&row.head));
         page.truncate(limits.page);
         let full = page.len() >= limits.page;
         let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
@@ -73,7 +72,7 @@ impl Claiming {
         let plan = plan(&page, &chains, limits);
         let mut delays = HashMap::new();
         let mut rows = self.lock(session, &plan.rows, &mut delays).await?;
-        let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !passed.contains(id));
+        let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
         mark(session, &self.prepared, request, &ids, None).await?;
         for (delay, ids) in &plan.deferred {
@@ -92,7 +91,7 @@ impl Claiming {
         Ok(Claimed { deferred, ..claimed })
     }
 
-    /// A row whose id repeats is postponed, and the later rows of its aggregate wait with it. Returns how many rows left the page.
+    /// Postpones rows with duplicate ids and the rows behind them. Returns the number removed from `page`.
     async fn hold_back_repeated(
         &self,
         session: &mut Session<'_>,
@@ -100,14 +99,14 @@ impl Claiming {
         chains: &mut BTreeMap<String, Vec<Waiting>>,
     ) -> Result<usize, UnitError> {
         let ids = page.iter().chain(chains.values().flatten()).flat_map(|row| [&row.id, &row.head]);
-        let repeated = repeated::postpone(session, &self.prepared, ids).await?;
+        let repeated = duplicate_ids::postpone(session, &self.prepared, ids).await?;
         if repeated.is_empty() {
             return Ok(0);
         }
         for row in chains.values_mut().flatten().filter(|row| repeated.contains(&row.id)) {
             row.wait_micros = micros(POSTPONEMENT);
         }
-        // The chain of a repeated head mixes several aggregates, so it cannot be planned.
+        // The chain of a duplicate head mixes several aggregates, so it cannot be planned.
         let behind = page.extract_if(.., |row| repeated.contains(&row.head));
         let behind: Vec<String> = behind.map(|row| row.id).collect();
         let unique: Vec<String> = behind.iter().filter(|id| !repeated.contains(*id)).cloned().collect();
@@ -132,7 +131,7 @@ impl Claiming {
         Ok(rows.iter().filter_map(|row| self.waiting(row).transpose()).collect::<Result<_, _>>()?)
     }
 
-    /// The earliest rows of aggregates named by their heads, so many of each.
+    /// Reads the requested number of earliest rows for each head's aggregate.
     async fn chains(
         &self,
         session: &mut Session<'_>,
@@ -152,7 +151,7 @@ impl Claiming {
         Ok(chains)
     }
 
-    /// Locks the rows that no other relay has locked, and reads them. Adds the producers' delays to `delays`.
+    /// Locks and reads the planned rows, skipping locked ones. Adds the producers' delays to `delays`.
     async fn lock(
         &self,
         session: &mut Session<'_>,
@@ -187,7 +186,7 @@ impl Claiming {
         Ok(rows)
     }
 
-    /// Moves the rows that no other relay holds, and returns how many.
+    /// Postpones the rows that no other relay has locked, and returns their number.
     async fn defer(
         &self,
         session: &mut Session<'_>,
@@ -213,7 +212,7 @@ impl Claiming {
         Ok(moved)
     }
 
-    /// `None` for ids that nothing can be settled under.
+    /// Reads a waiting row; `None` if its id or its head's id is unusable.
     fn waiting(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
         let ids = &self.prepared.ids;
         let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {
@@ -226,7 +225,7 @@ impl Claiming {
             head,
             held: flag(2)?,
             dead: flag(3)?,
-            // A row without a date is never due.
+            // A row without a due time is never due.
             wait_micros: row.get::<Option<i64>>(4)?.unwrap_or(micros(DEAD_DELAY)),
             payload_bytes: row.get::<Option<i64>>(5)?.map_or(0, count),
             suspect: attempts >= SUSPECT_ATTEMPTS && flag(7)?,
@@ -234,7 +233,7 @@ impl Claiming {
     }
 }
 
-/// Chains of about one length share a statement, since it has one LIMIT: it reads at most twice what is wanted.
+/// Reads chains of similar length under one LIMIT, which reads at most twice the rows needed.
 async fn together(
     session: &mut Session<'_>,
     ids: &Ids,
@@ -265,7 +264,7 @@ async fn each(
     let mut rows = Vec::new();
     for part in wanted.chunks(CHAINS_MAX) {
         let mut select = query(texts.sized(bucket(part.len())));
-        // The text is as long as the next power of two: the chains in excess have no rows.
+        // The statement is sized for a power of two, so pad it with chains of length 0.
         for place in 0..bucket(part.len()) {
             let (head, length) = part.get(place).map_or((&part[0].0, 0), |(head, rows)| (head, *rows));
             select = select.bind(ids.bind(head)).bind(length);

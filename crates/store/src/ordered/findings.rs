@@ -1,4 +1,4 @@
-//! What `doctor` reports about a table whose events are to be published in order.
+//! The `doctor` checks for an outbox in ordered mode.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -7,22 +7,16 @@ use futures_util::FutureExt;
 use super::{OrderedOutbox, aggregate_index};
 use crate::database::Backend;
 use crate::demand::Typing;
-use crate::findings::changing;
+use crate::findings::mutable_columns;
 use crate::introspection::TableShape;
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::order::findings::{columns, missing_index};
 use crate::session::Session;
 use crate::unit::UnitError;
 
 impl<D: Backend> OrderedOutbox<D> {
-    /// Checks what the order of this outbox rests on. Looks at the table afresh; what [`Outbox::findings`] reports is
-    /// not repeated.
-    ///
-    /// [`Outbox::findings`]: crate::Outbox::findings
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Runs the checks for ordered mode, which [`findings`](crate::Outbox::findings) does not include.
     pub async fn ordered_findings(&self) -> Result<Vec<Finding>, StoreError> {
         let (mapping, partitions) = (self.outbox.mapping().clone(), self.settings().partitions);
         let reading = self
@@ -39,40 +33,36 @@ async fn findings(
     partitions: u16,
 ) -> Result<Vec<Finding>, UnitError> {
     let (table, names) = (mapping.table(), mapping.names());
-    let Some(shape) = look::shape(session, OutboxMapping::TABLE, names).await? else {
+    let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
         return Ok(Vec::new());
     };
     let mut findings = columns(table, &shape);
-    findings.extend(changing::order(session, mapping, &shape).await?);
+    findings.extend(mutable_columns::order(session, mapping, &shape).await?);
     #[cfg(feature = "mysql")]
     findings.extend(same_aggregates(table, &shape));
-    // SQLite calls its counting key nullable, and numbers every row.
+    // SQLite reports its auto-increment key as nullable, but never stores NULL in it.
     let declared = session.dialect().typing() == Typing::Declared;
     if let Some(column) = shape.column("sequence").filter(|column| declared && column.nullable) {
         findings.push(Finding::error(
             "outbox-order-sequence",
             format!("{table}.{}", column.name),
-            "may be NULL: rows without a number come before all others",
-            "make it BIGINT NOT NULL AUTO_INCREMENT with a unique key",
+            "the column allows NULL, and rows without a sequence number sort before all others",
+            "change the column to BIGINT NOT NULL AUTO_INCREMENT with a unique key",
         ));
     }
     if aggregate_index(session, mapping, &shape).await?.is_some() {
-        findings.push(Finding::fine(
-            "outbox-order-index",
-            table.as_str(),
-            "the index of aggregates is there",
-        ));
+        findings.push(Finding::fine("outbox-order-index", table.as_str(), "the index on aggregates exists"));
     } else {
         findings.push(missing_index(mapping, &shape, session.dialect().quote()));
     }
     if partitions > 0 {
         for own in ["consign_partition", "consign_relay"] {
-            let name = Identifier::table(own).expect("a constant name");
-            if !look::exists(session, &name).await? {
+            let name = Identifier::table(own).expect("the constant is a valid table name");
+            if !catalog::exists(session, &name).await? {
                 findings.push(Finding::error(
                     "outbox-order-table-missing",
                     own,
-                    "there is no such table, so relays cannot share partitions",
+                    "the table does not exist, so relays cannot share partitions",
                     "run `consign migrate`, or set relay.partitions to 0",
                 ));
             }
@@ -81,7 +71,7 @@ async fn findings(
     Ok(findings)
 }
 
-/// Keys that a collation takes for the same are one aggregate.
+/// Reports a collation that would merge different aggregates into one.
 #[cfg(feature = "mysql")]
 fn same_aggregates(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     let columns = ["aggregate_type", "aggregate_id"].into_iter().filter_map(|name| shape.column(name));

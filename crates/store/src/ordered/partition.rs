@@ -1,4 +1,4 @@
-//! Partitions: which relay claims which aggregates.
+//! Leases on partitions, which distribute the aggregates of an outbox among its relays.
 
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::{Held, OrderedOutbox};
 use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::order::share::{Holder, Rebalance, Slot, rebalance};
 use crate::order::{Holdings, OrderSettings};
@@ -27,7 +27,7 @@ use crate::statement::{lists, padded};
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// The rows of one outbox in the tables of partitions and relays.
+/// Identifies the rows of one outbox in `consign_partition` and `consign_relay`.
 #[derive(Clone, Debug)]
 struct Key {
     outbox: String,
@@ -35,17 +35,14 @@ struct Key {
 }
 
 impl<D: Backend> OrderedOutbox<D> {
-    /// Whether the database has the tables that relays share aggregates by; `consign migrate` makes them. Without them
-    /// every relay claims everything, which keeps the order just as well.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Returns whether the partition tables exist; `consign migrate` creates them. Without them, every relay
+    /// claims from all aggregates, which also preserves the order.
     pub async fn can_share(&self) -> Result<bool, StoreError> {
-        let look = self.outbox.store().read(|session| {
+        let work = self.outbox.store().read(|session| {
             async move {
                 for table in ["consign_partition", "consign_relay"] {
-                    let table = Identifier::table(table).expect("a constant name");
-                    if !look::exists(session, &table).await? {
+                    let table = Identifier::table(table).expect("the constant is a valid table name");
+                    if !catalog::exists(session, &table).await? {
                         return Ok(false);
                     }
                 }
@@ -53,13 +50,10 @@ impl<D: Backend> OrderedOutbox<D> {
             }
             .boxed()
         });
-        look.await
+        work.await
     }
 
-    /// The same with partitions only where the database has their tables.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Disables partitions if the database lacks their tables.
     pub async fn as_shared(self) -> Result<Self, StoreError> {
         if self.settings().partitions == 0 || self.can_share().await? {
             return Ok(self);
@@ -67,15 +61,14 @@ impl<D: Backend> OrderedOutbox<D> {
         Ok(self.outbox.ordered(OrderSettings { partitions: 0, ..self.settings() }))
     }
 
-    /// Looks at all partitions once: keeps this relay's, takes free ones up to its share, gives up what is above it.
-    /// `relay` must be unique for each life of a process, such as its name with random bits. What is held is claimed
-    /// from until `lease` is over; call it several times per lease. Without partitions it does nothing. A relay that
-    /// stands by gives up all partitions.
+    /// Renews this relay's partitions, acquires free ones up to its share, and releases any surplus. Call it
+    /// several times per `lease`. A relay on standby releases all partitions.
     ///
-    /// Surplus goes at once: rows in flight are SENDING and hold their aggregates up for the next holder by themselves.
+    /// `relay` must be unique for each process run, for example a name with a random suffix. Surplus
+    /// partitions are released at once: their in-flight rows are SENDING, which blocks those aggregates for
+    /// the next holder.
     ///
-    /// # Errors
-    /// The database cannot be reached, or the tables are missing. What was held stays held until its lease ends.
+    /// After an error, the relay keeps its partitions until their leases expire.
     pub async fn hold_partitions(&self, relay: &str, lease: Duration) -> Result<Holdings, StoreError> {
         let partitions = self.settings().partitions;
         if partitions == 0 {
@@ -88,10 +81,10 @@ impl<D: Backend> OrderedOutbox<D> {
         let before = self.held();
         let known = if before.relay == relay { before.clone() } else { Held::default() };
         let held = Held { relay: relay.into(), ..known };
-        let look = self.outbox.store().transact(Purpose::Settle, move |session| {
-            async move { key.look(session, held, lease).await.map_err(explained) }.boxed()
+        let work = self.outbox.store().transact(Purpose::Settle, move |session| {
+            async move { key.rebalance(session, held, lease).await.map_err(explained) }.boxed()
         });
-        let (held, relays, taken) = look.await?;
+        let (held, relays, taken) = work.await?;
         let gone = before.tokens.keys().filter(|number| !held.tokens.contains_key(number)).count();
         let holdings = Holdings {
             partitions: held.tokens.keys().copied().collect(),
@@ -103,11 +96,8 @@ impl<D: Backend> OrderedOutbox<D> {
         Ok(holdings)
     }
 
-    /// Gives up all partitions and takes leave, so that others need not wait for the lease to end. Nothing is claimed
-    /// afterwards.
-    ///
-    /// # Errors
-    /// The database cannot be reached: the leases end by themselves.
+    /// Releases all partitions and deregisters the relay, so that other relays need not wait for its leases
+    /// to expire. The relay claims nothing afterwards.
     pub async fn release_partitions(&self) -> Result<(), StoreError> {
         let held = std::mem::take(&mut *self.shared.held.lock().unwrap_or_else(PoisonError::into_inner));
         if held.relay.is_empty() {
@@ -126,7 +116,7 @@ impl<D: Backend> OrderedOutbox<D> {
     }
 }
 
-/// The tables are consign's own, and an older version may not have made them.
+/// Adds the advice to migrate, because an older release may not have created the partition tables.
 fn explained(error: UnitError) -> UnitError {
     match error {
         UnitError::Sql(error) => migrated(error),
@@ -139,8 +129,8 @@ impl Key {
         Self { outbox: mapping.table().as_str().into(), partitions }
     }
 
-    /// One look; gives what is held afterwards, the number of relays, and how many partitions are new.
-    async fn look(
+    /// Returns the held partitions, the number of live relays, and the number of new partitions.
+    async fn rebalance(
         &self,
         session: &mut Session<'_>,
         mut held: Held,
@@ -158,19 +148,19 @@ impl Key {
             self.insert(session, &slots).await?;
             slots = self.lock(session, &held).await?;
         }
-        // After the lock, so that relays that look one after the other each see all those before them.
+        // Read the relays after taking the lock, so that each relay sees all that rebalanced before it.
         let relays = self.live(session).await?;
         let Rebalance { keep, take, give } = rebalance(&slots, &relays, &held.relay);
         let taken = u16::try_from(take.len()).unwrap_or(u16::MAX);
         held.tokens.retain(|number, _| keep.contains(number));
-        // A lease that has two thirds of its time left is as good as new: an idle relay need not write each second.
-        let looked = Instant::now();
-        if held.renewed.is_none_or(|renewed| looked.duration_since(renewed) >= lease / 3) {
+        // Renew only after a third of the lease, so that an idle relay does not write every second.
+        let now = Instant::now();
+        if held.renewed.is_none_or(|renewed| now.duration_since(renewed) >= lease / 3) {
             self.renew(session, &keep, lease).await?;
-            held.renewed = Some(looked);
+            held.renewed = Some(now);
         }
         self.give(session, &held.relay, &give).await?;
-        // A token for each look: what was taken earlier keeps the one it has.
+        // Newly acquired partitions get a new token. The others keep theirs.
         let token = Uuid::new_v4().simple().to_string();
         self.take(session, &held.relay, &token, &take, lease).await?;
         held.tokens.extend(take.into_iter().map(|number| (number, token.clone())));
@@ -190,7 +180,7 @@ impl Key {
             let holder = match (live, mine) {
                 (true, true) if held.tokens.get(&number) == token.as_ref() => Holder::Me,
                 (true, false) if relay.is_some() => Holder::Other,
-                // Its own name with a token it does not know: the answer of an earlier look was lost.
+                // Includes this relay's name with an unknown token, left by a COMMIT whose response was lost.
                 _ => Holder::Nobody,
             };
             Ok(Slot { number, holder })
@@ -273,7 +263,7 @@ impl Key {
     }
 }
 
-/// What a claim checks before it looks for rows.
+/// Verifies a relay's partitions at the start of a claim.
 #[derive(Debug)]
 pub(super) struct Fence {
     key: Key,
@@ -285,12 +275,11 @@ impl Fence {
         Self { key: Key::new(mapping, partitions), held }
     }
 
-    /// True when nothing is held to begin with.
     pub(super) fn is_empty(&self) -> bool {
         self.held.tokens.is_empty()
     }
 
-    /// Those of the partitions that are still held, under locks that last as long as the claim.
+    /// Returns the partitions that the relay still holds, and locks them until the claim ends.
     pub(super) async fn held(&self, session: &mut Session<'_>) -> Result<Vec<u16>, UnitError> {
         let select = query(&session.own(PARTITION_HELD))
             .bind(&self.key.outbox)
@@ -308,7 +297,7 @@ impl Fence {
         Ok(held)
     }
 
-    /// The partitions as the claim's statement takes them; `None` when they are all there are.
+    /// Formats the partitions as a parameter of the claim query; `None` if the relay holds all of them.
     pub(super) fn restriction(&self, held: &[u16]) -> Option<String> {
         let numbers = || held.iter().map(u16::to_string).collect::<Vec<_>>().join(",");
         (held.len() < usize::from(self.key.partitions)).then(numbers)

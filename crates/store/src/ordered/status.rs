@@ -1,4 +1,4 @@
-//! How aggregates are spread over relays, and which wait for operators.
+//! Reports the partition assignment and the blocked aggregates of an ordered outbox.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -14,10 +14,7 @@ use crate::text::Text;
 use crate::unit::UnitError;
 
 impl<D: Backend> OrderedOutbox<D> {
-    /// Who holds how many partitions, and the aggregates that wait behind a DEAD event.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or a table does not fit.
+    /// Returns the number of partitions per relay, and the aggregates that a DEAD event blocks.
     pub async fn order_status(&self) -> Result<OrderStatus, StoreError> {
         let shape = self.outbox.shape().await?;
         let partitions = self.settings().partitions;
@@ -42,7 +39,7 @@ impl<D: Backend> OrderedOutbox<D> {
             }
             .boxed()
         });
-        self.outbox.noting(reading.await)
+        self.outbox.reset_if_stale(reading.await)
     }
 }
 
@@ -60,7 +57,7 @@ async fn spread(
             None => status.free += partitions,
         }
     }
-    // Rows are made by the first relay that looks.
+    // Partition rows do not exist until the first relay rebalances, so derive the free count from the total.
     let held: u64 = status.relays.iter().map(|share| share.partitions).sum();
     status.free = u64::from(partitions).saturating_sub(held);
     Ok(())

@@ -1,11 +1,11 @@
-//! Appending: a producer's events, inside the producer's own transaction.
+//! Appends events to the outbox inside the producer's own transaction.
 
 use consign_core::event::{EventId, NewEvent};
 use consign_core::ports::StoreError;
 
 use crate::append::{AppendError, Appended};
 use crate::database::Backend;
-use crate::diagnostic::another_key;
+use crate::diagnostic::explain_unexpected_key;
 use crate::dialect::Dialect;
 use crate::failure::{is_duplicate, store_error};
 use crate::introspection::{ColumnKind, TableShape};
@@ -15,35 +15,31 @@ use crate::session::{Bind, Query, Session, query};
 use crate::sql;
 use crate::text::Text;
 
-/// The most rows of one INSERT.
+/// Maximum number of rows per INSERT.
 const ROWS_MAX: usize = 64;
-/// No more than this in one INSERT of several rows: a packet above 16 KiB waits some 40 ms on its way, see
-/// [`crate::statement::LIST_MAX`].
+/// Maximum size of a multi-row INSERT, which avoids the delay described in [`crate::packet`].
 const BYTES_MAX: usize = 12 << 10;
 
-/// Each dialect's producers bring a transaction of its own type.
+/// Implements `append` and `append_all` for one dialect's sqlx transaction type.
 macro_rules! producers {
     ($backend:ty, $database:ty, $session:ident, $begin:literal) => {
         impl Outbox<$backend> {
-            /// Appends an event inside the producer's own transaction: it is published if and only if that commits.
+            /// Appends an event that is published if and only if the producer's transaction commits.
             #[doc = $begin]
             ///
-            /// # Errors
-            /// The event does not fit the table, its id is taken, or the store failed. The transaction must then be rolled
-            /// back. Dropping the future may leave the event in the transaction or not.
+            /// After an error, roll the transaction back. If the future is dropped, the event may or may not
+            /// have been inserted.
             pub async fn append(
                 &self,
                 tx: &mut sqlx::Transaction<'_, $database>,
                 event: NewEvent,
             ) -> Result<EventId, AppendError> {
                 let mut ids = self.append_all(tx, vec![event]).await?;
-                Ok(ids.pop().expect("one event gives one id"))
+                Ok(ids.pop().expect("`append_all` returns one id per event"))
             }
 
-            /// Appends events in multi-row statements, in order; gives their ids in the same order.
-            ///
-            /// # Errors
-            /// As [`Outbox::append`]. Some events may be in the transaction already: roll it back.
+            /// Appends events with multi-row INSERTs, and returns their ids in the same order. After an
+            /// error, roll the transaction back, because some events may have been inserted.
             pub async fn append_all(
                 &self,
                 tx: &mut sqlx::Transaction<'_, $database>,
@@ -67,8 +63,8 @@ producers!(
     crate::sqlite::Database,
     sqlx::Sqlite,
     Sqlite,
-    "Begin it by [`Database::begin`](crate::sqlite::Database::begin) or with `BEGIN IMMEDIATE`: a deferred one may find the \
-     file locked at its first write."
+    "Start the transaction with [`Database::begin`](crate::sqlite::Database::begin) or `BEGIN IMMEDIATE`: a \
+     deferred transaction may find the file locked at its first write."
 );
 
 impl<D: Backend> Outbox<D> {
@@ -81,7 +77,7 @@ impl<D: Backend> Outbox<D> {
         let appending = Appending { prepared: &prepared };
         let result = appending.run(session, events).await;
         if matches!(result, Err(AppendError::Store(StoreError::Schema(_)) | AppendError::NoColumn { .. })) {
-            self.shared.prepared.forget();
+            self.shared.prepared.clear();
         }
         result
     }
@@ -103,12 +99,12 @@ impl Appending<'_> {
         let mut events = events.collect::<Result<Vec<_>, _>>()?;
         let packet = self.prepared.packet_bytes_max.unwrap_or(usize::MAX);
         if let Some(event) = events.iter().find(|event| event.weight() > packet) {
-            // The server would hang up instead of answering.
+            // The server would close the connection instead of returning an error.
             let length = event.payload.as_ref().map_or(0, bytes::Bytes::len) as u64;
             return Err(AppendError::TooLong { field: "payload", length, limit: packet as u64 });
         }
         if events.iter().any(|event| self.is_numbered(event)) {
-            // The numbers of several rows need not follow each other.
+            // Insert one by one, because a multi-row INSERT's auto-increment values may have gaps.
             for event in &mut events {
                 let number = self.insert(session, std::slice::from_ref(event)).await?;
                 if self.is_numbered(event) {
@@ -126,12 +122,12 @@ impl Appending<'_> {
         Ok(events.into_iter().map(|event| event.id).collect())
     }
 
-    /// Whether the table gives the event its id: the one that was drawn is none that the column takes, and goes as NULL.
+    /// Returns whether the table assigns the event's id, in which case the id is bound as NULL.
     fn is_numbered(&self, event: &Appended) -> bool {
         self.prepared.ids.key(event.id.as_str()).is_none()
     }
 
-    /// Inserts the events, and tells the number that the table gave to the last one, if it gave any.
+    /// Inserts the events, and returns the auto-increment value of the INSERT, if any.
     async fn insert(&self, session: &mut Session<'_>, events: &[Appended]) -> Result<i128, AppendError> {
         let (dialect, shape) = (session.dialect(), &self.prepared.shape);
         let present = shape.present();
@@ -144,19 +140,19 @@ impl Appending<'_> {
             Ok(number) => return Ok(number),
             Err(error) => error,
         };
-        let refusal = store_error(&error);
+        let failure = store_error(&error);
         match events {
-            [event] if is_duplicate(&error) => Err(if self.stands(session, event).await? {
+            [event] if is_duplicate(&error) => Err(if self.exists(session, event).await? {
                 AppendError::Duplicate(event.id.clone())
             } else {
-                AppendError::Store(another_key(refusal))
+                AppendError::Store(explain_unexpected_key(failure))
             }),
-            _ => Err(AppendError::Store(refusal)),
+            _ => Err(AppendError::Store(failure)),
         }
     }
 
-    /// Whether the outbox has the event. It is read locked, so that a snapshot of the producer's hides nothing.
-    async fn stands(&self, session: &mut Session<'_>, event: &Appended) -> Result<bool, AppendError> {
+    /// Checks for the event with a locking read, so that the producer's snapshot cannot hide it.
+    async fn exists(&self, session: &mut Session<'_>, event: &Appended) -> Result<bool, AppendError> {
         let shared = [("shared", true)];
         let shape = &self.prepared.shape;
         let text =
@@ -200,7 +196,7 @@ impl Appending<'_> {
     }
 }
 
-/// How many of the events the next INSERT takes: a power of two, so that few texts are prepared, and at least one.
+/// Returns the number of events for the next INSERT: a power of two, to limit prepared statements.
 fn chunk(events: &[Appended], bytes_max: usize) -> usize {
     let mut bytes = 0_usize;
     let fitting = events.iter().take(ROWS_MAX).take_while(|event| {
@@ -210,7 +206,7 @@ fn chunk(events: &[Appended], bytes_max: usize) -> usize {
     1 << fitting.count().max(1).ilog2()
 }
 
-/// Bound as a number where the column is one, so that no key beyond 2^53 passes through a float.
+/// Binds the aggregate id as a number if its column is numeric, so that ids above 2^53 are not rounded.
 fn aggregate_id<'e>(event: &'e Appended, shape: &TableShape) -> Bind<'e> {
     let id = event.aggregate_id.as_deref();
     let is_number = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Integer);
@@ -220,7 +216,6 @@ fn aggregate_id<'e>(event: &'e Appended, shape: &TableShape) -> Bind<'e> {
     }
 }
 
-/// The payload as text where the column wants text, else as its bytes.
 fn payload<'e>(event: &'e Appended, shape: &TableShape, dialect: Dialect) -> Bind<'e> {
     let (Some(payload), Some(column)) = (event.payload.as_deref(), shape.column("payload")) else {
         return event.payload.as_deref().into();
@@ -230,8 +225,8 @@ fn payload<'e>(event: &'e Appended, shape: &TableShape, dialect: Dialect) -> Bin
             true
         }
         (Dialect::MySql, _) => false,
-        // Text is what people and SQL functions can read; but an affinity that is numeric, such as that of JSON, would turn
-        // text that looks like a number into one. Bytes are never converted.
+        // Prefer text, which operators and SQL functions can read. A numeric affinity, such as that of JSON,
+        // would convert text that looks like a number, so bind such payloads as bytes.
         (Dialect::Sqlite, _) => text.trim_start().starts_with(['{', '[', '"']),
     });
     text.map_or_else(|| payload.into(), Into::into)

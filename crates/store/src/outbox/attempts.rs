@@ -1,5 +1,6 @@
-//! The log of attempts: rows of `consign_attempt`, in the transactions of settles and sweeps. A success is recorded *inline*
-//! where that can be: in the event's own row, which its settle writes anyway (`docs/internals/decisions/0008`).
+//! Writes the attempt log, `consign_attempt`, in the transactions of settles and sweeps. Where possible, a
+//! success is recorded *inline* in the event's own row, which the settle updates anyway
+//! (`docs/internals/decisions/0008`).
 
 use consign_core::event::EventId;
 use consign_core::settle::Trial;
@@ -8,7 +9,7 @@ use crate::diagnostic::cut;
 use crate::dialect::Dialect;
 use crate::ids::{IdKind, Ids};
 use crate::introspection::TableShape;
-use crate::introspection::look::own_columns;
+use crate::introspection::catalog::own_columns;
 use crate::mapping::Names;
 use crate::retention::{AttemptLog, Keeping, OnSent};
 use crate::session::{Bind, Query, Session, query};
@@ -18,47 +19,45 @@ use crate::statement::padded;
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
 
-/// Ids in records are cut to this many bytes.
+/// Maximum stored length of an event id.
 const ID_BYTES_MAX: usize = 255;
-/// Relay names in records are cut to this many bytes.
+/// Maximum stored length of a relay name.
 const RELAY_BYTES_MAX: usize = 128;
-/// Details are cut to this many bytes.
+/// Maximum stored length of an attempt's detail text.
 const DETAIL_BYTES_MAX: usize = 1024;
 
-/// The columns in which a row records its success, beside `sent_at`. They are consign's own, and no part of the contract.
+/// consign's own outbox columns that record a success inline, together with `sent_at`.
 pub(crate) const INLINE_COLUMNS: [&str; 2] = ["consign_sent_by", "consign_claimed_at"];
 
-/// Whether rows of this table can record their successes.
 pub(super) fn has_inline_columns(dialect: Dialect, shape: &TableShape) -> bool {
     dialect == Dialect::MySql
         && shape.has("sent_at")
         && INLINE_COLUMNS.iter().all(|&column| shape.others.contains_key(column))
 }
 
-/// The statements of the log, as far as there is one.
 #[derive(Debug)]
 pub(crate) struct AttemptTexts {
     relay: String,
     ids: Ids,
     log: AttemptLog,
-    /// `None` in a database without the table.
+    /// `None` if the log table does not exist.
     texts: Option<Texts>,
-    /// How far back from its end a lease began.
+    /// The lease duration in microseconds, used to derive an attempt's start from its lease expiry.
     lease: i64,
-    /// The table keeps when an attempt began.
+    /// Whether the log table has the column `started_at`.
     started: bool,
-    /// Settles record successes in the events' own rows.
+    /// Whether settles record successes inline.
     inline: bool,
 }
 
-/// How a statement that copies rows into the log knows the events' names.
+/// How a statement that copies rows into the log obtains their event ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Naming {
-    /// They are what the column has.
+    /// The event id is the column's value.
     Column,
-    /// They are that behind the prefix.
+    /// The event id is the prefix followed by the column's value.
     Prefix,
-    /// It is told each of them.
+    /// Each event id is bound separately.
     Each,
 }
 
@@ -77,12 +76,11 @@ struct Texts {
     insert: Text,
     settle: ListText,
     sweep: ListText,
-    /// `None` where rows record nothing.
+    /// Moves inline successes into the log; `None` if the outbox has no inline columns.
     moving: Option<ListText>,
 }
 
 impl AttemptTexts {
-    /// Looks at the table.
     pub(crate) async fn read(
         session: &mut Session<'_>,
         names: &Names,
@@ -96,7 +94,7 @@ impl AttemptTexts {
         let dialect = session.dialect();
         let words = [("started", started), ("id_prefix", Naming::of(ids) == Naming::Prefix)];
         let list = |file| ListText::with_words(dialect, file, names, shape, words);
-        let can = has_inline_columns(dialect, shape);
+        let has_inline = has_inline_columns(dialect, shape);
         let wanted = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);
         Ok(Self {
             relay: cut(relay, RELAY_BYTES_MAX).to_owned(),
@@ -106,35 +104,34 @@ impl AttemptTexts {
                 insert: session.own(ATTEMPT_INSERT),
                 settle: list(ATTEMPT_SETTLE),
                 sweep: list(ATTEMPT_SWEEP),
-                moving: can.then(|| list(ATTEMPT_MOVE)),
+                moving: has_inline.then(|| list(ATTEMPT_MOVE)),
             }),
             lease: micros(keeping.lease),
             started,
-            inline: can && wanted && keeping.on_sent == OnSent::Keep,
+            inline: has_inline && wanted && keeping.on_sent == OnSent::Keep,
         })
     }
 
-    /// Whether there is a table.
     pub(crate) const fn exists(&self) -> bool {
         self.texts.is_some()
     }
 
-    /// The word of `settle_sent.sql`.
+    /// Returns the template flag for `settle_sent.sql`.
     pub(super) const fn word(&self) -> (&'static str, bool) {
         ("inline", self.inline)
     }
 
-    /// Adds what that word asks for.
+    /// Binds the values of an inline success, if successes are recorded inline.
     pub(super) fn sent(&self, update: Query) -> Query {
         if self.inline { update.bind(&self.relay).bind(Bind::Before(self.lease)) } else { update }
     }
 
-    /// The word of `event_replay.sql`.
+    /// Returns the template flag for `event_replay.sql`.
     pub(super) fn moved_word(&self) -> (&'static str, bool) {
         ("moved", self.texts.as_ref().is_some_and(|texts| texts.moving.is_some()))
     }
 
-    /// Before the rows of one list are replayed: their next successes would overwrite what they record.
+    /// Moves inline successes into the log. Call it before a replay, whose next success would overwrite them.
     pub(super) async fn replayed(&self, session: &mut Session<'_>, ids: &[EventId]) -> Result<(), UnitError> {
         let Some(moving) = self.texts.as_ref().and_then(|texts| texts.moving.as_ref()) else { return Ok(()) };
         let names = || padded(ids).map(EventId::as_str);
@@ -143,7 +140,7 @@ impl AttemptTexts {
         Ok(())
     }
 
-    /// Before the rows of one list are settled.
+    /// Logs the attempts of `ids`. Call it before the rows are settled.
     pub(crate) async fn settled(
         &self,
         session: &mut Session<'_>,
@@ -165,12 +162,12 @@ impl AttemptTexts {
             insert = insert.bind(Bind::Before(self.lease));
         }
         insert = insert.bind_all(self.ids.bind_all(padded(ids).copied()));
-        // A row that is not there any more is the settle's own business.
+        // The row count is not checked here, because the settle itself detects missing rows.
         insert.bind(token).execute(session).await?;
         Ok(())
     }
 
-    /// Before the rows of one list are swept.
+    /// Logs the attempts of `ids` as swept. Call it before the rows are reset.
     pub(crate) async fn swept(
         &self,
         session: &mut Session<'_>,
@@ -189,7 +186,7 @@ impl AttemptTexts {
         Ok(())
     }
 
-    /// A settlement that came too late.
+    /// Logs a settle that was fenced because the relay had lost its lease.
     pub(crate) async fn fenced(
         &self,
         session: &mut Session<'_>,
@@ -208,7 +205,7 @@ impl AttemptTexts {
         Ok(())
     }
 
-    /// Adds what the statement needs to write the events' names.
+    /// Binds the values that the statement needs to build the event ids.
     fn name<'i>(&self, insert: Query, ids: impl Iterator<Item = &'i str>) -> Query {
         match Naming::of(&self.ids) {
             Naming::Column => insert,

@@ -1,4 +1,4 @@
-//! Claims: due rows become SENDING under one token, in one short transaction.
+//! Claims due rows: marks them SENDING with a new lease token, in one short transaction.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use futures_util::FutureExt;
 
 use crate::database::{Database, Purpose};
 use crate::outbox::bookmark::{Bookmark, Place};
+use crate::outbox::duplicate_ids;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::repeated;
-use crate::refusals::{Change, Passed};
+use crate::rejected_rows::{Change, Skipped};
 use crate::row::{StoredRow, cut};
 use crate::session::{Bind, Row, Session, query};
 use crate::settling::count;
@@ -23,10 +23,10 @@ use crate::statement::{lists, padded};
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// From this many attempts on a row may be a suspect: it was swept twice.
+/// Number of earlier attempts from which a swept row is a suspected poison message.
 pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;
 
-/// One unit of work; its rows are given out only after COMMIT.
+/// Runs a claim in one transaction, and returns its rows only after COMMIT.
 pub(crate) async fn claim(
     database: &Database,
     prepared: Arc<Prepared>,
@@ -34,25 +34,25 @@ pub(crate) async fn claim(
     request: ClaimRequest,
 ) -> Result<Claimed, StoreError> {
     let request = Arc::new(request);
-    let unit = |passed: Passed| {
+    let unit = |skipped: Skipped| {
         let (request, bookmark) = (Arc::clone(&request), Arc::clone(&bookmark));
-        let (table, kept) = (Arc::clone(&prepared), Arc::clone(&bookmark));
+        let (table, to_reset) = (Arc::clone(&prepared), Arc::clone(&bookmark));
         let claiming = database.transact(Purpose::Claim, move |session| {
-            async move { claim_in(session, &table, &bookmark, &passed, &request).await }.boxed()
+            async move { claim_in(session, &table, &bookmark, &skipped, &request).await }.boxed()
         });
-        async move { claiming.await.inspect_err(|_| kept.forget()) }
+        async move { claiming.await.inspect_err(|_| to_reset.clear()) }
     };
-    prepared.refusals.around(unit).await
+    prepared.rejected_rows.around(unit).await
 }
 
 async fn claim_in(
     session: &mut Session<'_>,
     prepared: &Prepared,
     bookmark: &Bookmark,
-    passed: &BTreeSet<String>,
+    skipped: &BTreeSet<String>,
     request: &ClaimRequest,
 ) -> Result<Claimed, UnitError> {
-    let limit = request.limit.saturating_add(u32::try_from(passed.len()).unwrap_or(u32::MAX));
+    let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let found =
         find(session, prepared, [&prepared.claim_select, &prepared.claim_select_from], bookmark, limit)
             .await?;
@@ -60,10 +60,10 @@ async fn claim_in(
         .into_iter()
         .filter_map(|row| Due::read(&row, prepared).transpose())
         .collect::<Result<_, _>>()?;
-    due.retain(|row| !passed.contains(&row.id));
+    due.retain(|row| !skipped.contains(&row.id));
     due.truncate(request.limit as usize);
     let (found, short) = (due.len(), u64::from(request.limit) > due.len() as u64);
-    let repeated = repeated::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
+    let repeated = duplicate_ids::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
     due.retain(|row| !repeated.contains(&row.id));
     let (taken, deferred) = (fitting(&due, prepared, request), found - due.len());
     let more = taken < due.len() || (found > 0 && !short);
@@ -75,20 +75,21 @@ async fn claim_in(
     failpoint::pass("claim.after_select");
     let ids = due.iter().map(|row| row.id.clone()).collect::<Vec<_>>();
     mark(session, prepared, request, &ids, None).await?;
-    let claimed = give_out(session, prepared, request, due, false).await?;
+    let claimed = into_claims(session, prepared, request, due, false).await?;
     Ok(Claimed { more, deferred, ..claimed })
 }
 
-/// How many of the due rows one request takes.
+/// Returns how many of the due rows fit the request's byte limit.
 pub(super) fn fitting(due: &[Due], prepared: &Prepared, request: &ClaimRequest) -> usize {
-    // What is not read weighs nothing.
+    // An oversized payload is never read, so it does not count.
     let weight =
         |row: &Due| if row.payload_bytes > prepared.payload_bytes_max { 0 } else { row.payload_bytes };
     cut(&due.iter().map(|row| (weight(row), row.suspect)).collect::<Vec<_>>(), request.bytes_max)
 }
 
-/// Makes claims of rows, all of them as `repeats` or each as it says. Those that did not come whole must be marked.
-pub(super) async fn give_out(
+/// Converts rows into claims, fetching those that were not read in full, which must already be marked
+/// SENDING. `repeats` flags every event as a possible duplicate.
+pub(super) async fn into_claims(
     session: &mut Session<'_>,
     prepared: &Prepared,
     request: &ClaimRequest,
@@ -104,7 +105,9 @@ pub(super) async fn give_out(
         let too_long =
             (payload_bytes > longest).then(|| StoredRow::too_long(id.clone(), payload_bytes, longest));
         let Some(row) = too_long.or(stored).or_else(|| read.remove(&id)) else {
-            return Err(StoreError::Mismatch(format!("row {id:?} was claimed and could not be read")).into());
+            return Err(
+                StoreError::Mismatch(format!("event {id:?} was claimed but cannot be read back")).into()
+            );
         };
         match (StoredRow { suspect, repeated: row.repeated || repeats, ..row }).claim(request) {
             Ok(claim) => claimed.claims.push(claim.delayed(delay)),
@@ -117,18 +120,18 @@ pub(super) async fn give_out(
 
 pub(super) struct Due {
     pub(super) id: String,
-    /// All of the row, unless it is long or the table lacks the index.
+    /// The full row; `None` if its payload is large or the table lacks the index.
     stored: Option<StoredRow>,
     payload_bytes: u64,
     swept: bool,
     suspect: bool,
     delay: Duration,
-    /// `None` for a date that the database cannot write as one.
+    /// `None` if the database cannot print the due time as a timestamp.
     available_at: Option<String>,
 }
 
 impl Due {
-    /// `None` for an id that nothing can be settled under.
+    /// Returns `None` if the row's id is unusable.
     pub(super) fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
         let attempts: i64 = row.get("attempts")?;
@@ -143,14 +146,14 @@ impl Due {
             stored,
             payload_bytes: measured.unwrap_or(whole),
             swept,
-            // The claim's own attempt is counted already.
+            // `attempts` already includes this claim.
             suspect: attempts > SUSPECT_ATTEMPTS && swept,
             delay: delay(row, prepared)?,
             available_at: row.get("place")?,
         }))
     }
 
-    /// Whether even an owner claims it: it is long, or a relay has died with it before.
+    /// Returns whether even a leader must claim this row: it was not read in full, or it was swept before.
     pub(super) const fn needs_claim(&self) -> bool {
         self.stored.is_none() || self.swept
     }
@@ -161,7 +164,7 @@ impl Due {
     }
 }
 
-/// The due rows from the bookmark on, or all of them when that is due or there are none.
+/// Selects due rows from the bookmark, or with a full scan if one is due or the bookmark yields nothing.
 pub(super) async fn find(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -171,13 +174,13 @@ pub(super) async fn find(
 ) -> Result<Vec<Row>, UnitError> {
     if let Some(place) = bookmark.start(Instant::now()) {
         let due = select(session, prepared, texts, Some(&place), limit).await?;
-        if !due.is_empty() || !bookmark.looks_again(Instant::now()) {
+        if !due.is_empty() || !bookmark.may_scan(Instant::now()) {
             return Ok(due);
         }
     }
     let began = Instant::now();
     let due = select(session, prepared, texts, None, limit).await?;
-    bookmark.looked(began, Instant::now());
+    bookmark.scanned(began, Instant::now());
     Ok(due)
 }
 
@@ -198,19 +201,19 @@ async fn select(
     Ok(select.bind(limit).fetch_all(session).await?)
 }
 
-/// Makes locked rows this claim's, unless the outbox is owned under another token than `tenure`.
+/// Marks locked rows as SENDING. Fails if a leader with a token other than `leader_token` holds the outbox.
 pub(crate) async fn mark(
     session: &mut Session<'_>,
     prepared: &Prepared,
     request: &ClaimRequest,
     ids: &[String],
-    tenure: Option<u128>,
+    leader_token: Option<u128>,
 ) -> Result<(), UnitError> {
-    if let Some(ownership) = prepared.ownership.as_ref().filter(|_| !ids.is_empty()) {
-        ownership.admit(session, tenure).await?;
+    if let Some(leader_lease) = prepared.leader_lease.as_ref().filter(|_| !ids.is_empty()) {
+        leader_lease.admit(session, leader_token).await?;
     }
     prepared
-        .refusals
+        .rejected_rows
         .change(&Marking { prepared, request, token: &request.token().to_hex() }, session, ids)
         .await
 }
@@ -262,13 +265,12 @@ async fn fetch(
     Ok(rows)
 }
 
-/// The delay that the row's producer asked for; zero in a table that does not save it.
+/// Returns the delay that the producer requested; zero if the table does not store it.
 pub(crate) fn delay(row: &Row, prepared: &Prepared) -> Result<Duration, sqlx::Error> {
     let micros = if prepared.shape.saves_delays() { row.get("delay_micros")? } else { 0 };
     Ok(Duration::from_micros(count(micros)))
 }
 
-/// The row as the database gave it.
 pub(crate) fn stored(row: &Row, prepared: &Prepared) -> Result<StoredRow, sqlx::Error> {
     let shape = &prepared.shape;
     let optional = |column: &'static str| {

@@ -1,4 +1,4 @@
-//! Dead events, and what operators do about them.
+//! Queries for dead-lettered events.
 
 use std::collections::BTreeSet;
 
@@ -24,10 +24,7 @@ use crate::text::{ListText, Text, taken};
 use crate::unit::UnitError;
 
 impl<D: Backend> Outbox<D> {
-    /// The dead events that `filter` lets through, the oldest first, their payloads cut to [`LIST_PAYLOAD_BYTES`].
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Returns the matching DEAD events, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
     pub async fn dead(&self, filter: &DeadFilter) -> Result<Vec<DeadEvent>, StoreError> {
         let (filter, mapping, prepared) = (filter.clone(), self.mapping().clone(), self.prepared().await?);
         let reading = self
@@ -36,11 +33,8 @@ impl<D: Backend> Outbox<D> {
         reading.await
     }
 
-    /// Those of the events that may have reached the broker, whatever became of them: an attempt got no answer or outlived
-    /// its lease, or they were sent before. The log of attempts says so, as far as it is kept.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Returns the `ids` that may have reached the broker according to the attempt log: an attempt got no
+    /// response, outlived its lease, or succeeded earlier.
     pub async fn maybe_sent(&self, ids: &[EventId]) -> Result<BTreeSet<String>, StoreError> {
         if !self.prepared().await?.log.exists() {
             return Ok(BTreeSet::new());
@@ -50,24 +44,21 @@ impl<D: Backend> Outbox<D> {
             async move {
                 let dialect = session.dialect();
                 let texts = ListText::rendered(dialect, &dialect.rendering(), ATTEMPT_DOUBTS);
-                let mut doubtful = BTreeSet::new();
+                let mut maybe_sent = BTreeSet::new();
                 for list in lists(&ids) {
                     let select = query(texts.sized(list.len())).bind_all(padded(list));
                     for row in select.fetch_all(session).await? {
-                        doubtful.insert(row.get("event_id")?);
+                        maybe_sent.insert(row.get("event_id")?);
                     }
                 }
-                Ok(doubtful)
+                Ok(maybe_sent)
             }
             .boxed()
         });
         reading.await
     }
 
-    /// One event with its whole payload, whatever its status.
-    ///
-    /// # Errors
-    /// As [`Outbox::dead`].
+    /// Returns one event with its full payload, whatever its status.
     pub async fn dead_event(&self, event_id: &EventId) -> Result<Option<DeadEvent>, StoreError> {
         let (id, mapping, prepared) = (event_id.clone(), self.mapping().clone(), self.prepared().await?);
         let reading = self.store().read(move |session| {
@@ -90,7 +81,7 @@ async fn list(
     filter: &DeadFilter,
 ) -> Result<Vec<DeadEvent>, UnitError> {
     let shape = &prepared.shape;
-    // What the table does not keep, no row can have.
+    // Without `last_error`, no row can match a reason.
     if filter.reason_contains.is_some() && !shape.has("last_error") {
         return Ok(Vec::new());
     }
@@ -122,7 +113,7 @@ async fn list(
     let mut events: Vec<DeadEvent> =
         rows.iter().map(|row| record(row, prepared)).collect::<Result<_, sqlx::Error>>()?;
     for payload in events.iter_mut().filter_map(|event| event.payload.as_mut()) {
-        // The server counted characters.
+        // For a text column, the server truncated to characters, not bytes.
         payload.truncate(LIST_PAYLOAD_BYTES);
     }
     Ok(events)

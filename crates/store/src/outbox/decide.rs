@@ -1,4 +1,4 @@
-//! Decisions about many events at once: each call is one transaction with its lines of the audit.
+//! Operator actions on events. Each call is one transaction that also writes the audit entries.
 
 use consign_core::effect::Ending;
 use consign_core::event::EventId;
@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 
 use crate::audit;
 use crate::database::{Backend, Purpose};
-use crate::effect::Sequel;
+use crate::effect::CallUpdate;
 use crate::ids::Ids;
 use crate::outbox::Outbox;
 use crate::record::Audit;
@@ -18,86 +18,71 @@ use crate::statement::{lists, padded};
 use crate::text::ListText;
 use crate::unit::UnitError;
 
-/// What is decided: whose status it needs, what happens, and its word in the audit.
+/// An operator action: the template flag for the required status, the UPDATE, and the audit name.
 #[derive(Clone, Copy)]
 struct Decision {
-    standing: &'static str,
+    eligible: &'static str,
     file: File,
     action: &'static str,
 }
 
-const REQUEUE: Decision = Decision { standing: "dead", file: DEAD_EVENT_REQUEUE, action: "event_requeue" };
+const REQUEUE: Decision = Decision { eligible: "dead", file: DEAD_EVENT_REQUEUE, action: "event_requeue" };
 const DISCARD: Decision =
-    Decision { standing: "waiting_or_dead", file: EVENT_DISCARD, action: "event_discard" };
+    Decision { eligible: "waiting_or_dead", file: EVENT_DISCARD, action: "event_discard" };
 const RENEW: Decision = Decision { action: "event_new_effect", ..REQUEUE };
-const RESOLVE: Decision = Decision { standing: "dead", file: EVENT_RESOLVE, action: "event_resolve" };
-const REPLAY: Decision = Decision { standing: "sent", file: EVENT_REPLAY, action: "event_replay" };
+const RESOLVE: Decision = Decision { eligible: "dead", file: EVENT_RESOLVE, action: "event_resolve" };
+const REPLAY: Decision = Decision { eligible: "sent", file: EVENT_REPLAY, action: "event_replay" };
 
 impl<D: Backend> Outbox<D> {
-    /// Gives dead events another life: due now, with all their attempts. Gives those that were dead.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses: nothing is changed.
+    /// Makes DEAD events due now and resets their attempts. Returns the ids that were requeued.
     pub async fn requeue_dead(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
         self.decide(ids, REQUEUE, None, audit).await
     }
 
-    /// Puts waiting or dead events aside for good. Gives those that were either.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses: nothing is changed.
+    /// Marks NEW or DEAD events as DISCARDED. Returns the ids that were discarded.
     pub async fn discard(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, DISCARD, Some(Sequel::Discarded), audit).await
+        self.decide(ids, DISCARD, Some(CallUpdate::Discarded), audit).await
     }
 
-    /// Lets the relays publish sent events again under the same event ids. Gives those that were sent.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses: nothing is changed.
+    /// Makes SENT events due again with the same event ids. Returns the ids that were replayed.
     pub async fn replay(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
         self.decide(ids, REPLAY, None, audit).await
     }
 
-    /// Requeues dead events as new effects: each leaves under a new key, whatever came of its copies before.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses: nothing is changed.
+    /// Requeues DEAD events with new idempotency keys, ignoring earlier calls. Returns the requeued ids.
     pub async fn renew_effects(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
-        self.decide(ids, RENEW, Some(Sequel::Renewed), audit).await
+        self.decide(ids, RENEW, Some(CallUpdate::Renewed), audit).await
     }
 
-    /// Makes a dead event SENT with the answer that somebody got from its provider, and appends its follow-up event. False when it is
-    /// not dead.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or refuses: nothing is changed.
+    /// Marks a DEAD event as SENT with a response that an operator obtained from the provider, and appends
+    /// its follow-up event. Returns false if the event is not DEAD.
     pub async fn resolve_effect(&self, ending: Ending, audit: &Audit) -> Result<bool, StoreError> {
         let ids = [ending.event.id.clone()];
-        Ok(!self.decide(&ids, RESOLVE, Some(Sequel::Resolved(Box::new(ending))), audit).await?.is_empty())
+        Ok(!self.decide(&ids, RESOLVE, Some(CallUpdate::Resolved(Box::new(ending))), audit).await?.is_empty())
     }
 
     async fn decide(
         &self,
         ids: &[EventId],
         decision: Decision,
-        sequel: Option<Sequel>,
+        call_update: Option<CallUpdate>,
         audit: &Audit,
     ) -> Result<Vec<EventId>, StoreError> {
         let (dialect, names, prepared) = (self.dialect(), self.mapping().names(), self.prepared().await?);
         let shape = &prepared.shape;
-        let standing =
-            ListText::with_words(dialect, EVENTS_STANDING, names, shape, [(decision.standing, true)]);
+        let eligible =
+            ListText::with_words(dialect, EVENTS_STANDING, names, shape, [(decision.eligible, true)]);
         let words = prepared.update_words().chain([prepared.log.moved_word()]);
         let update = ListText::with_words(dialect, decision.file, names, shape, words);
         let (audit, mut ids) = (audit.clone(), ids.to_vec());
-        // Rows are changed in key order, as everywhere.
+        // Change rows in key order to avoid deadlocks.
         ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
         ids.dedup();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let mut decided = Vec::with_capacity(ids.len());
                 for list in lists(&ids) {
-                    let found = lock(session, &prepared.ids, &standing, list).await?;
+                    let found = lock(session, &prepared.ids, &eligible, list).await?;
                     if found.is_empty() {
                         continue;
                     }
@@ -107,8 +92,8 @@ impl<D: Backend> Outbox<D> {
                     change(session, &prepared.ids, &update, &found).await?;
                     let drafts = found.iter().map(|id| AuditDraft::new(&audit, decision.action, id.as_str()));
                     audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
-                    if let Some(sequel) = &sequel {
-                        sequel.follow(session, &prepared, &found).await?;
+                    if let Some(call_update) = &call_update {
+                        call_update.follow(session, &prepared, &found).await?;
                     }
                     decided.extend(found);
                 }
@@ -120,15 +105,15 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// Locks those of the list that stand where the decision needs them.
+/// Locks the listed events that have the required status, and returns their ids.
 async fn lock(
     session: &mut Session<'_>,
     names: &Ids,
-    standing: &ListText,
+    eligible: &ListText,
     list: &[EventId],
 ) -> Result<Vec<EventId>, UnitError> {
     let select =
-        query(standing.sized(list.len())).bind_all(names.bind_all(padded(list).map(EventId::as_str)));
+        query(eligible.sized(list.len())).bind_all(names.bind_all(padded(list).map(EventId::as_str)));
     let rows = select.fetch_all(session).await?;
     let found = rows.iter().map(|row| Ok(EventId::stored(names.read(row, "event_id")?)));
     Ok(found.collect::<Result<_, sqlx::Error>>()?)
@@ -145,9 +130,10 @@ async fn change(
     let changed = statement.execute(session).await?;
     if changed != found.len() as u64 {
         let wanted = found.len();
-        return Err(
-            StoreError::Mismatch(format!("a decision changed {changed} rows instead of {wanted}")).into()
-        );
+        return Err(StoreError::Mismatch(format!(
+            "the operator action changed {changed} rows instead of {wanted}"
+        ))
+        .into());
     }
     Ok(())
 }

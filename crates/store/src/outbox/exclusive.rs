@@ -1,6 +1,8 @@
-//! Exclusive mode: one relay owns the outbox, reads rows without a write, and writes each once, after its proof.
+//! Exclusive mode: one relay, the leader, reads rows without claiming them and writes each row once, after
+//! the publish.
 //!
-//! The engine cannot tell: it gets claims and gives settlements. `take` reads rows, `unclaimed` settles them.
+//! The relay engine still sees ordinary claims and settles. `take` reads the rows, and `unclaimed` settles
+//! them.
 
 mod take;
 pub(super) mod unclaimed;
@@ -18,17 +20,16 @@ use futures_util::FutureExt;
 use uuid::Uuid;
 
 use super::Outbox;
-use super::ownership::{Lease, Ownership, hex};
+use super::leader_lease::{LeaderLease, Lease, hex};
 use super::prepared::{Prepared, select_words};
 use crate::database::{Backend, Database};
 use crate::sql::{CLAIM_MARK, CLAIM_SELECT, OWNER_RIVALS, SETTLE_DELETE, SETTLE_SENT};
 use crate::text::{ListText, Text};
 use unclaimed::Unclaimed;
 
-/// How often an owner that is leaving looks whether its rows are settled.
-const LEAVING_LOOK: Duration = Duration::from_millis(50);
+const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// An outbox on a server, for a relay that publishes alone or stands by. Cloning it shares everything.
+/// An outbox on a server that one leader publishes while the other relays stand by. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct ExclusiveOutbox<D = Database> {
     outbox: Outbox<D>,
@@ -40,9 +41,9 @@ struct Shared {
     relay: String,
     lease: Duration,
     origin: Instant,
-    owner: Mutex<Owner>,
+    leader: Mutex<Owner>,
     table: Mutex<Option<Arc<Table>>>,
-    /// Held for a whole claim, so that none is under way once the relay is leaving.
+    /// Locked for the whole of each claim, so that no claim is running once the leader starts to resign.
     turn: tokio::sync::Mutex<Turn>,
     standing_by: AtomicBool,
 }
@@ -50,31 +51,31 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Turn {
     leaving: bool,
-    /// When to look for the claims of others again.
-    rivals_due: Monotonic,
+    /// The time of the next check for claims by other relays.
+    next_other_relays_check: Monotonic,
 }
 
-/// The table as it is, with an owner's statements.
+/// The introspected table with the leader's statements.
 #[derive(Debug)]
 struct Table {
     prepared: Arc<Prepared>,
-    ownership: Ownership,
-    /// From the oldest row on, and from a place.
+    leader_lease: LeaderLease,
+    /// Selects due ids, with a full scan (0) or from the bookmark (1).
     ids: [Text; 2],
     rows: ListText,
-    rivals: Text,
+    other_claims: Text,
     mark: ListText,
     sent: ListText,
 }
 
 impl<D: Backend> Outbox<D> {
-    /// The outbox for a relay that owns it for a `lease` at a time. No relay of it has more than `held_max` rows in its hands.
+    /// Switches to exclusive mode with a leader `lease`. No relay holds more than `held_max` rows in memory.
     pub fn exclusive(self, relay: String, lease: Duration, held_max: usize) -> ExclusiveOutbox<D> {
         let shared = Shared {
             relay,
             lease,
             origin: Instant::now(),
-            owner: Owner::new(held_max).into(),
+            leader: Owner::new(held_max).into(),
             table: Mutex::default(),
             turn: Turn::default().into(),
             standing_by: false.into(),
@@ -82,14 +83,11 @@ impl<D: Backend> Outbox<D> {
         ExclusiveOutbox { outbox: self, shared: Arc::new(shared) }
     }
 
-    /// The relay that owns the outbox now.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Returns the name of the current leader, if there is one.
     pub async fn owner(&self) -> Result<Option<String>, StoreError> {
-        let Some(ownership) = self.prepared().await?.ownership.clone() else { return Ok(None) };
+        let Some(leader_lease) = self.prepared().await?.leader_lease.clone() else { return Ok(None) };
         let lease =
-            self.store().read(|session| async move { ownership.lease(session).await }.boxed()).await?;
+            self.store().read(|session| async move { leader_lease.lease(session).await }.boxed()).await?;
         Ok(lease.relay.filter(|_| lease.live))
     }
 }
@@ -99,61 +97,53 @@ impl Shared {
         Monotonic::new(self.origin.elapsed())
     }
 
-    fn owner(&self) -> MutexGuard<'_, Owner> {
-        self.owner.lock().unwrap_or_else(PoisonError::into_inner)
+    fn leader(&self) -> MutexGuard<'_, Owner> {
+        self.leader.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn tenure(&self) -> Option<u128> {
-        self.owner().token(self.now())
+    fn leader_token(&self) -> Option<u128> {
+        self.leader().token(self.now())
     }
 
-    fn beware(&self, why: &str) {
-        if self.owner().beware(self.now()) {
+    fn fall_back_to_claims(&self, why: &str) {
+        if self.leader().beware(self.now()) {
             tracing::warn!(
                 relay = self.relay,
                 why,
-                "the owner claims its rows, until a minute after the last such sign"
+                "the leader falls back to claiming each row until one minute after this last occurs"
             );
         }
     }
 }
 
 impl<D: Backend> ExclusiveOutbox<D> {
-    /// The table; sweeps and trouble are as in competing mode.
+    /// Returns the underlying outbox. Sweeps and systemic failures work as in competing mode.
     pub const fn outbox(&self) -> &Outbox<D> {
         &self.outbox
     }
 
-    /// Looks at the tables.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or they do not fit.
+    /// Checks that the tables support exclusive mode.
     pub async fn check(&self) -> Result<(), StoreError> {
         self.table().await.map(drop)
     }
 
-    /// Due rows while this relay owns the outbox. One that stands by takes over here, since only a relay that can publish asks.
-    ///
-    /// # Errors
-    /// As a claim's.
+    /// Returns due rows if this relay is the leader. A standby relay takes over an expired lease here,
+    /// because only a relay that is able to publish calls this method.
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let (table, mut turn) = (self.table().await?, self.shared.turn.lock().await);
         if turn.leaving {
             return Ok(Claimed::default());
         }
-        if self.shared.tenure().is_none() {
-            // What the last owner held may lie before the place that this relay got to in an earlier time as the owner.
-            self.outbox.shared.bookmark.forget();
+        if self.shared.leader_token().is_none() {
+            // The previous leader's rows may lie before the bookmark from this relay's earlier term.
+            self.outbox.shared.bookmark.clear();
             self.take_over(&table).await?;
         }
-        let Some(tenure) = self.shared.tenure() else { return Ok(Claimed::default()) };
-        self.outbox.noting(take::take(self, table, request, tenure, &mut turn).await)
+        let Some(leader_token) = self.shared.leader_token() else { return Ok(Claimed::default()) };
+        self.outbox.reset_if_stale(take::take(self, table, request, leader_token, &mut turn).await)
     }
 
-    /// Settles claimed rows under their tokens, and the others under the lease.
-    ///
-    /// # Errors
-    /// As a settle's.
+    /// Settles claimed rows under their lease tokens, and unclaimed rows under the leader lease.
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let table = self.table().await?;
         let unclaimed =
@@ -162,70 +152,65 @@ impl<D: Backend> ExclusiveOutbox<D> {
             super::settle::settle(self.outbox.store(), Arc::clone(&table.prepared), batch, unclaimed.clone())
                 .await;
         if matches!(settled, Err(StoreError::Data(_) | StoreError::Mismatch(_))) {
-            self.shared.beware(
-                "the database refuses to change a row, which a claim finds out before it is published",
+            self.shared.fall_back_to_claims(
+                "the database rejected an update of a row, which a claim would detect before publishing",
             );
         }
-        let answers = self.outbox.noting(settled)?;
+        let answers = self.outbox.reset_if_stale(settled)?;
         if unclaimed.is_some() && answers.contains(&Settled::Fenced) {
-            self.shared.beware("somebody else changed a row that it had read");
+            self.shared.fall_back_to_claims("another process changed a row after the leader had read it");
         }
-        let mut owner = self.shared.owner();
-        batch.settlements.iter().for_each(|one| owner.settled(one.id().as_str(), one.token().bits()));
+        let mut leader = self.shared.leader();
+        batch.settlements.iter().for_each(|one| leader.settled(one.id().as_str(), one.token().bits()));
         Ok(answers)
     }
 
-    /// While the relay stands by for one with a route that it lacks, [`hold`](Self::hold) releases the outbox.
+    /// Makes [`hold`](Self::hold) release the outbox, to yield to a relay with a route that this one lacks.
     pub fn stand_by(&self, standing_by: bool) {
         self.shared.standing_by.store(standing_by, Ordering::Relaxed);
     }
 
-    /// Renews the lease where it has one, and takes part again after [`release`](Self::release). Call it several times per lease.
-    ///
-    /// # Errors
-    /// The database cannot be reached: the lease lasts until its end.
+    /// Renews the leader lease, or rejoins after [`release`](Self::release). Call it several times per lease.
     pub async fn hold(&self) -> Result<(), StoreError> {
         if self.shared.standing_by.load(Ordering::Relaxed) {
             return self.release().await;
         }
-        // A claim under way says that it takes part, or the next call will.
+        // If a claim holds the lock, the flag is cleared by a later call.
         if let Ok(mut turn) = self.shared.turn.try_lock() {
             turn.leaving = false;
         }
-        self.prolong(self.shared.lease, true).await
+        self.renew_lease(self.shared.lease, true).await
     }
 
-    /// Takes no more rows, waits until those that it has are settled, and leaves the outbox to the next relay.
-    ///
-    /// # Errors
-    /// The database cannot be reached: the lease ends by itself.
+    /// Stops taking rows, waits until the current ones are settled, and hands the outbox to the next relay.
+    /// After an error, the lease simply expires.
     pub async fn release(&self) -> Result<(), StoreError> {
         let shared = &self.shared;
         shared.turn.lock().await.leaving = true;
-        while shared.tenure().is_some() && !shared.owner().is_idle() {
-            self.prolong(shared.lease, true).await?;
-            tokio::time::sleep(LEAVING_LOOK).await;
-            shared.owner().sweep(shared.now());
+        while shared.leader_token().is_some() && !shared.leader().is_idle() {
+            self.renew_lease(shared.lease, true).await?;
+            tokio::time::sleep(RESIGN_POLL_INTERVAL).await;
+            shared.leader().sweep(shared.now());
         }
-        // What it has inherited and not dealt with, the next one inherits.
-        let unfinished = shared.owner().taking(shared.now()) == Taking::Inherit;
-        self.prolong(Duration::ZERO, unfinished).await
+        // Pass on the duty to flag possible duplicates if the previous leader's rows are not all handled yet.
+        let unfinished = shared.leader().taking(shared.now()) == Taking::Inherit;
+        self.renew_lease(Duration::ZERO, unfinished).await
     }
 
-    async fn prolong(&self, length: Duration, named: bool) -> Result<(), StoreError> {
-        let Some(token) = self.shared.tenure() else { return Ok(()) };
+    async fn renew_lease(&self, length: Duration, named: bool) -> Result<(), StoreError> {
+        let Some(token) = self.shared.leader_token() else { return Ok(()) };
         let (table, relay, asked) = (self.table().await?, self.shared.relay.clone(), self.shared.now());
         let known = Lease { relay: None, token: Some(hex(token)), live: true };
-        // No transaction: a relay that is paused before its COMMIT would keep all others out.
+        // Use autocommit: a relay that is paused before its COMMIT would lock all other relays out.
         let changing = self.outbox.store().read(move |session| {
             async move {
                 let to = named.then_some((relay.as_str(), token));
-                table.ownership.change(session, &known, to, length).await
+                table.leader_lease.change(session, &known, to, length).await
             }
             .boxed()
         });
         let until = if changing.await? { asked.plus(length) } else { asked };
-        self.shared.owner().renew(token, until);
+        self.shared.leader().renew(token, until);
         Ok(())
     }
 
@@ -234,18 +219,18 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let taking = self.outbox.store().read(move |session| {
             async move {
                 let (known, token, asked) =
-                    (table.ownership.lease(session).await?, Uuid::new_v4().as_u128(), shared.now());
+                    (table.leader_lease.lease(session).await?, Uuid::new_v4().as_u128(), shared.now());
                 if !known.live
                     && table
-                        .ownership
+                        .leader_lease
                         .change(session, &known, Some((&shared.relay, token)), shared.lease)
                         .await?
                 {
-                    shared.owner().begin(token, asked.plus(shared.lease), known.token.is_some());
+                    shared.leader().begin(token, asked.plus(shared.lease), known.token.is_some());
                     tracing::info!(
                         relay = shared.relay,
                         expired = known.relay,
-                        "this relay owns the outbox now"
+                        "this relay is now the leader of the outbox"
                     );
                 }
                 Ok(())
@@ -263,14 +248,16 @@ impl<D: Backend> ExclusiveOutbox<D> {
         }
         let lacking = || {
             StoreError::Schema(
-                "exclusive mode needs the table consign_partition on a server: run `consign migrate`".into(),
+                "exclusive mode needs MySQL or MariaDB with the table consign_partition: run `consign \
+                 migrate`"
+                    .into(),
             )
         };
         let (dialect, names, shape) = (self.outbox.dialect(), &prepared.names, &prepared.shape);
         let words = || prepared.update_words().chain([("unclaimed", true)]);
         let unclaimed = |file| ListText::with_words(dialect, file, names, shape, words());
         let table = Table {
-            ownership: self.outbox.noting(prepared.ownership.clone().ok_or_else(lacking))?,
+            leader_lease: self.outbox.reset_if_stale(prepared.leader_lease.clone().ok_or_else(lacking))?,
             ids: [false, true].map(|from| {
                 Text::with_words(
                     dialect,
@@ -287,7 +274,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
                 shape,
                 select_words(shape, [("listed", true), ("whole", prepared.claims_whole)]),
             ),
-            rivals: Text::new(dialect, OWNER_RIVALS, names, shape),
+            other_claims: Text::new(dialect, OWNER_RIVALS, names, shape),
             mark: unclaimed(CLAIM_MARK),
             sent: unclaimed(if prepared.deletes_sent { SETTLE_DELETE } else { SETTLE_SENT }),
             prepared: Arc::clone(&prepared),
@@ -295,7 +282,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
         if !prepared.claims_whole {
             tracing::warn!(
                 relay = self.shared.relay,
-                "the owner claims all rows, since it cannot read them in one step: see docs/operations/performance.md"
+                "the leader claims every row, because the table does not allow reading rows in one query: \
+                 see docs/operations/performance.md"
             );
         }
         Ok(Arc::clone(kept.insert(Arc::new(table))))

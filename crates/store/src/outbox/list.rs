@@ -1,4 +1,4 @@
-//! The events of one status, a page at a time.
+//! Lists the events with one status, page by page.
 
 use consign_core::ports::StoreError;
 
@@ -12,10 +12,7 @@ use crate::text::Text;
 use crate::walk::age;
 
 impl<D: Backend> Outbox<D> {
-    /// One page. It reads as many rows as it gives, wherever it begins.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Returns one page of events. It uses keyset pagination, so later pages cost no more than the first.
     pub async fn list(&self, filter: EventFilter<'_>) -> Result<Vec<ListedEvent>, StoreError> {
         let prepared = self.prepared().await?;
         let words = [("newest", filter.newest_first), ("behind", filter.behind.is_some())];

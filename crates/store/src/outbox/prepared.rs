@@ -1,45 +1,45 @@
-//! An outbox table as it is, and the statements for it.
+//! Introspects an outbox table and renders its statements.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
 use crate::dialect::Dialect;
 use crate::effect::tables::Layout;
-use crate::findings::{ids, names, remedy, words};
+use crate::findings::{ids, names, remedy, status_column};
 use crate::ids::Ids;
-use crate::introspection::look::{self, index_on};
+use crate::introspection::catalog::{self, index_on};
 use crate::introspection::{Column, ColumnKind, TableShape};
 use crate::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
 use crate::outbox::attempts::AttemptTexts;
-use crate::outbox::ownership::Ownership;
-use crate::outbox::repeated::RepeatedIds;
-use crate::refusals::Refusals;
+use crate::outbox::duplicate_ids::RepeatedIds;
+use crate::outbox::leader_lease::LeaderLease;
+use crate::rejected_rows::RejectedRows;
 use crate::retention::{Keeping, OnSent};
 use crate::session::Session;
 use crate::sql;
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
 
-/// The column that keeps room for what relays add to a row: `create_outbox_event.sql`.
-pub(crate) const ROOM_COLUMN: &str = "consign_room";
+/// The column that reserves space for the values that relays add to a row; see `create_outbox_event.sql`.
+pub(crate) const PADDING_COLUMN: &str = "consign_room";
 
-/// The table as it is, and the statements for it.
+/// The definition of an outbox table, and the statements rendered for it.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     pub(crate) shape: TableShape,
     pub(crate) names: Names,
-    /// The zone that its dates are written in, when one is configured.
+    /// The configured time zone of the table's timestamps, if any.
     pub(crate) time_zone: Option<String>,
     pub(crate) statuses: Statuses,
     pub(crate) ids: Ids,
-    /// The largest packet the server takes, in bytes; `None` where there are no packets.
+    /// The server's packet limit in bytes; `None` for SQLite.
     pub(crate) packet_bytes_max: Option<usize>,
-    /// Longer payloads are not read.
+    /// Payloads above this size are not read.
     pub(crate) payload_bytes_max: u64,
     pub(crate) claim_select: Text,
-    /// The same from a place on.
+    /// Like `claim_select`, but starts at a bookmark.
     pub(crate) claim_select_from: Text,
-    /// Whether both give short rows in full.
+    /// Whether the two claim queries return small rows in full.
     pub(crate) claims_whole: bool,
     pub(crate) claim_mark: ListText,
     pub(crate) claim_fetch: ListText,
@@ -53,15 +53,15 @@ pub(crate) struct Prepared {
     pub(crate) sweep_dead: ListText,
     /// Whether a sent row is deleted.
     pub(crate) deletes_sent: bool,
-    /// The words for consign's own columns of the table, and for dates that an UPDATE must keep.
+    /// The template flags for consign's own columns, and for the timestamps that an UPDATE must preserve.
     pub(super) own_words: Vec<(&'static str, bool)>,
-    /// `None` where a unique key keeps ids from repeating.
+    /// `None` if a unique key prevents duplicate ids.
     pub(crate) repeated_ids: Option<RepeatedIds>,
     pub(crate) log: AttemptTexts,
-    pub(crate) refusals: Refusals,
+    pub(crate) rejected_rows: RejectedRows,
     pub(crate) effect_layout: Layout,
-    /// `None` where no relay can own the table.
-    pub(super) ownership: Option<Ownership>,
+    /// `None` if the database does not support exclusive mode.
+    pub(super) leader_lease: Option<LeaderLease>,
 }
 
 impl Prepared {
@@ -73,38 +73,38 @@ impl Prepared {
         careful: bool,
     ) -> Result<Self, UnitError> {
         let (dialect, names) = (session.dialect(), mapping.names());
-        let Some(shape) = look::shape(session, OutboxMapping::TABLE, names).await? else {
+        let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
             let table = mapping.table();
             let remedy = match names::dotted(session, table).await? {
                 Some(finding) => finding.fix,
-                None => "run `consign migrate` or name another one in the config".into(),
+                None => "run `consign migrate`, or correct the table name in the config".into(),
             };
-            return Err(StoreError::Schema(format!("there is no table {table}: {remedy}")).into());
+            return Err(StoreError::Schema(format!("table {table} does not exist: {remedy}")).into());
         };
         let lacking = shape.missing(&OUTBOX_REQUIRED);
         if !lacking.is_empty() {
             let (table, columns) = (mapping.table(), lacking.join(", "));
-            let remedy = remedy(&lacking, look::is_view(session, table).await?);
+            let remedy = remedy(&lacking, catalog::is_view(session, table).await?);
             return Err(StoreError::Schema(format!("{table} lacks {columns}: {remedy}")).into());
         }
-        let (ids, doubt) =
+        let (ids, warning) =
             ids::read(dialect, mapping, &shape).map_err(|Finding { subject, text, fix, .. }| {
                 StoreError::Schema(format!("{subject} {text}: {fix}"))
             })?;
-        if let Some(Finding { subject, text, fix, .. }) = doubt {
+        if let Some(Finding { subject, text, fix, .. }) = warning {
             tracing::warn!(subject, fix, "{text}");
         }
         if dialect == Dialect::MySql
-            && let Some(reason) = words::misread(mapping, &shape)
+            && let Some(reason) = status_column::misread(mapping, &shape)
         {
             return Err(StoreError::Schema(reason).into());
         }
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
-        let mut own_words = vec![log.word(), ("room", shape.others.contains_key(ROOM_COLUMN))];
-        own_words.extend(kept_dates(session, mapping, &shape).await?);
+        let mut own_words = vec![log.word(), ("room", shape.others.contains_key(PADDING_COLUMN))];
+        own_words.extend(preserved_timestamps(session, mapping, &shape).await?);
         let list = |file| ListText::with_words(dialect, file, names, &shape, own_words.iter().copied());
-        let whole = !careful && comes_in_order(session, mapping, &shape).await?;
+        let whole = !careful && reads_in_index_order(session, mapping, &shape).await?;
         let select = |from| {
             Text::with_words(
                 dialect,
@@ -115,7 +115,7 @@ impl Prepared {
             )
         };
         Ok(Self {
-            packet_bytes_max: look::packet_bytes_max(session).await?,
+            packet_bytes_max: catalog::packet_bytes_max(session).await?,
             payload_bytes_max: u64::MAX,
             claim_select: select(false),
             claim_select_from: select(true),
@@ -134,9 +134,9 @@ impl Prepared {
             repeated_ids: RepeatedIds::read(session, mapping, &shape, &own_words).await?,
             own_words,
             log,
-            refusals: Refusals::default(),
+            rejected_rows: RejectedRows::default(),
             effect_layout: Layout::default(),
-            ownership: Ownership::read(session, mapping).await?,
+            leader_lease: LeaderLease::read(session, mapping).await?,
             names: names.clone(),
             time_zone: None,
             statuses: mapping.statuses().clone(),
@@ -145,27 +145,26 @@ impl Prepared {
         })
     }
 
-    /// The words that every UPDATE of the table is rendered with.
     pub(crate) fn update_words(&self) -> impl Iterator<Item = (&'static str, bool)> {
         self.own_words.iter().copied()
     }
 
-    /// `text` as the column `last_error` can take it; `None` when there is nothing to tell.
+    /// Fits `text` to the column `last_error`; `None` if the text is empty or the column is missing.
     pub(crate) fn last_error(&self, text: &str) -> Option<String> {
         let column = self.shape.column("last_error")?;
         (!text.is_empty()).then(|| crate::diagnostic::fitted(text, column))
     }
 }
 
-/// The words for dates that the server would change in every UPDATE: `claim_mark.sql`.
-async fn kept_dates(
+/// Returns the template flags for the timestamps that `ON UPDATE` would change; see `claim_mark.sql`.
+async fn preserved_timestamps(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<[(&'static str, bool); 4], UnitError> {
-    let on_update = look::automatic(session, mapping.table()).await?.on_update;
+    let on_update = catalog::automatic(session, mapping.table()).await?.on_update;
     // MariaDB shows the defaults of a view's columns, but not their ON UPDATE clauses, which usually come with this default.
-    let is_view = look::is_view(session, mapping.table()).await?;
+    let is_view = catalog::is_view(session, mapping.table()).await?;
     let changes = |column: &Column| {
         let is_now = |default: &String| default.starts_with("current_timestamp");
         on_update.contains(&column.name.to_ascii_lowercase())
@@ -180,8 +179,8 @@ async fn kept_dates(
     Ok(dates.map(|(word, date)| (word, shape.column(date).is_some_and(changes))))
 }
 
-/// Whether due rows come in order without a sort: by the index that claims name to the server, of columns as they should be.
-async fn comes_in_order(
+/// Returns whether the server can read due rows from `idx_pending` in order, without a sort.
+async fn reads_in_index_order(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
@@ -196,12 +195,12 @@ async fn comes_in_order(
     Ok(found.is_some_and(|name| name.eq_ignore_ascii_case("idx_pending")))
 }
 
-/// The words of `claim_select.sql`: those that are `asked` for, and those of the table.
+/// Returns the template flags for `claim_select.sql`: `asked`, plus those that depend on the table.
 pub(super) fn select_words(
     shape: &TableShape,
     asked: [(&'static str, bool); 2],
 ) -> [(&'static str, bool); 4] {
-    let is_enum = words::declared(&shape.columns["status"]).is_some();
+    let is_enum = status_column::declared(&shape.columns["status"]).is_some();
     [
         asked[0],
         asked[1],

@@ -1,4 +1,4 @@
-//! Walking the table for a replay.
+//! Scans the outbox for the events that a replay selects.
 
 use std::time::Duration;
 
@@ -20,10 +20,7 @@ use crate::statement::{bucket, padded};
 use crate::text::{Text, taken};
 
 impl<D: Backend> Outbox<D> {
-    /// The database's time so long ago, as text.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Returns the database's current time minus `ago`, as text.
     pub async fn moment(&self, ago: Duration) -> Result<String, StoreError> {
         let ago = micros(ago);
         let reading = self.store().read(move |session| {
@@ -36,12 +33,8 @@ impl<D: Backend> Outbox<D> {
         reading.await
     }
 
-    /// Reads the next `rows` rows behind `after`, and tells which of them `filter` chooses. With ids all of them are one
-    /// page.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit. [`StoreError::Data`]: `after` is no position in
-    /// this table.
+    /// Reads up to `rows` rows after the position `after`, and returns those that match `filter`. A filter
+    /// with ids is read as one page. Fails with [`StoreError::Data`] if `after` is not a valid position.
     pub async fn replay_page(
         &self,
         filter: &ReplayFilter,
@@ -54,7 +47,7 @@ impl<D: Backend> Outbox<D> {
         let text = text(self, shape, &filter, after.as_ref());
         let own_destination = shape.has("destination");
         let limit = if filter.ids.is_empty() { rows.max(1) } else { u32::MAX };
-        // Bound as a number, so that no key beyond 2^53 passes through a float.
+        // Bind a numeric aggregate id as a number, so that ids above 2^53 are not rounded.
         let by_number = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Integer);
         let numbered = shape.has("sequence");
         let reading = self.store().read(move |session| {
@@ -112,7 +105,6 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// A position in the walk.
 enum Position {
     Sequence(i64),
     Id(String),
@@ -122,13 +114,15 @@ fn read_position(prepared: &Prepared, position: &str) -> Result<Position, StoreE
     if !prepared.shape.has("sequence") {
         return match prepared.ids.key(position) {
             Some(_) => Ok(Position::Id(position.to_owned())),
-            None => {
-                Err(StoreError::Data(format!("{position:?} is no position in this table: those are its ids")))
-            }
+            None => Err(StoreError::Data(format!(
+                "{position:?} is not a valid replay position: in this table, a position is an event id"
+            ))),
         };
     }
     let number = position.parse().map_err(|_| {
-        StoreError::Data(format!("{position:?} is no position in a table with a sequence, whose are numbers"))
+        StoreError::Data(format!(
+            "{position:?} is not a valid replay position: in this table, a position is a sequence number"
+        ))
     })?;
     Ok(Position::Sequence(number))
 }

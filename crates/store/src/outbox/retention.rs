@@ -1,4 +1,4 @@
-//! Forgetting sent rows and attempts, step by step.
+//! Purges sent rows and old attempts in small steps.
 
 use std::time::{Duration, Instant};
 
@@ -40,7 +40,7 @@ impl<D: Backend> Retention for Outbox<D> {
         if ids.is_empty() {
             return self.with_results(step, before, after).await;
         }
-        // Rows are changed in key order, as everywhere.
+        // Change rows in key order to avoid deadlocks.
         ids.sort_unstable();
         let prepared = self.prepared().await?;
         let texts = ListText::new(self.dialect(), SENT_PURGE, self.mapping().names(), &prepared.shape);
@@ -70,7 +70,7 @@ impl<D: Backend> Retention for Outbox<D> {
 }
 
 impl<D: Backend> Outbox<D> {
-    /// Behind the last sent row the walk goes on with the results of effects.
+    /// Continues the purge with the results of HTTP calls once all sent rows are done.
     async fn with_results(
         &self,
         mut step: PurgeStep,
@@ -84,7 +84,7 @@ impl<D: Backend> Outbox<D> {
         Ok(step)
     }
 
-    /// The next sent rows, and the ids of those that are old.
+    /// Reads the next page of sent rows, and returns the ids of those sent before `before`.
     async fn page(
         &self,
         before: &str,
@@ -114,7 +114,7 @@ impl<D: Backend> Outbox<D> {
                     let event_id = prepared.ids.read(row, "event_id")?;
                     if row.get::<bool>("old")? {
                         step.old += 1;
-                        // Dates of this form sort by time.
+                        // These timestamps sort chronologically as text.
                         let dated: String = row.get("dated")?;
                         step.oldest = step.oldest.take().into_iter().chain([dated]).min();
                         ids.push(event_id.clone());

@@ -1,4 +1,4 @@
-//! A bounded sample of the events that wait, taken where stuck events collect.
+//! Samples a bounded number of waiting events, from the parts of the table where stuck events collect.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -19,13 +19,10 @@ use crate::text::{ListText, Text};
 const LOGGED_ERRORS_MAX: usize = 1_024;
 
 impl<D: Backend> Outbox<D> {
-    /// Reads up to `limit` events of each of four kinds: claimed, due for longest, due most recently, and due next. Neither a
-    /// backlog nor many scheduled events therefore hide an event that waits for its retry.
-    ///
-    /// # Errors
-    /// The database cannot be reached, the table does not fit, or the statement timed out.
+    /// Reads up to `limit` events of each of four kinds: claimed, due for longest, due most recently, and due
+    /// next. This way, neither a backlog nor many scheduled events can hide an event that waits for a retry.
     pub async fn waiting(&self, limit: u32) -> Result<WaitingEvents, StoreError> {
-        let prepared = self.noting(self.prepared().await)?;
+        let prepared = self.reset_if_stale(self.prepared().await)?;
         let mut events = self.sample(&prepared, &["SENDING", "NEW"], None, limit).await?;
         let claimed = events.iter().flatten().filter(|event| event.claimed).count();
         let truncated = claimed.max(events.len() - claimed) >= limit as usize;
@@ -45,7 +42,7 @@ impl<D: Backend> Outbox<D> {
         Ok(WaitingEvents { events, truncated, keeps_errors })
     }
 
-    /// `part` is a word of `outbox_sample.sql`.
+    /// Reads one sample. `part` is a template flag of `outbox_sample.sql`.
     async fn sample(
         &self,
         prepared: &Prepared,
@@ -60,16 +57,16 @@ impl<D: Backend> Outbox<D> {
         let select = statuses
             .iter()
             .fold(query(&text), |select, status| select.bind(prepared.statuses.word(status)).bind(limit));
-        self.noting(self.store().list(select, |row| event(row, prepared)).await)
+        self.reset_if_stale(self.store().list(select, |row| event(row, prepared)).await)
     }
 
     async fn add_logged_errors(&self, events: &mut [WaitingEvent]) -> Result<(), StoreError> {
-        // An event that a relay has put back became due after it was created, which sets it apart from a backlog.
-        let was_put_back =
+        // A rescheduled event became due later than it was created, unlike an event in a backlog.
+        let was_rescheduled =
             |event: &&WaitingEvent| !matches!(event.due, Due::Since(overdue) if overdue >= event.age);
         let ids: Vec<&str> = events
             .iter()
-            .filter(was_put_back)
+            .filter(was_rescheduled)
             .take(LOGGED_ERRORS_MAX)
             .map(|event| &*event.event_id)
             .collect();
@@ -88,29 +85,29 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// `None` for a row without an id or a due date, which `findings::untaken` reports.
+/// Returns `None` for a row without an id or a due time, which `findings::unclaimable` reports.
 fn event(row: &Row, prepared: &Prepared) -> Result<Option<WaitingEvent>, sqlx::Error> {
     // A producer may have written bytes that are not UTF-8, and one such row must not hide all others.
     let text = |column: &str| {
         let bytes: Option<Vec<u8>> = if row.has(column) { row.get(column)? } else { None };
         Ok::<_, sqlx::Error>(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
     };
-    let span = |micros: i64| Duration::from_micros(count(micros));
+    let duration = |micros: i64| Duration::from_micros(count(micros));
     let (Some(event_id), Some(overdue)) =
         (prepared.ids.find(row, "event_id")?, row.get::<Option<i64>>("overdue_micros")?)
     else {
         return Ok(None);
     };
     let (claimed, outcome): (bool, _) = (row.get("claimed")?, text("last_outcome")?);
-    // A claim counts its attempt in advance.
+    // A claim increments `attempts` in advance.
     let has_attempts = row.get::<Option<i64>>("attempts")? > Some(claimed.into());
     let is_requeued = matches!(outcome.as_deref(), Some("requeued" | "replayed"));
     Ok(Some(WaitingEvent {
         event_id,
         event_type: text("event_type")?.unwrap_or_default(),
         destination: text("destination")?,
-        age: span(row.get::<Option<i64>>("age_micros")?.unwrap_or(overdue)),
-        due: if overdue < 0 { Due::In(span(-overdue)) } else { Due::Since(span(overdue)) },
+        age: duration(row.get::<Option<i64>>("age_micros")?.unwrap_or(overdue)),
+        due: if overdue < 0 { Due::In(duration(-overdue)) } else { Due::Since(duration(overdue)) },
         claimed,
         leased: claimed && row.get("leased")?,
         tried: !is_requeued && (has_attempts || outcome.is_some()),

@@ -1,4 +1,4 @@
-//! Settles: claimed rows leave SENDING under their tokens, many per statement.
+//! Settles claimed rows: records the result of each publish under its lease token, many rows per statement.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -9,18 +9,18 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use crate::database::{Database, Purpose};
-use crate::effect::ending::Endings;
 use crate::effect::follow_up::Detail;
+use crate::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
-use crate::refusals::{self, is_refusal};
+use crate::rejected_rows::{self, is_rejection};
 use crate::session::{Bind, Session, query};
 use crate::settling::{Change, Groups, Order, groups, orders};
 use crate::statement::{lists, padded};
 use crate::unit::UnitError;
 
-/// Settles a batch. When the database rejects a single settlement that carries a provider's answer, the settle is repeated with
-/// less of the answer. The relay's engine splits a larger batch down to such a settlement.
+/// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
+/// of the response. The relay engine splits a rejected batch down to such a settlement.
 pub(crate) async fn settle(
     database: &Database,
     prepared: Arc<Prepared>,
@@ -29,7 +29,7 @@ pub(crate) async fn settle(
 ) -> Result<Vec<Settled>, StoreError> {
     let attempt = |detail| settle_with(database, Arc::clone(&prepared), batch, unclaimed.clone(), detail);
     let error = match attempt(Detail::Full).await {
-        Err(error) if is_refusal(&error) => error,
+        Err(error) if is_rejection(&error) => error,
         result => return result,
     };
     if let [only] = &batch.settlements[..]
@@ -39,10 +39,10 @@ pub(crate) async fn settle(
             match attempt(detail).await {
                 Ok(answers) => {
                     let (event_id, omitted) = (only.id().as_str(), detail.omitted());
-                    tracing::warn!(event_id, omitted, %error, "the database rejected the provider's answer, which was recorded in part");
+                    tracing::warn!(event_id, omitted, %error, "the database rejected the provider's full response, so only part of it was recorded");
                     return Ok(answers);
                 }
-                Err(other) if !is_refusal(&other) => return Err(other),
+                Err(other) if !is_rejection(&other) => return Err(other),
                 Err(_) => {}
             }
         }
@@ -50,8 +50,8 @@ pub(crate) async fn settle(
     Err(error)
 }
 
-/// Settles all orders in one transaction. The quick way assumes that every row still carries its token; when one
-/// does not, everything is rolled back and done again row by row under locks, to answer for each.
+/// Settles a batch in one transaction. The fast path assumes that every row still has its lease token. If one
+/// does not, the transaction is rolled back and the slow path locks and checks each row.
 async fn settle_with(
     database: &Database,
     prepared: Arc<Prepared>,
@@ -80,7 +80,7 @@ async fn settle_with(
                 .boxed()
             })
             .await;
-        // Only the exact way finds out whether a row causes an error that names the schema in exclusive mode.
+        // In exclusive mode, only the slow path can find out whether a schema error is caused by a row.
         if !matches!(quick, Err(StoreError::Mismatch(_) | StoreError::Schema(_))) {
             return quick;
         }
@@ -102,7 +102,7 @@ async fn settle_with(
         .await
 }
 
-/// What is left to do when the rows are changed.
+/// Records the results of HTTP calls after the rows are updated.
 async fn finish(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -128,16 +128,16 @@ async fn change_all(
                 Ok(changed) => changed,
                 Err(error) => {
                     let without_rows = async {
-                        change_list(session, prepared, token, change, &[refusals::NO_ROW]).await?;
+                        change_list(session, prepared, token, change, &[rejected_rows::NO_ROW]).await?;
                         Ok(())
                     };
-                    return Err(refusals::attribute(error.into(), without_rows).await);
+                    return Err(rejected_rows::attribute(error.into(), without_rows).await);
                 }
             };
             if changed != list.len() as u64 {
                 let wanted = list.len();
                 return Err(StoreError::Mismatch(format!(
-                    "a settle changed {changed} rows instead of {wanted}"
+                    "recording publish results changed {changed} rows instead of {wanted}"
                 ))
                 .into());
             }
@@ -175,9 +175,8 @@ async fn change_list(
     update.bind(token).execute(session).await
 }
 
-/// Where a row stands, under its lock.
 struct LockedRow {
-    /// In the contract's word; one that stands for no status as it is.
+    /// The standard status, or the raw value if it is unknown.
     status: String,
     token: Option<Vec<u8>>,
     outcome: Option<Vec<u8>>,
@@ -200,8 +199,8 @@ async fn settle_exactly(
                 Settled::Applied
             }
             Some(row) if repeat && is_settled(row, order, prepared) => Settled::AlreadyApplied,
-            // Where sent rows are deleted, the first try took the row away. Nobody else can have: rows in flight are
-            // deleted by nothing but a settle under their token.
+            // If sent rows are deleted, the first try must have deleted this one: only a settle with the
+            // lease token can delete a SENDING row.
             None if repeat && is_deleted(order, prepared) && !settled.contains(order.id.as_str()) => {
                 Settled::AlreadyApplied
             }
@@ -211,7 +210,7 @@ async fn settle_exactly(
             }
         };
         if answer == Settled::Applied {
-            // A second order for the same row finds it settled by the first.
+            // A second settlement for the same row must find it already settled.
             locked.remove(&order.id);
             settled.insert(&order.id);
         }
@@ -249,14 +248,14 @@ async fn inspect(
     Ok(locked)
 }
 
-/// True when the row is where the order puts it, so that an earlier try of the order may have put it there.
+/// Returns whether the row is already in the target state, so that an earlier try may have settled it.
 fn is_settled(row: &LockedRow, order: &Order, prepared: &Prepared) -> bool {
     let outcome = !prepared.shape.has("last_outcome")
         || row.outcome.as_deref() == Some(order.destined.outcome.as_bytes());
     row.token.is_none() && row.status == order.destined.status && outcome
 }
 
-/// True when an earlier try of the order would have left no row.
+/// Returns whether an earlier try would have deleted the row.
 fn is_deleted(order: &Order, prepared: &Prepared) -> bool {
     prepared.deletes_sent && order.change == Change::Sent
 }
@@ -271,11 +270,15 @@ async fn record_fenced(
     let detail = match found {
         Some(row) => {
             let status = &row.status;
-            let held = if row.token.is_some() { "under another token" } else { "without a token" };
-            format!("settle to {wanted} came too late: the row is {status} {held}")
+            let held =
+                if row.token.is_some() { "under another lease token" } else { "without a lease token" };
+            format!("the update to {wanted} came too late: the row is {status} {held}")
         }
-        None => format!("settle to {wanted} came too late: the row is gone or was settled in the same batch"),
+        None => format!(
+            "the update to {wanted} came too late: the row was deleted or already updated in the same batch"
+        ),
     };
-    tracing::warn!(event_id = %order.id, wanted, "a settle was fenced");
+    tracing::warn!(event_id = %order.id, wanted, "the result of a publish was not recorded, because this relay no longer holds the event's lease \
+         (fenced)");
     prepared.log.fenced(session, order, &detail).await
 }

@@ -1,4 +1,4 @@
-//! Counts. Each number has a statement of its own, since the server limits the time of every statement.
+//! Counts outbox rows, with one statement per count, because the server's time limit is per statement.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::database::{Backend, Database};
-use crate::findings::untaken;
+use crate::findings::unclaimable;
 use crate::introspection::TableShape;
 use crate::mapping::{OutboxMapping, Statuses};
 use crate::outbox::Outbox;
@@ -28,41 +28,28 @@ use crate::unit::UnitError;
 const OPEN: [&str; 2] = ["SENDING", "NEW"];
 
 impl<D: Backend> Outbox<D> {
-    /// Counts rows by status, and settlements that came too late: all that are recorded, for a database with one outbox.
-    ///
-    /// # Errors
-    /// The database cannot be reached or the table does not fit.
+    /// Counts rows by status, and all logged fenced settles. Use it if the database has one outbox.
     pub async fn status(&self) -> Result<OutboxStatus, StoreError> {
-        self.noting(self.count_all(false).await)
+        self.reset_if_stale(self.count_all(false).await)
     }
 
-    /// The same for one of several outboxes, which share the records: only those of its own rows are counted.
-    ///
-    /// # Errors
-    /// As [`Outbox::status`].
+    /// Like [`Outbox::status`], but counts only this outbox's fenced settles in the shared attempt log.
     pub async fn status_among_several(&self) -> Result<OutboxStatus, StoreError> {
-        self.noting(self.count_all(true).await)
+        self.reset_if_stale(self.count_all(true).await)
     }
 
-    /// The age of the oldest row that should be on its way; `None` without such a row. As in [`OutboxStatus`], and for asking
-    /// often.
-    ///
-    /// # Errors
-    /// The database cannot be reached, the table does not fit, or the server gave up on it.
+    /// Returns only [`OutboxStatus::oldest_pending`], which is cheap enough to poll.
     pub async fn oldest_pending(&self) -> Result<Option<Duration>, StoreError> {
-        let prepared = self.noting(self.prepared().await)?;
+        let prepared = self.reset_if_stale(self.prepared().await)?;
         let text = self.pending(&prepared.shape);
         let statuses = self.mapping().statuses().clone();
         let reading = self.store().read(move |session| oldest(session, text, statuses).boxed());
-        self.noting(reading.await)
+        self.reset_if_stale(reading.await)
     }
 
-    /// How many rows have not been sent.
-    ///
-    /// # Errors
-    /// As [`Outbox::oldest_pending`].
+    /// Counts the NEW, SENDING and DEAD rows.
     pub async fn unsent(&self) -> Result<UnsentRows, StoreError> {
-        let prepared = self.noting(self.prepared().await)?;
+        let prepared = self.reset_if_stale(self.prepared().await)?;
         let text = Text::new(self.dialect(), OUTBOX_STATUS, self.mapping().names(), &prepared.shape);
         let words =
             ["NEW", "SENDING", "DEAD"].map(|status| self.mapping().statuses().word(status).to_owned());
@@ -77,10 +64,9 @@ impl<D: Backend> Outbox<D> {
             }
             .boxed()
         });
-        self.noting(reading.await)
+        self.reset_if_stale(reading.await)
     }
 
-    /// The statement for [`oldest`].
     fn pending(&self, shape: &TableShape) -> Text {
         let (dialect, present) = (self.dialect(), shape.present());
         let rendering = dialect.rendering().names(self.mapping().names()).present(&present);
@@ -107,7 +93,7 @@ impl<D: Backend> Outbox<D> {
         };
         if prepared.log.exists() {
             status.fenced = if several && !prepared.ids.are_plain() {
-                self.count_late(&prepared, &mut counter).await?
+                self.count_fenced(&prepared, &mut counter).await?
             } else {
                 let words = [("several", several)];
                 let fenced = Text::with_words(dialect, ATTEMPT_COUNT, names, &prepared.shape, words);
@@ -123,25 +109,24 @@ impl<D: Backend> Outbox<D> {
     async fn stuck(&self, counter: &mut Counter<'_>, waiting: &Text) -> Result<Vec<Stuck>, StoreError> {
         let known = match self.share_trouble(&[]).await {
             Ok(known) => known,
-            // Without the table relays have nothing to tell.
+            // Without `consign_trouble`, relays share no failures.
             Err(StoreError::Schema(_)) => return Ok(Vec::new()),
             Err(error) => return Err(error),
         };
         let open: Vec<SystemicFailure> = known.into_iter().filter(SystemicFailure::is_open).collect();
         let types = if open.is_empty() { Some(Vec::new()) } else { counter.types(waiting).await? };
-        let stuck = open.into_iter().map(|trouble| Stuck {
-            waiting: types.as_ref().map(|types| waiting_for(&trouble.scope, types)),
-            way: route_name(&trouble.scope),
-            since: trouble.since,
-            paused: trouble.paused.is_some(),
-            reason: trouble.reason,
+        let stuck = open.into_iter().map(|failure| Stuck {
+            waiting: types.as_ref().map(|types| waiting_for(&failure.scope, types)),
+            way: route_name(&failure.scope),
+            since: failure.since,
+            paused: failure.paused.is_some(),
+            reason: failure.reason,
         });
         Ok(stuck.collect())
     }
 
-    /// How many of the settlements that came too late were of this outbox, whose ids the records have in another form than
-    /// the table: no statement can join the two.
-    async fn count_late(
+    /// Counts this outbox's fenced settles without a join, for ids that the log stores in another form.
+    async fn count_fenced(
         &self,
         prepared: &Prepared,
         counter: &mut Counter<'_>,
@@ -150,7 +135,7 @@ impl<D: Backend> Outbox<D> {
         let late = Text::with_words(dialect, ATTEMPT_COUNT, names, shape, [("each", true)]);
         let here = ListText::with_words(dialect, EVENTS_STANDING, names, shape, [("unlocked", true)]);
         let ids = prepared.ids.clone();
-        let number = counter.ask("fenced", move |session| {
+        let number = counter.run("fenced", move |session| {
             async move {
                 let late = query(&late).fetch_all(session).await?;
                 let late: Vec<String> =
@@ -172,13 +157,12 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-/// How many rows have a status, in the table's own word.
 async fn rows(session: &mut Session<'_>, text: &Text, status: String) -> Result<u64, UnitError> {
     let row = query(text).bind(status).fetch_one(session).await?;
     Ok(count(row.get(0)?))
 }
 
-/// The highest age among the first rows of both statuses that an event has on its way.
+/// Returns the age of the oldest pending event among the first SENDING and NEW rows.
 async fn oldest(
     session: &mut Session<'_>,
     text: Text,
@@ -195,7 +179,6 @@ async fn oldest(
     Ok(oldest.map(|micros| Duration::from_micros(count(micros))))
 }
 
-/// How many events of each type wait.
 pub(crate) async fn waiting_types(
     session: &mut Session<'_>,
     text: Text,
@@ -205,14 +188,14 @@ pub(crate) async fn waiting_types(
     Ok(rows.iter().map(typed).collect::<Result<_, sqlx::Error>>()?)
 }
 
-/// How many of these events take a way, which is named by its destination, their type and their route key.
+/// Counts the waiting events of a route, which is named by destination, event type and route key.
 pub(crate) fn waiting_for(way: &str, types: &[(String, u64)]) -> u64 {
     let rest = way.split_once(' ').map_or("", |(_, rest)| rest);
     let takes = |event_type: &str| rest.strip_prefix(event_type).is_some_and(|key| key.starts_with(' '));
     types.iter().filter(|(event_type, _)| takes(event_type)).map(|(_, waiting)| waiting).sum()
 }
 
-/// Asks for one number after the other, and remembers which of them the server gave up on.
+/// Runs counting queries, and records the names of those that timed out.
 pub(crate) struct Counter<'a> {
     database: &'a Database,
     pub(crate) gave_up: Vec<&'static str>,
@@ -223,14 +206,13 @@ impl<'a> Counter<'a> {
         Self { database, gave_up: Vec::new() }
     }
 
-    /// The one number that `text` gives.
     pub(crate) async fn number(
         &mut self,
         name: &'static str,
         text: &Text,
     ) -> Result<Option<u64>, StoreError> {
         let text = text.clone();
-        let number = self.ask(name, move |session| {
+        let number = self.run(name, move |session| {
             async move {
                 let row = query(&text).fetch_one(session).await?;
                 Ok(count(row.get(0)?))
@@ -247,7 +229,7 @@ impl<'a> Counter<'a> {
         status: &str,
     ) -> Result<Option<u64>, StoreError> {
         let (text, status) = (text.clone(), status.to_owned());
-        self.ask(name, move |session| async move { rows(session, &text, status).await }.boxed()).await
+        self.run(name, move |session| async move { rows(session, &text, status).await }.boxed()).await
     }
 
     async fn oldest(
@@ -257,37 +239,35 @@ impl<'a> Counter<'a> {
         statuses: &Statuses,
     ) -> Result<Option<Duration>, StoreError> {
         let (text, statuses) = (text.clone(), statuses.clone());
-        let age = self.ask(name, move |session| oldest(session, text, statuses).boxed()).await?;
+        let age = self.run(name, move |session| oldest(session, text, statuses).boxed()).await?;
         Ok(age.flatten())
     }
 
-    /// How many events of each type wait.
     async fn types(&mut self, text: &Text) -> Result<Option<Vec<(String, u64)>>, StoreError> {
         let text = text.clone();
-        self.ask("waiting", move |session| waiting_types(session, text).boxed()).await
+        self.run("waiting", move |session| waiting_types(session, text).boxed()).await
     }
 
-    /// The rows that no relay takes.
     async fn untaken(
         &mut self,
         mapping: &OutboxMapping,
         shape: &TableShape,
     ) -> Result<Vec<UntakenRows>, StoreError> {
         let (mapping, shape) = (mapping.clone(), shape.clone());
-        let look = self.ask("untaken", move |session| {
-            async move { untaken::look(session, &mapping, &shape).await }.boxed()
+        let search = self.run("untaken", move |session| {
+            async move { unclaimable::find(session, &mapping, &shape).await }.boxed()
         });
-        Ok(look.await?.unwrap_or_default())
+        Ok(search.await?.unwrap_or_default())
     }
 
-    async fn ask<T, W>(&mut self, name: &'static str, work: W) -> Result<Option<T>, StoreError>
+    async fn run<T, W>(&mut self, name: &'static str, work: W) -> Result<Option<T>, StoreError>
     where
         T: Send + 'static,
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
     {
         match self.database.read(work).await {
             Ok(answer) => Ok(Some(answer)),
-            // Nothing waits for rows here: the limit of time ended the statement, or somebody has locked the table.
+            // These queries take no row locks, so this is a timeout or a table lock.
             Err(StoreError::Contended(_)) => {
                 self.gave_up.push(name);
                 Ok(None)

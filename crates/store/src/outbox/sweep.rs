@@ -1,4 +1,4 @@
-//! Sweeps: rows whose lease has ended go back to NEW, or to DEAD.
+//! Sweeps rows whose lease has expired: resets them to NEW, or marks them DEAD.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,42 +11,41 @@ use futures_util::FutureExt;
 
 use crate::database::{Database, Purpose};
 use crate::outbox::prepared::Prepared;
-use crate::refusals::{Change, Passed};
+use crate::rejected_rows::{Change, Skipped};
 use crate::session::{Bind, Session, query};
 use crate::settling::{Expired, micros};
 use crate::statement::padded;
 use crate::text::ListText;
 use crate::unit::UnitError;
 
-const RETURNED: &str = "the lease ended before the attempt was settled";
+const RETURNED: &str = "the lease expired before the result of the attempt was recorded";
 
-/// One unit of work.
 pub(crate) async fn sweep(
     database: &Database,
     prepared: Arc<Prepared>,
     request: SweepRequest,
 ) -> Result<Swept, StoreError> {
-    let unit = |passed: Passed| {
+    let unit = |skipped: Skipped| {
         let prepared = Arc::clone(&prepared);
         database.transact(Purpose::Settle, move |session| {
-            async move { sweep_in(session, &prepared, &passed, request).await }.boxed()
+            async move { sweep_in(session, &prepared, &skipped, request).await }.boxed()
         })
     };
-    prepared.refusals.around(unit).await
+    prepared.rejected_rows.around(unit).await
 }
 
 async fn sweep_in(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    passed: &BTreeSet<String>,
+    skipped: &BTreeSet<String>,
     request: SweepRequest,
 ) -> Result<Swept, UnitError> {
-    let limit = request.limit.saturating_add(u32::try_from(passed.len()).unwrap_or(u32::MAX));
+    let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let rows = query(&prepared.sweep_select).bind(limit).fetch_all(session).await?;
     let (mut returned, mut dead) = (Vec::new(), Vec::new());
     for row in &rows {
         let Some(id) = prepared.ids.find(row, "event_id")? else { continue };
-        if passed.contains(&id) || returned.len() + dead.len() >= request.limit as usize {
+        if skipped.contains(&id) || returned.len() + dead.len() >= request.limit as usize {
             continue;
         }
         let expired = Expired {
@@ -57,19 +56,19 @@ async fn sweep_in(
         let ids = if expired.is_given_up(request) { &mut dead } else { &mut returned };
         ids.push(id);
     }
-    // Locked rows are changed in key order, as everywhere.
+    // Change rows in key order to avoid deadlocks.
     returned.sort_unstable();
     dead.sort_unstable();
-    let reason = format!("{RETURNED}, and attempts reached the cap of {}", request.attempts_max);
+    let reason = format!("{RETURNED}, and attempts reached the limit of {}", request.attempts_max);
     let back =
         Sweeping { prepared, texts: &prepared.sweep_return, delay: Some(request.delay), error: RETURNED };
-    prepared.refusals.change(&back, session, &returned).await?;
+    prepared.rejected_rows.change(&back, session, &returned).await?;
     let over = Sweeping { prepared, texts: &prepared.sweep_dead, delay: None, error: &reason };
-    prepared.refusals.change(&over, session, &dead).await?;
+    prepared.rejected_rows.change(&over, session, &dead).await?;
     Ok(Swept { returned: length(&returned), dead: length(&dead) })
 }
 
-/// Where swept rows go.
+/// The update that a sweep applies to a list of rows.
 struct Sweeping<'a> {
     prepared: &'a Prepared,
     texts: &'a ListText,
@@ -85,7 +84,7 @@ impl Change for Sweeping<'_> {
     async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
         let Self { prepared, texts, delay, error } = *self;
         prepared.log.swept(session, error, ids).await?;
-        // Logged and not yet returned: one without the other would be a lie.
+        // A crash here must roll back the log entries too, because the rows are not updated yet.
         failpoint::pass("sweep.mid_batch");
         let mut update = query(texts.sized(ids.len()));
         if let Some(delay) = delay {
@@ -98,9 +97,10 @@ impl Change for Sweeping<'_> {
         let changed = update.execute(session).await?;
         if changed != ids.len() as u64 {
             let wanted = ids.len();
-            return Err(
-                StoreError::Mismatch(format!("a sweep changed {changed} rows instead of {wanted}")).into()
-            );
+            return Err(StoreError::Mismatch(format!(
+                "recovering expired leases changed {changed} rows instead of {wanted}"
+            ))
+            .into());
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Following an event: its row, its attempts, and the events of an aggregate or under a key.
+//! Looks up events and their attempts, for `consign trace`.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::database::Backend;
-use crate::introspection::look::{self, own_columns};
+use crate::introspection::catalog::{self, own_columns};
 use crate::mapping::STATUSES;
 use crate::outbox::Outbox;
 use crate::outbox::attempts::has_inline_columns;
@@ -21,10 +21,7 @@ use crate::trace::{Searched, Sought, TracedAttempt, TracedEvent};
 use crate::unit::UnitError;
 
 impl<D: Backend> Outbox<D> {
-    /// The event's row, whatever its status.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Returns the event's row, whatever its status.
     pub async fn trace(&self, event_id: &EventId) -> Result<Option<TracedEvent>, StoreError> {
         let (id, prepared) = (event_id.clone(), self.prepared().await?);
         let names = self.mapping().names();
@@ -35,7 +32,7 @@ impl<D: Backend> Outbox<D> {
                 let select = query(&text).bind(prepared.ids.bind(id.as_str()));
                 let row = select.fetch_optional(session).await?;
                 let traced = row.map(|row| event(&row, &prepared)).transpose()?;
-                // Collations of other people's tables take different ids for one.
+                // The column's collation may treat different ids as equal, so compare them exactly.
                 Ok(traced.filter(|traced| traced.event_id == id.as_str()))
             }
             .boxed()
@@ -43,10 +40,7 @@ impl<D: Backend> Outbox<D> {
         reading.await
     }
 
-    /// How the last attempts to publish an event ended, the newest first; `None` where they are not recorded.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Returns the event's latest publish attempts, newest first; `None` if attempts are not recorded.
     pub async fn attempts(
         &self,
         event_id: &EventId,
@@ -63,7 +57,7 @@ impl<D: Backend> Outbox<D> {
                 let Some(text) = inline else { return Ok(logged) };
                 let Some(success) = success(session, &text, &prepared, &id).await? else { return Ok(logged) };
                 let mut all = logged.unwrap_or_default();
-                // Later ones are fenced settles, or follow a replay that somebody wrote by hand.
+                // The log can have newer entries: fenced settles, or attempts after a manual replay.
                 all.insert(
                     all.iter().take_while(|one| one.recorded_at > success.recorded_at).count(),
                     success,
@@ -76,11 +70,8 @@ impl<D: Backend> Outbox<D> {
         reading.await
     }
 
-    /// The newest events of an aggregate or under a key, at most `limit`. Without an index it looks at the newest `depth` rows of
-    /// each status.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Returns the newest `limit` events of an aggregate or business key. Without an index, only the newest
+    /// `depth` rows of each status are searched.
     pub async fn search(&self, sought: Sought<'_>, depth: u32, limit: u32) -> Result<Searched, StoreError> {
         let prepared = self.prepared().await?;
         let (column, value, by_key) = match sought {
@@ -94,7 +85,7 @@ impl<D: Backend> Outbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let actual = mapping.names()[column].as_str().to_ascii_lowercase();
-                let indexes = look::indexes(session, mapping.table()).await?;
+                let indexes = catalog::indexes(session, mapping.table()).await?;
                 let indexed =
                     indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual));
                 let words = [("by_key", by_key), ("indexed", indexed)];
@@ -123,7 +114,7 @@ impl<D: Backend> Outbox<D> {
 fn event(row: &Row, prepared: &Prepared) -> Result<TracedEvent, sqlx::Error> {
     let text = |column: &str| row.get::<Option<String>>(column);
     let optional = |column: &str| if prepared.shape.has(column) { text(column) } else { Ok(None) };
-    // The mark of a repeat belongs to the next copy, not to the event.
+    // The possible-duplicate header belongs to the next publish, not to the stored event.
     let stored = StoredRow { repeated: false, ..stored(row, prepared)? };
     Ok(TracedEvent {
         event_id: stored.event_id.clone(),
@@ -161,7 +152,7 @@ async fn attempts(
     Ok(Some(attempts.collect::<Result<_, sqlx::Error>>()?))
 }
 
-/// The success that the event's own row records.
+/// Returns the success that is recorded inline in the event's row.
 async fn success(
     session: &mut Session<'_>,
     text: &Text,
@@ -182,10 +173,9 @@ fn took(row: &Row) -> Result<Option<Duration>, sqlx::Error> {
     Ok(micros.and_then(|micros| u64::try_from(micros).ok()).map(Duration::from_micros))
 }
 
-/// What the statements of one search gave, in no order.
 #[derive(Default)]
 struct Found {
-    /// When each event was due, and its id.
+    /// The due time and id of each event.
     events: Vec<(Option<String>, String)>,
     back_to: Option<String>,
 }

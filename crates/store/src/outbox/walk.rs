@@ -1,4 +1,4 @@
-//! All events of an outbox, for who compares them with something; and the event that a row should have had.
+//! Scans all events of an outbox for `consign reconcile`, and appends events that are missing.
 
 use std::time::Duration;
 
@@ -25,11 +25,8 @@ use crate::text::{ListText, Text};
 use crate::walk::{LackingEvent, OutboxRow, Page, Position, TableWalk, WalkedEvent, age};
 
 impl<D: Backend> Outbox<D> {
-    /// What `keep` makes of the next `rows` events behind a position. Only one payload is in memory at a time. Rows that no relay
-    /// can publish are skipped.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or the table does not fit.
+    /// Reads up to `rows` events after a position and maps each with `keep`. Only one payload is in memory at
+    /// a time. Rows that no relay can publish are skipped.
     pub async fn walk<T: Send + 'static>(
         &self,
         behind: &Position,
@@ -39,10 +36,7 @@ impl<D: Backend> Outbox<D> {
         self.walk_rows(behind, rows, move |row| publishable(row).and_then(&keep)).await
     }
 
-    /// Like [`Outbox::walk`], but skips no row.
-    ///
-    /// # Errors
-    /// As [`Outbox::walk`].
+    /// Like [`Outbox::walk`], but includes unpublishable rows.
     pub async fn walk_rows<T: Send + 'static>(
         &self,
         behind: &Position,
@@ -73,18 +67,12 @@ impl<D: Backend> Outbox<D> {
         reading.await
     }
 
-    /// Those of these events that the table has, as a walk would give them now, in no order.
-    ///
-    /// # Errors
-    /// As [`Outbox::walk`].
+    /// Reads the current state of these events, in any order. Missing and unpublishable events are skipped.
     pub async fn revisit(&self, event_ids: &[&str]) -> Result<Vec<WalkedEvent>, StoreError> {
         Ok(self.revisit_rows(event_ids).await?.into_iter().filter_map(publishable).collect())
     }
 
-    /// Like [`Outbox::revisit`], but skips no row.
-    ///
-    /// # Errors
-    /// As [`Outbox::walk`].
+    /// Like [`Outbox::revisit`], but includes unpublishable rows.
     pub async fn revisit_rows(&self, event_ids: &[&str]) -> Result<Vec<OutboxRow>, StoreError> {
         let prepared = self.prepared().await?;
         let names = self.mapping().names();
@@ -98,11 +86,11 @@ impl<D: Backend> Outbox<D> {
         Ok(events)
     }
 
-    /// Appends the event that a row of this database lacks, with the row locked and looked at again. The id follows from the
-    /// event's type and aggregate, so that a second repair collides with the first.
+    /// Appends the missing event for a business row, after locking and rechecking that row. The event id
+    /// derives from the event type and aggregate, so a second repair fails as a duplicate.
     ///
-    /// # Errors
-    /// [`StoreError::Data`]: the row is no longer meant, is too old, or has got the event; or the event does not fit the table.
+    /// Fails with [`StoreError::Data`] if the row no longer matches, is too old or already has the event, or
+    /// if the event does not fit the table.
     pub async fn append_lacking(
         &self,
         table: &TableWalk,
@@ -147,7 +135,7 @@ fn walked(row: &Row, prepared: &Prepared) -> Result<OutboxRow, sqlx::Error> {
     Ok(OutboxRow { walked, problem, garbled })
 }
 
-/// What can be read of a row that no relay can publish. Adds the columns that are not UTF-8 to `garbled`.
+/// Reads as much as possible of an unpublishable row. Adds the columns that are not UTF-8 to `garbled`.
 fn salvaged(row: StoredRow, garbled: &mut Vec<&'static str>) -> Event {
     let mut text = |column, bytes: Option<Vec<u8>>| {
         Some(String::from_utf8(bytes?).unwrap_or_else(|error| {

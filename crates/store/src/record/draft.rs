@@ -1,4 +1,4 @@
-//! Records about to be written: bounded by what their tables hold, the same for every dialect.
+//! Fits records to the column limits of consign's own tables, which are the same in every dialect.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -15,22 +15,22 @@ use sha2::{Digest, Sha256};
 use crate::diagnostic::cut;
 use crate::record::Audit;
 
-mod again;
+mod requeue;
 
-/// Of a payload in a conflict, this many bytes are kept; its real length is recorded.
+/// Payloads in a conflict record are truncated to this length.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 64 * 1024;
-/// The limits of the tables' text columns, in bytes, so that they hold whatever the characters.
+/// Limits of the text columns. They are in bytes, so that a value fits with any characters.
 pub(crate) const TEXT_BYTES_MAX: usize = 60_000;
 const REASON_BYTES_MAX: usize = 1024;
 const NAME_BYTES_MAX: usize = 255;
 const ACTOR_BYTES_MAX: usize = 128;
-/// The limits of the tables' key columns, in characters.
+/// Limits of the key columns, in characters.
 const CONSUMER_MAX: usize = 128;
 const KEY_MAX: usize = 512;
 const AGGREGATE_MAX: usize = 255;
 const STATE_MAX: usize = 64;
 
-/// The parts of a message that come back when it is processed again.
+/// The parts of a message that are needed to process it again.
 #[derive(Clone, Debug)]
 pub(crate) struct MessageDraft {
     pub(crate) id: Option<String>,
@@ -38,16 +38,15 @@ pub(crate) struct MessageDraft {
     pub(crate) source: String,
     /// A JSON object.
     pub(crate) headers: String,
-    /// Whole.
+    /// The full body.
     pub(crate) body: Bytes,
 }
 
-/// A key that came again with other content.
 #[derive(Clone, Debug)]
 pub(crate) struct ConflictDraft {
     pub(crate) consumer: String,
     pub(crate) key: String,
-    /// Of what came, as the consumer compares it.
+    /// The digest of the conflicting message's compared values.
     pub(crate) digest: String,
     pub(crate) event_id: Option<String>,
     pub(crate) existing_event_id: Option<String>,
@@ -56,25 +55,23 @@ pub(crate) struct ConflictDraft {
     pub(crate) message: MessageDraft,
 }
 
-/// A delivery no consumer could process.
 #[derive(Clone, Debug)]
 pub(crate) struct DeadDraft {
     pub(crate) consumer: String,
-    /// Of the message's id and body.
+    /// The digest of the message's id and body.
     pub(crate) digest: String,
     pub(crate) key: Option<String>,
     pub(crate) reason: String,
     pub(crate) attempts: i64,
-    /// The length of the whole body, of which `message` may have a part.
+    /// The full length of the body. `message` may hold only a part.
     pub(crate) payload_bytes: i64,
     pub(crate) message: MessageDraft,
 }
 
-/// A delivery that is to wait in the database.
 #[derive(Clone, Debug)]
 pub(crate) struct ParkedDraft {
     pub(crate) consumer: String,
-    /// Of the message's id and body.
+    /// The digest of the message's id and body.
     pub(crate) digest: String,
     pub(crate) key: Option<String>,
     pub(crate) reason: ParkReason,
@@ -86,7 +83,6 @@ pub(crate) struct ParkedDraft {
     pub(crate) message: MessageDraft,
 }
 
-/// One line of the audit.
 #[derive(Clone, Debug)]
 pub(crate) struct AuditDraft {
     pub(crate) actor: String,
@@ -106,20 +102,17 @@ impl MessageDraft {
         }
     }
 
-    /// The body, cut to `bytes_max`.
     pub(crate) fn body_within(&self, bytes_max: usize) -> &[u8] {
         &self.body[..self.body.len().min(bytes_max)]
     }
 
-    /// The body's real length.
     pub(crate) fn body_bytes(&self) -> i64 {
         i64::try_from(self.body.len()).unwrap_or(i64::MAX)
     }
 }
 
 impl ConflictDraft {
-    /// # Errors
-    /// The consumer's name or the key is longer than its column.
+    /// Fails if the consumer name or the business key is longer than its column.
     pub(crate) fn new(
         operation: &Operation,
         message: &Message,
@@ -141,8 +134,7 @@ impl ConflictDraft {
 }
 
 impl DeadDraft {
-    /// # Errors
-    /// The consumer's name is longer than its column.
+    /// Fails if the consumer name is longer than its column.
     pub(crate) fn new(dead: &DeadDelivery<'_>) -> Result<Self, StoreError> {
         Ok(Self {
             consumer: whole_consumer(dead.consumer)?,
@@ -155,8 +147,7 @@ impl DeadDraft {
         })
     }
 
-    /// The same delivery as several records, each with so many bytes of the body at most, in order. The first is found under
-    /// the digest of the whole.
+    /// Splits the body into records of at most `bytes_max` each. The first keeps the original digest.
     pub(crate) fn parts(&self, bytes_max: usize) -> impl Iterator<Item = Self> {
         let body = &self.message.body;
         let count = body.len().div_ceil(bytes_max);
@@ -175,8 +166,7 @@ impl DeadDraft {
 }
 
 impl ParkedDraft {
-    /// # Errors
-    /// The consumer's name, the key or the aggregate is longer than its column.
+    /// Fails if the consumer name, the business key or the aggregate is longer than its column.
     pub(crate) fn new(parked: &ParkDelivery<'_>) -> Result<Self, StoreError> {
         let aggregate = parked.step.map(|(aggregate, _)| whole_aggregate(aggregate)).transpose()?;
         Ok(Self {
@@ -205,7 +195,6 @@ impl AuditDraft {
     }
 }
 
-/// The word for a reason in `consign_parked_delivery`.
 pub(crate) const fn reason_word(reason: ParkReason) -> &'static str {
     match reason {
         ParkReason::Retry => "RETRY",
@@ -215,7 +204,7 @@ pub(crate) const fn reason_word(reason: ParkReason) -> &'static str {
     }
 }
 
-/// The reason behind a word. A word from a newer version is tried as what it can only be: due.
+/// Parses a stored reason. An unknown value from a newer release is treated as an ordinary retry.
 pub(crate) fn reason_of(word: &str) -> ParkReason {
     match word {
         "GAP" => ParkReason::Gap,
@@ -225,37 +214,25 @@ pub(crate) fn reason_of(word: &str) -> ParkReason {
     }
 }
 
-/// A consumer's name as it is: a cut one would be another consumer.
-///
-/// # Errors
-/// It is longer than its column.
 pub(crate) fn whole_consumer(consumer: &str) -> Result<String, StoreError> {
     whole("consumer_name", consumer, CONSUMER_MAX)
 }
 
-/// An aggregate as it is: a cut one would be another aggregate.
-///
-/// # Errors
-/// It is longer than its column.
 pub(crate) fn whole_aggregate(aggregate: &str) -> Result<String, StoreError> {
     whole("aggregate", aggregate, AGGREGATE_MAX)
 }
 
-/// A state as it is.
-///
-/// # Errors
-/// It is longer than its column.
 pub(crate) fn whole_state(state: &str) -> Result<String, StoreError> {
     whole("state", state, STATE_MAX)
 }
 
-/// The digest under which a message is put aside or parked once, whatever it came to before.
+/// Returns the digest that deduplicates the parked and dead-letter records of a message.
 pub(crate) fn message_digest(message: &Message) -> String {
     let id = message.id.as_deref().unwrap_or_default();
     digest([id.as_bytes(), &[0], &message.body])
 }
 
-/// The digest under which a content is recorded once as a conflict.
+/// Returns the digest that deduplicates conflict records.
 pub(crate) fn comparison_digest(comparison: &Comparison) -> String {
     digest([comparison.text().as_bytes()])
 }
@@ -264,12 +241,13 @@ fn name(text: &str) -> String {
     cut(text, NAME_BYTES_MAX).to_owned()
 }
 
-/// A key as it is: a cut key would be another key.
+/// Copies a key, or fails if it is longer than its column. A truncated key would be a different key.
 fn whole(column: &str, text: &str, characters_max: usize) -> Result<String, StoreError> {
     let characters = text.chars().count();
     if characters > characters_max {
         return Err(StoreError::Data(format!(
-            "{column} has {characters} characters and its column holds {characters_max}: shorten it"
+            "{column} has {characters} characters, but its column allows at most {characters_max}: shorten \
+             the value"
         )));
     }
     Ok(text.into())
@@ -286,21 +264,21 @@ fn existing_text(comparison: &Comparison, existing: &StoredMarker) -> String {
     texts.collect::<Vec<_>>().join(", ")
 }
 
-/// A marker's value, written like the message's `value` beside it, so that the two differ only where the values do: the column
-/// gives `100.000000000000000000` for 100, and `1` for true.
+/// Formats a marker's stored value like the message's `value`, so that only real differences show. For
+/// example, the column returns `100.000000000000000000` for 100, and `1` for true.
 fn stored_text(value: &Value, stored: &str) -> String {
     let read = |kind| Value::read(&Json::parse(stored.as_bytes()).ok()?, kind).ok();
-    let alike = match value {
+    let normalized = match value {
         _ if value.same_as_stored(Some(stored)) => Some(value.clone()),
         Value::Integer(_) | Value::Decimal(_) => read(ValueType::Decimal),
         Value::Json(_) => read(ValueType::Json),
         Value::Boolean(_) => matches!(stored, "0" | "1").then(|| Value::Boolean(stored == "1")),
         Value::Null | Value::Text(_) | Value::Timestamp(_) => None,
     };
-    alike.map_or_else(|| stored.to_owned(), |value| value.text())
+    normalized.map_or_else(|| stored.to_owned(), |value| value.text())
 }
 
-/// Headers as a JSON object; of a repeated name the values are listed, as in HTTP.
+/// Serializes headers as a JSON object. Values with the same name are joined by commas, as in HTTP.
 fn headers_text(headers: &Headers) -> String {
     let mut places: HashMap<&str, usize> = HashMap::new();
     let mut joined: Vec<(String, String)> = Vec::with_capacity(headers.len());

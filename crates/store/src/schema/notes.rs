@@ -1,13 +1,13 @@
-//! What a migration means for the application's own statements, and signs that the config misses its table.
+//! Warns about a migration's effects on the application's statements, and about a misconfigured table name.
 
 use super::steps::Server;
 use crate::findings::names;
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::Identifier;
 use crate::session::Session;
 use crate::unit::UnitError;
 
-/// The notes about one table of the application. `mapped` is true when the config describes the table in any way.
+/// Returns the notes for one of the application's tables. `mapped` means that the config customizes it.
 pub(super) async fn about(
     session: &mut Session<'_>,
     server: Server,
@@ -17,7 +17,7 @@ pub(super) async fn about(
 ) -> Result<Vec<String>, UnitError> {
     let dotted = names::dotted(session, table).await?;
     let mut notes = Vec::from_iter(dotted.map(|found| format!("{table} {}: {}", found.text, found.fix)));
-    if !look::exists(session, table).await? {
+    if !catalog::exists(session, table).await? {
         if mapped {
             notes.push(format!(
                 "{table} does not exist and is created empty. If the config describes an existing table, correct its \
@@ -29,7 +29,7 @@ pub(super) async fn about(
     let quote = session.dialect().quote();
     let alter = format!("ALTER TABLE {} ", table.quoted(quote));
     let own = statements.iter().filter(|sql| sql.contains(&alter));
-    // consign's own columns are not quoted, and are never the only visible ones.
+    // Count only quoted columns. consign's own are unquoted, and are never the only visible ones added.
     let adding = || own.clone().flat_map(|sql| sql.split("ADD COLUMN ")).filter(|sql| sql.starts_with(quote));
     if adding().any(|column| !server.invisible_columns || !column.contains("INVISIBLE")) {
         notes.push(format!(

@@ -1,13 +1,13 @@
-//! How the statements of a migration run: online where the server can, and never as a rebuild that was not announced.
+//! Runs the statements of a migration online where possible, and never rebuilds a table without a warning.
 //!
-//! The files for MySQL say `ALGORITHM = DEFAULT`, with which the server silently falls back to copying the table. Here that
-//! becomes the online form, which the server refuses if it cannot comply. The rules are those of the MySQL manual (Online DDL
-//! Operations) and of MariaDB's (Instant ADD COLUMN for `InnoDB`).
+//! The MySQL files say `ALGORITHM = DEFAULT`, which lets the server silently copy the table. This module
+//! substitutes the online algorithm, which the server rejects if it cannot comply. The rules come from the
+//! manuals of MySQL (Online DDL Operations) and MariaDB (Instant ADD COLUMN for InnoDB).
 
 use consign_core::ports::StoreError;
 
 use crate::dialect::Dialect;
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::Identifier;
 use crate::session::{Row, Session, query};
 use crate::sql::{INTROSPECT_SERVER, INTROSPECT_TABLE};
@@ -17,13 +17,13 @@ const DEFAULT: &str = "ALGORITHM = DEFAULT";
 const INSTANT: &str = "ALGORITHM = INSTANT";
 const ONLINE: &str = "ALGORITHM = INPLACE, LOCK = NONE";
 
-/// What a migration would do.
+/// The plan of a migration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Migration {
     /// The statements, in order; none when nothing is missing.
     pub steps: Vec<Step>,
-    /// What else an operator should know first, such as statements of the application that will fail.
+    /// Warnings to read before migrating, such as statements of the application that will fail afterwards.
     pub notes: Vec<String>,
 }
 
@@ -32,7 +32,7 @@ pub struct Migration {
 #[non_exhaustive]
 pub struct Step {
     pub statement: String,
-    /// Set when the statement rebuilds a table or blocks writes to it: says which table, and why.
+    /// Set if the statement rebuilds a table or blocks writes to it. Names the table and the reason.
     pub rebuild: Option<String>,
 }
 
@@ -40,13 +40,13 @@ pub struct Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Rebuilds {
-    /// It logs a warning and does so.
+    /// Log a warning and continue.
     Allowed,
-    /// It fails instead.
+    /// Fail the migration.
     Refused,
 }
 
-/// What the server can do.
+/// The server's capabilities for schema changes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Server {
     pub(super) mariadb: bool,
@@ -69,7 +69,7 @@ impl Server {
     }
 }
 
-/// The statements of a rendered file that change something. SQLite runs a whole file in one transaction.
+/// Splits a rendered file into statements, dropping empty ALTERs. SQLite runs the file as a whole.
 pub(super) fn separate(dialect: Dialect, rendered: String) -> Vec<String> {
     if dialect == Dialect::Sqlite {
         return vec![rendered];
@@ -78,7 +78,7 @@ pub(super) fn separate(dialect: Dialect, rendered: String) -> Vec<String> {
     statements.filter(|statement| !statement.ends_with(DEFAULT)).map(str::to_owned).collect()
 }
 
-/// Gives a statement its online form, or says why it has none.
+/// Rewrites a statement to its online form, or records why it needs a rebuild.
 pub(super) async fn plan(
     session: &mut Session<'_>,
     server: Server,
@@ -116,13 +116,13 @@ pub(super) async fn plan(
     })
 }
 
-/// The table of an `ALTER TABLE` that leaves its algorithm open, and the changes.
+/// Returns the table and the changes of an `ALTER TABLE` with `ALGORITHM = DEFAULT`.
 fn altered(statement: &str) -> Option<(Identifier, &str)> {
     let (table, changes) = statement.strip_prefix("ALTER TABLE ")?.split_once(DEFAULT)?;
     Some((Identifier::table(table.trim()).ok()?, changes))
 }
 
-/// Why the server must rebuild the table to add columns, or else an index, and whether that blocks writes.
+/// If adding `columns` (or else an index) needs a rebuild, returns whether it blocks writes, and the reason.
 async fn obstacle(
     session: &mut Session<'_>,
     server: Server,
@@ -130,8 +130,8 @@ async fn obstacle(
     columns: bool,
 ) -> Result<Option<(bool, String)>, UnitError> {
     let cell = |row: &Row, name| row.get::<Option<String>>(name).map(Option::unwrap_or_default);
-    // A table that this migration creates has none of these.
-    let (engine, row_format) = match look::about(session, INTROSPECT_TABLE, table).await?.pop() {
+    // A table that this migration creates is not in the catalog yet, and has no obstacles.
+    let (engine, row_format) = match catalog::about(session, INTROSPECT_TABLE, table).await?.pop() {
         Some(row) => (cell(&row, "engine")?, cell(&row, "row_format")?),
         None => Default::default(),
     };
@@ -141,7 +141,8 @@ async fn obstacle(
     if !columns {
         return Ok(None);
     }
-    let (indexes, automatic) = (look::indexes(session, table).await?, look::automatic(session, table).await?);
+    let (indexes, automatic) =
+        (catalog::indexes(session, table).await?, catalog::automatic(session, table).await?);
     let mut parts = indexes.iter().flat_map(|index| &index.parts);
     let obstacles = [
         (indexes.iter().any(|index| index.fulltext), true, "it has a FULLTEXT index"),
@@ -156,7 +157,6 @@ async fn obstacle(
     Ok(obstacles.into_iter().find(|(found, ..)| *found).map(|(_, blocks, why)| (blocks, why.into())))
 }
 
-/// Runs the steps, and returns the statements that ran.
 pub(super) async fn run(
     session: &mut Session<'_>,
     steps: Vec<Step>,
@@ -165,7 +165,7 @@ pub(super) async fn run(
     if let (Rebuilds::Refused, Some(rebuild)) =
         (rebuilds, steps.iter().find_map(|step| step.rebuild.as_ref()))
     {
-        return Err(refused(rebuild));
+        return Err(rebuild_not_allowed(rebuild));
     }
     let mut statements = Vec::new();
     for Step { mut statement, rebuild } in steps {
@@ -174,10 +174,11 @@ pub(super) async fn run(
         if let Some(rebuild) = rebuild {
             tracing::warn!("{rebuild}");
         }
-        // Rendered from this crate's files with validated names.
+        // The SQL is safe: it is rendered from this crate's files with validated names.
         let mut result = session.run(statement.as_str()).await;
-        // Some obstacles are in no catalog that an ordinary account can read: a FULLTEXT index that was dropped, or too many
-        // instant changes. The server's errors for them have several numbers, and all suggest another algorithm or lock.
+        // An ordinary account cannot detect some obstacles, such as a dropped FULLTEXT index or too many
+        // instant changes. The resulting errors have several codes, but all suggest another algorithm or
+        // lock.
         let suggests =
             |answer: &String| ["ALGORITHM=", "LOCK=", "INPLACE"].iter().any(|word| answer.contains(word));
         if let Some(answer) = answer(&result).filter(|answer| plain != statement && suggests(answer)) {
@@ -186,7 +187,7 @@ pub(super) async fn run(
                  meanwhile"
             );
             if rebuilds == Rebuilds::Refused {
-                return Err(refused(&rebuild));
+                return Err(rebuild_not_allowed(&rebuild));
             }
             tracing::warn!("{rebuild}");
             statement = plain;
@@ -206,12 +207,13 @@ pub(super) async fn run(
     Ok(statements)
 }
 
-/// The server's error message. Sessions ask for these in English.
+/// Returns the server's error message, which is in English in consign's sessions.
 fn answer(result: &Result<(), sqlx::Error>) -> Option<String> {
     Some(result.as_ref().err()?.as_database_error()?.message().to_owned())
 }
 
-fn refused(rebuild: &str) -> UnitError {
+fn rebuild_not_allowed(rebuild: &str) -> UnitError {
     let remedy = "run `consign migrate --yes` when that is acceptable, or use an online schema change tool";
-    StoreError::Schema(format!("stopped before this step: {rebuild}. To go on, {remedy}")).into()
+    StoreError::Schema(format!("the migration stopped before this step: {rebuild}. To continue, {remedy}"))
+        .into()
 }

@@ -1,11 +1,10 @@
-//! Rows, and the few types that their columns are read as.
+//! Result rows of any dialect, and the types that their columns can be read as.
 
 #[cfg(feature = "mysql")]
 use sqlx::mysql::MySqlRow;
 #[cfg(feature = "sqlite")]
 use sqlx::sqlite::SqliteRow;
 
-/// A row that a statement gave.
 pub(crate) enum Row {
     #[cfg(feature = "mysql")]
     MySql(MySqlRow),
@@ -13,7 +12,6 @@ pub(crate) enum Row {
     Sqlite(SqliteRow),
 }
 
-/// Where a column is.
 #[derive(Clone, Copy)]
 pub(crate) enum ColumnKey<'n> {
     Name(&'n str),
@@ -32,7 +30,7 @@ impl From<usize> for ColumnKey<'_> {
     }
 }
 
-/// What a column can be read as: text, bytes, a whole number, a float, a truth; or nothing, where that is asked for.
+/// A type that a column can be read as. The `Option` forms accept NULL.
 pub(crate) trait Cell: Sized {
     fn read(row: &Row, column: ColumnKey<'_>) -> Result<Self, sqlx::Error>;
 }
@@ -42,7 +40,7 @@ macro_rules! cells {
         $(
             impl Cell for Option<$cell> {
                 fn read(row: &Row, column: ColumnKey<'_>) -> Result<Self, sqlx::Error> {
-                    // Statements cast to what is read here, and SQLite tells its types row by row.
+                    // Unchecked, because statements cast to this type and SQLite's types vary by row.
                     match (row, column) {
                         #[cfg(feature = "mysql")]
                         (Row::MySql(row), ColumnKey::Name(name)) => sqlx::Row::try_get_unchecked(row, name),
@@ -63,7 +61,7 @@ macro_rules! cells {
                             ColumnKey::Name(name) => name.to_owned(),
                             ColumnKey::Index(index) => index.to_string(),
                         },
-                        source: "it is NULL".into(),
+                        source: "unexpected NULL".into(),
                     })
                 }
             }
@@ -73,7 +71,7 @@ macro_rules! cells {
 
 cells!(String Vec<u8> i64 f64 bool);
 
-/// A number of a column that has no negative ones.
+/// Reads an unsigned column.
 impl Cell for Option<u64> {
     fn read(row: &Row, column: ColumnKey<'_>) -> Result<Self, sqlx::Error> {
         match (row, column) {
@@ -81,7 +79,7 @@ impl Cell for Option<u64> {
             (Row::MySql(row), ColumnKey::Name(name)) => sqlx::Row::try_get_unchecked(row, name),
             #[cfg(feature = "mysql")]
             (Row::MySql(row), ColumnKey::Index(index)) => sqlx::Row::try_get_unchecked(row, index),
-            // SQLite's numbers all have a sign.
+            // SQLite has only signed integers.
             #[cfg(feature = "sqlite")]
             (Row::Sqlite(_), column) => Ok(Option::<i64>::read(row, column)?.map(i64::cast_unsigned)),
         }
@@ -89,12 +87,10 @@ impl Cell for Option<u64> {
 }
 
 impl Row {
-    /// The value of a column.
     pub(crate) fn get<'n, T: Cell>(&self, column: impl Into<ColumnKey<'n>>) -> Result<T, sqlx::Error> {
         T::read(self, column.into())
     }
 
-    /// Whether there is a column of this name.
     pub(crate) fn has(&self, name: &str) -> bool {
         match self {
             #[cfg(feature = "mysql")]
@@ -104,7 +100,6 @@ impl Row {
         }
     }
 
-    /// How many columns there are.
     pub(crate) fn len(&self) -> usize {
         match self {
             #[cfg(feature = "mysql")]

@@ -1,4 +1,4 @@
-//! Connections: one that writes, a few that read, and units of work that run to their end.
+//! Connection pools and cancel-safe transactions for SQLite: one writer and a few readers.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,15 +20,13 @@ const SESSION_UNLIMITED: &str = include_str!("sql/session_unlimited.sql");
 const MIGRATE_LOCK: &str = include_str!("sql/migrate_lock.sql");
 const MIGRATE_UNLOCK: &str = include_str!("sql/migrate_unlock.sql");
 
-/// Begins a unit of work: the write lock first.
 const BEGIN: &str = "BEGIN IMMEDIATE";
 
-/// Begins an inbox transaction: the write lock, and a savepoint that is gone when a statement ends the transaction.
+/// Begins an inbox transaction with a guard savepoint, which disappears if a statement ends the transaction.
 const BEGIN_WATCHED: &str = "BEGIN IMMEDIATE; SAVEPOINT consign_unit";
 
-/// The first pause before a unit that met a lock begins again; each further one is twice as long.
+/// The first backoff after a lock error. It doubles with each retry.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
-/// The longest such pause.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// What happens when the file does not exist.
@@ -41,14 +39,14 @@ pub enum Creation {
     IfMissing,
 }
 
-/// How a file is opened.
+/// Options for opening a SQLite file.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// What happens when the file does not exist.
     pub creation: Creation,
-    /// How long a unit of work waits for the file's write lock before it is contended.
+    /// How long a transaction waits for the write lock before it fails with [`StoreError::Contended`].
     pub busy_timeout: Duration,
-    /// Connections for reading: status, marker reads, findings.
+    /// Maximum number of read-only connections.
     pub readers_max: u32,
 }
 
@@ -68,14 +66,14 @@ pub struct Database {
 struct Shared {
     path: PathBuf,
     busy_timeout: Duration,
-    /// One connection: writers of this process queue here, in order, instead of polling for the file's lock.
+    /// A single connection, so that this process's writers queue in order instead of polling the file lock.
     writer: SqlitePool,
     readers: SqlitePool,
 }
 
-/// Creates a missing file that only its owner can read. SQLite gives its mode to the write-ahead log. Whatever keeps it from being
-/// created is told by whoever opens it.
-fn create_for_owner(path: &Path) {
+/// Creates a missing file with mode 0600, which SQLite also gives the write-ahead log. Errors are ignored
+/// here, because opening the file reports them.
+fn create_private_file(path: &Path) {
     let mut file = std::fs::OpenOptions::new();
     file.write(true).create_new(true);
     #[cfg(unix)]
@@ -85,31 +83,24 @@ fn create_for_owner(path: &Path) {
 
 impl Database {
     /// Opens a file with the default options.
-    ///
-    /// # Errors
-    /// [`StoreError::Unavailable`]: the file cannot be opened.
     pub async fn open(path: impl AsRef<Path>, creation: Creation) -> Result<Self, StoreError> {
         Self::open_with(path, Options { creation, ..Options::default() }).await
     }
 
-    /// Opens a file.
-    ///
-    /// # Errors
-    /// [`StoreError::Unavailable`]: the file cannot be opened. [`StoreError::Contended`]: others held it for too
-    /// long.
+    /// Opens a file. Fails with [`StoreError::Contended`] if other processes keep it locked for too long.
     pub async fn open_with(path: impl AsRef<Path>, options: Options) -> Result<Self, StoreError> {
         let path = path.as_ref().to_path_buf();
         if options.creation == Creation::IfMissing {
-            create_for_owner(&path);
+            create_private_file(&path);
         }
         let connect = SqliteConnectOptions::new()
             .filename(&path)
             .create_if_missing(options.creation == Creation::IfMissing)
             .busy_timeout(options.busy_timeout)
-            // Without it a Mac's disk keeps a commit in its cache, and loses it with the power.
+            // Without this, a commit on macOS can stay in the disk's cache and be lost in a power failure.
             .pragma("fullfsync", "ON")
             .disable_statement_logging();
-        // A little longer than SQLite waits, so that its own answer comes first.
+        // Wait slightly longer than SQLite's busy timeout, so that SQLite's own error is reported.
         let acquire = options.busy_timeout + Duration::from_millis(500);
         let writer = pool(1, acquire, Access::Write).connect_lazy_with(connect.clone());
         let readers = pool(options.readers_max.max(1), acquire, Access::Read).connect_lazy_with(connect);
@@ -119,10 +110,7 @@ impl Database {
         Ok(database)
     }
 
-    /// Opens a file that is only looked at: it is neither created nor changed, not even into a WAL file.
-    ///
-    /// # Errors
-    /// As [`Database::open`].
+    /// Opens a file read-only. The file is not created, changed, or switched to WAL mode.
     pub async fn open_to_look(path: impl AsRef<Path>) -> Result<Self, StoreError> {
         let (path, Options { busy_timeout, readers_max, .. }) =
             (path.as_ref().to_path_buf(), Options::default());
@@ -131,17 +119,17 @@ impl Database {
             .read_only(true)
             .busy_timeout(busy_timeout)
             .disable_statement_logging();
-        let pool = |connections| pool(connections, busy_timeout, Access::Look);
+        let pool = |connections| pool(connections, busy_timeout, Access::Inspect);
         let (writer, readers) =
             (pool(1).connect_lazy_with(connect.clone()), pool(readers_max).connect_lazy_with(connect));
         let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers }) };
-        database.reach(Access::Look).await?;
+        database.reach(Access::Inspect).await?;
         Ok(database)
     }
 
-    /// Makes a first connection, outside the pools, which would try a hopeless file again until their time is up.
-    /// Several processes that open a new file at once shut each other out for a moment while it becomes a WAL file,
-    /// and SQLite's busy handler does not wait for that.
+    /// Makes a first connection outside the pools, which would retry a permanent error until their timeout.
+    /// Lock errors are retried, because SQLite's busy handler does not wait while another process switches
+    /// the file to WAL mode.
     async fn reach(&self, access: Access) -> Result<(), StoreError> {
         let options = self.shared.writer.connect_options();
         let attempt = || {
@@ -152,7 +140,7 @@ impl Database {
                 connection.close().await
             }
         };
-        patiently(self.shared.busy_timeout, attempt).await.map_err(|error| match error {
+        retry_while_locked(self.shared.busy_timeout, attempt).await.map_err(|error| match error {
             StoreError::Unavailable(reason) => {
                 StoreError::Unavailable(format!("{}: {reason}", self.shared.path.display()))
             }
@@ -160,10 +148,7 @@ impl Database {
         })
     }
 
-    /// The file that a service's own pool has open, by connections of consign's own.
-    ///
-    /// # Errors
-    /// As [`Database::open`].
+    /// Opens the same file as the application's `pool`, with separate connections.
     pub async fn beside(pool: &SqlitePool) -> Result<Self, StoreError> {
         Self::open(pool.connect_options().get_filename(), Creation::Never).await
     }
@@ -172,17 +157,15 @@ impl Database {
         &self.shared.path
     }
 
-    /// Begins a transaction that holds the write lock, for a producer's business writes together with
-    /// [`Outbox::append`](super::Outbox::append). Units of work of this process wait until it ends.
+    /// Begins a transaction with the write lock, for a producer's business writes and
+    /// [`Outbox::append`](super::Outbox::append). Other writes in this process wait until it ends.
     ///
-    /// # Errors
-    /// [`StoreError::Contended`]: others held the lock for too long. [`StoreError::Unavailable`]: the file is gone,
-    /// read-only or broken.
+    /// Fails with [`StoreError::Contended`] if the lock is not free in time, and with
+    /// [`StoreError::Unavailable`] if the file is missing, read-only or corrupt.
     pub async fn begin(&self) -> Result<sqlx::Transaction<'static, Sqlite>, StoreError> {
         self.begin_with(BEGIN).await
     }
 
-    /// Begins a transaction that notices when a statement ends it.
     pub(crate) async fn begin_watched(&self) -> Result<sqlx::Transaction<'static, Sqlite>, StoreError> {
         self.begin_with(BEGIN_WATCHED).await
     }
@@ -194,26 +177,26 @@ impl Database {
         let database = self.clone();
         shielded(async move { database.begin_here(begin).await })
             .await
-            .unwrap_or_else(|| Err(StoreError::Unavailable("the runtime ended".into())))
+            .unwrap_or_else(|| Err(StoreError::Unavailable("the async runtime shut down".into())))
     }
 
-    /// A connection of its own, outside the pools. The caller closes it.
+    /// Opens a connection outside the pools. The caller must close it.
     pub(crate) async fn dedicated(&self) -> Result<SqliteConnection, StoreError> {
         let options = self.shared.writer.connect_options();
-        options.connect().await.map_err(|error| met(&error))
+        options.connect().await.map_err(|error| connect_error(&error))
     }
 
-    /// Closes all connections, after the units of work that are under way.
+    /// Closes all connections once the running transactions have finished.
     pub async fn close(&self) {
         self.shared.readers.close().await;
         self.shared.writer.close().await;
     }
 
-    /// Runs reads of one moment: they share a snapshot and never wait for a writer.
+    /// Runs read-only queries on one snapshot. They never wait for a writer.
     pub(crate) fn run_reads(self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
         async move {
             let begun = self.shared.readers.begin().await;
-            let mut snapshot = begun.map_err(|error| met(&error))?;
+            let mut snapshot = begun.map_err(|error| connect_error(&error))?;
             let result = work(&mut Session::Sqlite(&mut snapshot)).await.map_err(|error| error.meaning());
             let _ = snapshot.rollback().await;
             result
@@ -229,10 +212,9 @@ impl Database {
             let writer = self.shared.writer.clone();
             async move { writer.begin_with(begin).await }
         };
-        patiently(self.shared.busy_timeout, attempt).await
+        retry_while_locked(self.shared.busy_timeout, attempt).await
     }
 
-    /// Runs a unit in one transaction.
     pub(crate) fn run_transaction(self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
         async move {
             let mut tx = self.begin_here(BEGIN).await?;
@@ -242,7 +224,7 @@ impl Database {
                     Err(CommitError::RolledBack(error) | CommitError::Unknown(error)) => Err(error),
                 },
                 Err(error) => {
-                    // Should this fail, the pool rolls the connection back or closes it.
+                    // If this fails, the pool rolls the connection back or closes it.
                     let _ = tx.rollback().await;
                     Err(error.meaning())
                 }
@@ -252,17 +234,17 @@ impl Database {
     }
 }
 
-/// Tries again while the file is locked. SQLite's own waiting covers most of it; some locks it reports at once, as
-/// while another process recovers the log of one that was killed.
-async fn patiently<T, F>(patience: Duration, attempt: impl Fn() -> F) -> Result<T, StoreError>
+/// Retries while the file is locked. SQLite's busy handler covers most locks but not all, such as the one
+/// held while another process recovers the WAL after a crash.
+async fn retry_while_locked<T, F>(limit: Duration, attempt: impl Fn() -> F) -> Result<T, StoreError>
 where
     F: Future<Output = Result<T, sqlx::Error>>,
 {
     let started = Instant::now();
     let mut pause = PAUSE_MIN;
     loop {
-        match attempt().await.map_err(|error| met(&error)) {
-            Err(StoreError::Contended(_)) if started.elapsed() < patience => {
+        match attempt().await.map_err(|error| connect_error(&error)) {
+            Err(StoreError::Contended(_)) if started.elapsed() < limit => {
                 tokio::time::sleep(pause).await;
                 pause = (pause * 2).min(PAUSE_MAX);
             }
@@ -271,29 +253,29 @@ where
     }
 }
 
-/// Begins a migration, which changes all or nothing.
+/// Begins the transaction of a migration.
 pub(crate) async fn lock_schema(connection: &mut SqliteConnection) -> Result<(), UnitError> {
     raw_sql(SESSION_UNLIMITED).execute(&mut *connection).await?;
     raw_sql(MIGRATE_LOCK).execute(connection).await?;
     Ok(())
 }
 
-/// Commits it.
+/// Commits the transaction of a migration.
 pub(crate) async fn unlock_schema(connection: &mut SqliteConnection) -> Result<(), sqlx::Error> {
     raw_sql(MIGRATE_UNLOCK).execute(connection).await.map(|_| ())
 }
 
-/// Ends an inbox transaction, unless a statement of it did.
+/// Commits an inbox transaction. Fails if one of its statements has already ended it.
 pub(crate) async fn commit(mut live: sqlx::Transaction<'static, Sqlite>) -> Result<(), sqlx::Error> {
     raw_sql("RELEASE consign_unit").execute(&mut *live).await?;
     live.commit().await
 }
 
-/// What an error means where a connection was asked for: a pool without one is a file that others hold.
-fn met(error: &sqlx::Error) -> StoreError {
+/// Classifies an error from acquiring a connection. A pool timeout counts as lock contention.
+fn connect_error(error: &sqlx::Error) -> StoreError {
     match error {
         sqlx::Error::PoolTimedOut => StoreError::Contended(
-            "the database was busy: its write lock or all connections were taken".into(),
+            "the database is busy: timed out waiting for its write lock or a free connection".into(),
         ),
         other => store_error(other),
     }
@@ -303,13 +285,12 @@ fn met(error: &sqlx::Error) -> StoreError {
 enum Access {
     Read,
     Write,
-    /// Through connections that cannot change the file.
-    Look,
+    /// Connections that are opened read-only and do not change the journal mode.
+    Inspect,
 }
 
-/// Gives a connection what its work relies on.
 async fn prepare(connection: &mut SqliteConnection, access: Access) -> Result<(), sqlx::Error> {
-    if access != Access::Look {
+    if access != Access::Inspect {
         raw_sql(SESSION).execute(&mut *connection).await?;
     }
     if access == Access::Read {
@@ -328,9 +309,9 @@ fn pool(connections: u32, acquire: Duration, access: Access) -> SqlitePoolOption
         .after_connect(move |connection, _| Box::pin(prepare(connection, access)))
         .after_release(|connection, _| {
             Box::pin(async move {
-                // Whatever its last user left open ends here. Without a transaction this fails, which is the rule.
+                // End any transaction that was left open. Usually there is none, and the error is ignored.
                 let _ = raw_sql("ROLLBACK").execute(&mut *connection).await;
-                // When SQLite ended a transaction by itself, sqlx still counts it: such a connection is of no use.
+                // Discard the connection if SQLite ended a transaction that sqlx still counts as open.
                 Ok(!connection.is_in_transaction())
             })
         })

@@ -1,4 +1,4 @@
-//! Handlers' statements: what is known of them, and running them.
+//! Runs the statements of handlers on SQLite.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,12 +13,12 @@ use crate::inbox::transaction::Open;
 use crate::sqlite::value::{Bound, bind_value};
 use crate::unit::UnitError;
 
-/// More statements than this are not kept; a config has a few per consumer.
+/// Maximum number of cached descriptions. A config has a few statements per consumer.
 const DESCRIBED_MAX: usize = 256;
-/// At most this many runs of one statement share a text; a power of two. More would save little and keep more prepared.
+/// Maximum number of runs per script; a power of two. More would save little and prepare more statements.
 const RUNS_MAX: usize = 16;
 
-/// What is known of handlers' statements, so that each is looked at once instead of before every run.
+/// Caches the description of each handler statement.
 #[derive(Debug, Default)]
 pub(crate) struct Described(Mutex<HashMap<String, Description>>);
 
@@ -30,13 +30,13 @@ struct Description {
 }
 
 impl Description {
-    /// SQLite would take placeholders without a value for NULL.
+    /// Checks the number of values, because SQLite would treat a missing one as NULL.
     fn check(self, values: &[Value]) -> Result<(), StoreError> {
         if self.placeholders == values.len() {
             return Ok(());
         }
         Err(StoreError::Schema(format!(
-            "the statement has {} placeholders and {} values: give one value for each",
+            "the statement has {} placeholders and {} values: bind one value for each placeholder",
             self.placeholders,
             values.len()
         )))
@@ -54,7 +54,7 @@ impl Described {
         if let Some(description) = known {
             return Ok(description);
         }
-        // The statement comes from the config or the handler's code; payload fields are bound.
+        // The SQL is safe: it comes from the config or the handler, and payload fields are bound.
         let prepared = connection.prepare(AssertSqlSafe(sql).into_sql_str()).await?;
         let description = Description {
             placeholders: match prepared.parameters() {
@@ -75,7 +75,6 @@ impl Described {
 }
 
 impl Open {
-    /// Runs the statement once for each list of values.
     pub(crate) async fn in_runs(
         &mut self,
         statement: &Statement,
@@ -95,9 +94,9 @@ impl Open {
         match step.await {
             Ok((rows, Ok(()))) => Ok(rows),
             Ok((rows, Err(error))) => {
-                Err(EachError { at: Some(rows.len()), error: self.judge_statement(&error).await })
+                Err(EachError { at: Some(rows.len()), error: self.classify_statement(&error).await })
             }
-            Err(error) => Err(EachError { at: None, error: self.judge(&error) }),
+            Err(error) => Err(EachError { at: None, error: self.classify(&error) }),
         }
     }
 }
@@ -117,11 +116,10 @@ pub(crate) async fn run(
     Ok(rows.pop().unwrap_or(0))
 }
 
-/// Runs a statement once for each list of values, in order, several runs in one text: SQLite is a thread of its own to
-/// sqlx, and going there and back takes longer than the statement. Leaves in `rows` what each run matched, up to the
-/// one that failed.
+/// Runs a statement once per list of values, and pushes each run's row count to `rows` until one fails.
 ///
-/// The statement's placeholders are plain question marks, so that each run takes the values behind the last one's.
+/// Several runs are joined into one script, because the round trip to sqlx's SQLite thread takes longer than
+/// a statement. The placeholders are plain `?`, so each run consumes the next values.
 async fn run_each(
     connection: &mut SqliteConnection,
     described: &Described,
@@ -136,7 +134,7 @@ async fn run_each(
         for values in runs {
             description.check(values)?;
         }
-        // The statement may end in a comment.
+        // The statement may end in a comment, so put the separator on its own line.
         let text = vec![sql; runs.len()].join("\n;\n");
         let statement = runs.iter().flatten().fold(query(AssertSqlSafe(text)), bind_value);
         count(connection, statement, description, rows).await?;
@@ -145,7 +143,7 @@ async fn run_each(
     Ok(())
 }
 
-/// Runs the statements of one text, and adds for each the rows it matched.
+/// Runs a script, and pushes the row count of each statement to `rows`.
 async fn count(
     connection: &mut SqliteConnection,
     statement: Bound<'_>,
@@ -159,7 +157,7 @@ async fn count(
             Either::Right(_) => returned += 1,
             Either::Left(_) if description.returns_rows => rows.push(std::mem::take(&mut returned)),
             Either::Left(done) if description.changes_rows => rows.push(done.rows_affected()),
-            // For anything else SQLite goes on telling the count of the last change.
+            // For any other statement, SQLite would report the count of the previous change.
             Either::Left(_) => rows.push(0),
         }
     }
@@ -185,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn statements_that_change_rows_are_told_from_others() {
+    fn statements_that_change_rows_are_recognised() {
         for sql in
             ["update t set a = 1", "-- why\n  INSERT INTO t", "/* a */ WITH x AS (SELECT 1) DELETE FROM t"]
         {

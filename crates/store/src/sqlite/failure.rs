@@ -1,4 +1,4 @@
-//! What SQLite's errors mean.
+//! Classifies SQLite errors.
 
 use consign_core::ports::{CommitError, StoreError};
 use sqlx::error::DatabaseError;
@@ -12,12 +12,12 @@ const FULL: i32 = 13;
 const READONLY: i32 = 8;
 const CONSTRAINT: i32 = 19;
 
-/// What a failed COMMIT means. Only these answers prove that nothing was committed.
+/// Classifies a failed COMMIT. Only the listed codes prove that nothing was committed.
 pub(crate) fn commit_error(error: &sqlx::Error) -> CommitError {
     match primary_code(error) {
-        // A write that failed for want of room never had its commit mark; a deferred constraint refuses before it.
+        // A full disk or a deferred constraint fails the transaction before its commit record is written.
         Some(BUSY | LOCKED | FULL | READONLY | CONSTRAINT) => CommitError::RolledBack(store_error(error)),
-        // An I/O error may come after the commit mark reached the disk.
+        // An I/O error may occur after the commit record has reached the disk.
         _ => CommitError::Unknown(StoreError::CommitUnknown(error.to_string())),
     }
 }
@@ -26,19 +26,18 @@ fn primary_code(error: &sqlx::Error) -> Option<i32> {
     error.as_database_error().and_then(code)
 }
 
-/// The primary result code: the low byte of the extended one.
+/// Returns the primary result code, which is the low byte of the extended code.
 fn code(database: &dyn DatabaseError) -> Option<i32> {
     let extended: i32 = database.code()?.parse().ok()?;
     Some(extended & 0xff)
 }
 
-/// What SQLite's answer means.
 pub(crate) fn classify(database: &SqliteError) -> StoreError {
     let text = database.message().to_owned();
     match code(database) {
         // Busy, locked, interrupted, the schema changed while the statement was prepared.
         Some(BUSY | LOCKED | 9 | 17) => StoreError::Contended(text),
-        // Generic: SQLite's prose tells a wrong statement from a wrong value.
+        // The generic error code: only the message distinguishes an invalid statement from an invalid value.
         Some(1) if is_wrong_statement(&text) => StoreError::Schema(text),
         // Permission, memory, read-only, I/O, corrupt, full, cannot open, locking protocol, file too large, not a database.
         Some(3 | 7 | READONLY | 10 | 11 | FULL | 14 | 15 | 22 | 26) => StoreError::Unavailable(text),

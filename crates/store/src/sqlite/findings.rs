@@ -1,4 +1,4 @@
-//! Findings about a SQLite file and the tables in it.
+//! The `doctor` checks for a SQLite file and its tables.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -20,15 +20,11 @@ const SESSION_FACTS: &str = include_str!("sql/session_facts.sql");
 
 /// `PRAGMA synchronous` of a session that makes each COMMIT durable.
 const FULL: i64 = 2;
-/// The process's clock may differ from the database's by this much before it is worth a word.
+/// Maximum difference between the process's clock and SQLite's clock before a warning.
 const SKEW_MICROS_MAX: i64 = 2_000_000;
 
 impl Database {
-    /// Checks the file and the sessions consign uses. `process_micros` is the process's own clock, in microseconds
-    /// since the Unix epoch; both are this machine's, so they should agree.
-    ///
-    /// # Errors
-    /// The file cannot be read.
+    /// Checks the file and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
         let file = self.path().display().to_string();
         let database: crate::Database = self.clone().into();
@@ -58,8 +54,8 @@ async fn file_findings(
     let now: i64 = facts.try_get("now_micros")?;
     // The last version with the bug is 3.51.2 (sqlite.org/wal.html, "The WAL-Reset Bug").
     let known = format!(
-        "SQLite {version}; other programs that write the file bring their own: before 3.51.3, but for 3.50.7 and 3.44.6, two \
-         checkpoints at once may damage it"
+        "SQLite {version}; check the versions of other programs that write this file: before 3.51.3 (except \
+         3.50.7 and 3.44.6), two concurrent checkpoints can corrupt it"
     );
     let mut findings = vec![Finding::fine("server-version", file, known)];
     findings.push(if mode.eq_ignore_ascii_case("wal") {
@@ -68,23 +64,23 @@ async fn file_findings(
         Finding::error(
             "sqlite-journal",
             file,
-            format!("the journal mode is {mode}, so that readers and the writer shut each other out"),
-            "keep the file on a local file system with shared memory, not on a network",
+            format!("the journal mode is {mode} instead of WAL, so readers and the writer block each other"),
+            "keep the file on a local file system that supports shared memory, not on a network share",
         )
     });
     if synchronous < FULL {
         findings.push(Finding::error(
             "sqlite-synchronous",
             file,
-            "a power cut may take back what was committed",
-            "look for another setting of PRAGMA synchronous in this process",
+            "PRAGMA synchronous is below FULL, so a power failure can lose committed transactions",
+            "check whether other code in this process sets PRAGMA synchronous",
         ));
     }
     if encoding != "UTF-8" {
         findings.push(Finding::error(
             "sqlite-encoding",
             file,
-            format!("text is stored as {encoding}, so that payloads would be passed on in it"),
+            format!("the file stores text as {encoding}, so payloads would be published in that encoding"),
             "move the data to a new file with PRAGMA encoding = 'UTF-8'",
         ));
     }
@@ -92,14 +88,13 @@ async fn file_findings(
         findings.push(Finding::warning(
             "clock-skew",
             file,
-            "SQLite's clock and the process's differ, although both are this machine's",
-            "look for a tool that fakes the time of this process",
+            "SQLite's clock differs from the process's clock, although both run on this machine",
+            "check whether a tool fakes the time of this process",
         ));
     }
     Ok(findings)
 }
 
-/// Checks what is SQLite's own about an outbox table.
 pub(crate) async fn outbox(
     connection: &mut SqliteConnection,
     mapping: &OutboxMapping,
@@ -109,7 +104,7 @@ pub(crate) async fn outbox(
     let mut findings = outbox_columns(mapping, shape);
     let (indexes, id) =
         (introspection::indexes(connection, table).await?, mapping.names()["event_id"].as_str());
-    // A missing key is reported for all databases alike, in `findings/repeated.rs`.
+    // `findings/duplicate_ids.rs` reports a missing key for every dialect.
     if exact_key(&indexes, &[id]).is_some() {
         findings.push(unique_key(&indexes, table, "outbox-key", &[id]));
     }
@@ -119,9 +114,9 @@ pub(crate) async fn outbox(
         findings.push(Finding::warning(
             "outbox-id-reused",
             subject(table, &shape.columns["event_id"]),
-            "is an INTEGER PRIMARY KEY without AUTOINCREMENT, so SQLite reuses the id of a deleted last row: consumers and \
-             providers may take a new event for a duplicate",
-            declared_anew("it is INTEGER PRIMARY KEY AUTOINCREMENT"),
+            "the column is an INTEGER PRIMARY KEY without AUTOINCREMENT, so SQLite reuses the id of a \
+             deleted last row: consumers and providers may treat a new event as a duplicate",
+            recreate_table("the column is INTEGER PRIMARY KEY AUTOINCREMENT"),
         ));
     }
     findings.push(claim_plan(connection, mapping, shape).await?);
@@ -142,13 +137,12 @@ async fn has_autoincrement(
     Ok(words.any(|word| word.eq_ignore_ascii_case("AUTOINCREMENT")))
 }
 
-/// Checks what is SQLite's own about a marker table.
 pub(crate) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[Index]) -> Vec<Finding> {
     let (table, names) = (mapping.table(), mapping.names());
     let key = ["consumer_name", "business_key"].map(|column| names[column].as_str());
     let mut findings = marker_columns(table, shape);
     findings.push(unique_key(indexes, table, "marker-key", &key));
-    findings.extend(further_keys(indexes, table, &key));
+    findings.extend(extra_keys(indexes, table, &key));
     findings
 }
 
@@ -162,7 +156,10 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
             Finding::error(
                 "outbox-date-type",
                 subject(table, column),
-                format!("is {:?}, and dates are kept as text in UTC", column.declared),
+                format!(
+                    "the column's type is {:?}, but consign stores timestamps as text in UTC",
+                    column.declared
+                ),
                 ANOTHER_COLUMN,
             )
         }));
@@ -172,8 +169,11 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
         findings.push(Finding::warning(
             "outbox-payload-json",
             subject(table, column),
-            format!("{:?} turns text that looks like a number into one: 1.10 becomes 1.1", column.declared),
-            format!("when payloads may be bare numbers, {}", declared_anew("it is BLOB or TEXT")),
+            format!(
+                "the type {:?} converts text that looks like a number: 1.10 becomes 1.1",
+                column.declared
+            ),
+            format!("if payloads can be bare numbers, {}", recreate_table("the column is BLOB or TEXT")),
         ));
     }
     findings
@@ -192,12 +192,16 @@ async fn claim_plan(
     let table = mapping.table().as_str();
     let searches = plan.starts_with("SEARCH") && plan.contains("INDEX");
     if searches && !plan.contains("TEMP B-TREE") {
-        return Ok(Finding::fine("outbox-claim-plan", table, format!("the claim reads in order: {plan}")));
+        return Ok(Finding::fine(
+            "outbox-claim-plan",
+            table,
+            format!("the claim query reads an index in order: {plan}"),
+        ));
     }
     Ok(Finding::error(
         "outbox-claim-plan",
         table,
-        format!("the claim does not read the due rows in order: {plan}"),
+        format!("the claim query does not read the due rows in index order: {plan}"),
         "run `consign migrate`, then ANALYZE",
     ))
 }
@@ -210,8 +214,11 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
             Some(column) => findings.push(Finding::error(
                 "marker-key-type",
                 subject(table, column),
-                format!("is {:?} and turns keys that look like numbers into ones", column.declared),
-                declared_anew("it is text, such as VARCHAR(128)"),
+                format!(
+                    "the column's type is {:?}, which converts keys that look like numbers",
+                    column.declared
+                ),
+                recreate_table("the column has a text type such as VARCHAR(128)"),
             )),
             None => {}
         }
@@ -220,14 +227,16 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
         findings.push(Finding::warning(
             "marker-comparison-float",
             subject(table, column),
-            format!("is {:?}: values close to each other may compare equal", column.declared),
-            format!("when consumers compare it, {}", declared_anew("it is BIGINT or text")),
+            format!(
+                "the column's type is {:?}, so values that are close to each other may compare equal",
+                column.declared
+            ),
+            format!("if consumers compare this column, {}", recreate_table("the column is BIGINT or text")),
         ));
     }
     findings
 }
 
-/// The unique key on exactly these columns.
 fn exact_key<'i>(indexes: &'i [Index], columns: &[&str]) -> Option<&'i Index> {
     indexes.iter().find(|index| {
         index.unique
@@ -245,7 +254,7 @@ fn unique_key(indexes: &[Index], table: &Identifier, code: &'static str, columns
         None => Finding::error(
             code,
             table.as_str(),
-            format!("no unique key on exactly {list}: repeats would be taken twice"),
+            format!("the table has no unique key on exactly {list}: duplicates would be processed twice"),
             format!(
                 "CREATE UNIQUE INDEX \"{table}_{code}\" ON {} ({})",
                 table.quoted(Dialect::Sqlite.quote()),
@@ -256,16 +265,20 @@ fn unique_key(indexes: &[Index], table: &Identifier, code: &'static str, columns
             Finding::error(
                 code,
                 table.as_str(),
-                format!("the key on {list} takes Order:42 and order:42 for the same"),
-                declared_anew("they have no COLLATE"),
+                format!("the key on {list} treats Order:42 and order:42 as the same value"),
+                recreate_table("the key columns have no COLLATE clause"),
             )
         }
-        Some(_) => Finding::fine(code, table.as_str(), format!("{list} is unique, compared byte by byte")),
+        Some(_) => Finding::fine(
+            code,
+            table.as_str(),
+            format!("the key on {list} is unique and compared byte by byte"),
+        ),
     }
 }
 
-/// Unique keys of a marker table that refuse a delivery whose own key is free: those without one of its columns.
-fn further_keys(indexes: &[Index], table: &Identifier, key: &[&str]) -> Vec<Finding> {
+/// Reports unique keys that omit a marker key column, and so can reject a new marker.
+fn extra_keys(indexes: &[Index], table: &Identifier, key: &[&str]) -> Vec<Finding> {
     let further = indexes.iter().filter(|index| index.unique && !key.iter().all(|column| has(index, column)));
     let findings = further.map(|index| {
         let name = &index.name;
@@ -275,20 +288,21 @@ fn further_keys(indexes: &[Index], table: &Identifier, key: &[&str]) -> Vec<Find
         });
         let columns = columns.collect::<Vec<_>>().join(" and ");
         let fix = if name.starts_with("sqlite_autoindex_") {
-            declared_anew(&format!("{columns} need not be unique"))
+            recreate_table(&format!("{columns} need not be unique"))
         } else {
             format!("DROP INDEX \"{}\"", name.replace('"', "\"\""))
         };
-        let text =
-            format!("the further unique key {name} on {columns} refuses deliveries whose own key is free");
+        let text = format!(
+            "the extra unique key {name} on {columns} can reject messages that have a new business key"
+        );
         Finding::error("marker-key", table.as_str(), text, fix)
     });
     findings.collect()
 }
 
-/// SQLite changes no column that exists.
-fn declared_anew(how: &str) -> String {
-    format!("copy the rows into a table in which {how}, and give that the name of this one")
+/// Returns the fix that recreates the table, because SQLite cannot alter an existing column.
+fn recreate_table(how: &str) -> String {
+    format!("copy the rows into a new table in which {how}, then rename it to replace this table")
 }
 
 fn has(index: &Index, column: &str) -> bool {

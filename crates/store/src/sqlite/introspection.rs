@@ -1,4 +1,4 @@
-//! Reads from SQLite what a table really has.
+//! Reads table definitions from SQLite's catalog.
 
 use sqlx::sqlite::SqliteRow;
 use sqlx::{Row, SqliteConnection, query};
@@ -10,7 +10,7 @@ const INTROSPECT_TABLE: &str = include_str!("sql/introspect_table.sql");
 const INTROSPECT_COLUMNS: &str = include_str!("sql/introspect_columns.sql");
 const INTROSPECT_INDEXES: &str = include_str!("sql/introspect_indexes.sql");
 
-/// Whether `table` is a table or a view; `None` when there is neither.
+/// Returns `table` or `view`; `None` if neither exists with this name.
 pub(crate) async fn kind(
     connection: &mut SqliteConnection,
     table: &Identifier,
@@ -19,7 +19,7 @@ pub(crate) async fn kind(
     select.fetch_optional(connection).await?.map(|row| row.try_get(0)).transpose()
 }
 
-/// The columns of `table`; none when there is no such table.
+/// Returns the columns of `table`, or none if the table does not exist.
 pub(crate) async fn columns(
     connection: &mut SqliteConnection,
     table: &Identifier,
@@ -33,7 +33,7 @@ pub(crate) async fn columns(
     rows.iter().map(column).collect()
 }
 
-/// Every index of `table`, those of its keys among them.
+/// Returns every index of `table`, including primary and unique keys.
 pub(crate) async fn indexes(
     connection: &mut SqliteConnection,
     table: &Identifier,
@@ -48,7 +48,7 @@ pub(crate) async fn indexes(
     let mut indexes: Vec<Index> = Vec::new();
     for row in &rows {
         let name: String = row.try_get(0)?;
-        // The parts of an index come one after another.
+        // The columns of one index are in consecutive rows.
         if indexes.last().is_none_or(|index| index.name != name) {
             let (unique, partial) = (row.try_get(1)?, row.try_get(2)?);
             indexes.push(Index { name, unique, partial, fulltext: false, parts: Vec::new() });
@@ -84,7 +84,7 @@ fn column(row: &SqliteRow) -> Result<Column, sqlx::Error> {
     })
 }
 
-/// The number in `VARCHAR(64)`. SQLite does not enforce it; consign does, as every other server would.
+/// Parses the length in `VARCHAR(64)`. SQLite ignores it, but consign enforces it as other databases do.
 fn declared_length(declared: &str) -> Option<u64> {
     if !matches!(column_kind(declared), ColumnKind::Text) {
         return None;
@@ -93,7 +93,7 @@ fn declared_length(declared: &str) -> Option<u64> {
     rest.split_once(')')?.0.trim().parse().ok()
 }
 
-/// SQLite's own rules: what a declared type contains decides how values are converted, in this order.
+/// Applies SQLite's rules for type affinity, in their documented order.
 fn column_kind(declared: &str) -> ColumnKind {
     let declared = declared.to_ascii_uppercase();
     let contains = |parts: &[&str]| parts.iter().any(|part| declared.contains(part));
@@ -105,7 +105,7 @@ fn column_kind(declared: &str) -> ColumnKind {
         ColumnKind::Bytes
     } else if contains(&["REAL", "FLOA", "DOUB"]) {
         ColumnKind::Float
-    // The rest is NUMERIC to SQLite: text that looks like a number becomes one.
+    // All other types have NUMERIC affinity, which converts text that looks like a number.
     } else if contains(&["JSON"]) {
         ColumnKind::Json
     } else if contains(&["DATE", "TIME"]) {

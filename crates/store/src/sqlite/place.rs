@@ -1,12 +1,11 @@
-//! Where a file lies. In WAL mode all processes that use it share memory, so they must run on one machine, and SQLite does
-//! not check that (sqlite.org/wal.html): on a network it mostly seems to work.
+//! Detects a SQLite file on a network file system. WAL mode needs shared memory, so all processes must run on
+//! one machine. SQLite does not check this, and mostly appears to work without it (sqlite.org/wal.html).
 
 use std::path::Path;
 
 use consign_core::finding::Finding;
 
-/// File systems that several machines may have at once, by the number that `statfs` gives (`linux/magic.h`, and the
-/// systems' own sources).
+/// Network and cluster file systems by `statfs` magic number (`linux/magic.h` and their own sources).
 const SHARED: [(u64, &str); 13] = [
     (0x6969, "NFS"),
     (0x517b, "SMB"),
@@ -20,21 +19,22 @@ const SHARED: [(u64, &str); 13] = [
     (0x4750_4653, "GPFS"),
     (0x0116_1970, "GFS2"),
     (0x7461_636f, "OCFS2"),
-    (0x786f_4256, "a shared folder of VirtualBox"),
+    (0x786f_4256, "a VirtualBox shared folder"),
 ];
 
-/// What is wrong with the place of the file, when other machines may have it, too.
+/// Reports a file that is on a file system that other machines may share.
 pub fn finding(file: &Path) -> Option<Finding> {
-    // Where the system cannot tell, nobody can.
+    // Report nothing if the file system is unknown.
     let kind = u64::try_from(rustix::fs::statfs(file).ok()?.f_type).ok()?;
     shared(kind).map(|system| {
         Finding::warning(
             "sqlite-file-system",
             file.display().to_string(),
             format!(
-                "the file is on {system}: when processes of several machines use it, commits are lost or the file is damaged"
+                "the file is on {system}: if processes on several machines use it, commits can be lost or \
+                 the file corrupted"
             ),
-            "move the file to a disk of the machine on which all of them run, or use MySQL",
+            "move the file to a local disk of the machine that runs all these processes, or use MySQL",
         )
     })
 }
@@ -44,10 +44,10 @@ fn shared(kind: u64) -> Option<&'static str> {
 }
 
 #[cfg(test)]
-mod strangers {
+mod tests {
     use super::*;
 
-    /// R10. The numbers of ext4, XFS, Btrfs, ZFS, overlayfs and tmpfs are those of one machine.
+    /// The local magic numbers are those of ext4, XFS, Btrfs, ZFS, overlayfs and tmpfs.
     #[test]
     fn file_systems_of_several_machines_are_known() {
         assert_eq!(shared(0x6969), Some("NFS"));

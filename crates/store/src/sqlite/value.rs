@@ -1,4 +1,4 @@
-//! Values bound exactly: no number passes through a float, as long as SQLite can hold it otherwise.
+//! Binds values exactly, avoiding floating point wherever SQLite has an alternative.
 
 use consign_core::value::Value;
 use sqlx::query::Query;
@@ -8,16 +8,15 @@ use sqlx::{Arguments, Sqlite};
 use crate::introspection::{Column, ColumnKind};
 use crate::session::Bind;
 
-/// A float keeps this many decimal digits.
+/// Number of decimal digits that a float preserves.
 const FLOAT_DIGITS_MAX: usize = 15;
-/// A float keeps every whole number up to here.
+/// The largest integer up to which a float is exact.
 const FLOAT_WHOLE_MAX: u128 = 1 << 53;
 
-/// A statement on its way to its values.
 pub(crate) type Bound<'q> = Query<'q, Sqlite, SqliteArguments>;
 
-/// Adds a value of a rule's own statement. A decimal number goes as text, which the affinity of a marker's column may turn into
-/// a number; [`check_value`] has made sure that it stays the same one.
+/// Binds a value for one of consign's own statements. A decimal is bound as text, which the column's affinity
+/// may convert to a number; [`check_value`] has verified that this is lossless.
 pub(crate) fn add(arguments: &mut SqliteArguments, value: Bind<'_>) {
     let added = match value {
         Bind::Null => arguments.add(None::<&str>),
@@ -32,18 +31,17 @@ pub(crate) fn add(arguments: &mut SqliteArguments, value: Bind<'_>) {
         Bind::After(micros) => arguments.add(modifier('+', micros)),
         Bind::Before(micros) => arguments.add(modifier('-', micros)),
     };
-    added.expect("numbers, bytes and text encode in every case");
+    added.expect("encoding numbers, bytes and text cannot fail");
 }
 
-/// A span in microseconds as a modifier of SQLite's dates, which count milliseconds: rounded up, so that nothing becomes due
-/// or old early.
+/// Formats a SQLite date modifier, rounded up to milliseconds so that nothing is due or expires early.
 fn modifier(sign: char, micros: i64) -> String {
     let millis = micros.max(0).unsigned_abs().div_ceil(1000);
     format!("{sign}{}.{:03} seconds", millis / 1000, millis % 1000)
 }
 
-/// Binds a value that a statement computes with. SQLite has no decimal numbers: one of few digits goes as a float,
-/// a longer one as text, which keeps it for columns of text.
+/// Binds a value for a handler's statement. SQLite has no decimal type, so a short decimal is bound as a
+/// float, and a longer one as text, which text columns preserve.
 pub(crate) fn bind_value<'q>(statement: Bound<'q>, value: &'q Value) -> Bound<'q> {
     match value {
         Value::Null => statement.bind(None::<&str>),
@@ -58,15 +56,12 @@ pub(crate) fn bind_value<'q>(statement: Bound<'q>, value: &'q Value) -> Bound<'q
         },
         Value::Text(text) | Value::Json(text) => statement.bind(text.as_str()),
         Value::Boolean(truth) => statement.bind(i64::from(*truth)),
-        // In UTC, in the form of SQLite's own dates.
+        // In UTC, in SQLite's own timestamp format.
         Value::Timestamp(instant) => statement.bind(instant.to_string()),
     }
 }
 
-/// Refuses a value the column would change on its way in: the stored one must compare equal later.
-///
-/// # Errors
-/// Says what the column would do.
+/// Rejects a value that `column` would alter, because the stored value must compare equal later.
 pub(crate) fn check_value(value: &Value, column: &Column) -> Result<(), String> {
     let numeric = match column.kind {
         ColumnKind::Text | ColumnKind::Bytes => false,
@@ -80,33 +75,39 @@ pub(crate) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
     let name = &column.name;
     let too_long = |length: u64| {
         let limit = column.length.unwrap_or(length);
-        format!("{name} holds {limit} and the value has {length}: widen the column")
+        format!("column {name} has length {limit}, but the value has length {length}: widen the column")
     };
     match value {
         Value::Text(text) | Value::Json(text) => match column.excess(text) {
             Some(length) => Err(too_long(length)),
             None if numeric && text.trim().parse::<f64>().is_ok() => Err(format!(
-                "{name} is {:?} and would turn text that looks like a number into one: make it a text column",
+                "column {name} has type {:?} and would convert text that looks like a number: change it to \
+                 a text type",
                 column.declared
             )),
             None => Ok(()),
         },
-        Value::Integer(number) if numeric && i64::try_from(*number).is_err() => {
-            Err(format!("{name} holds whole numbers of 64 bits: make it a text column for larger ones"))
-        }
+        Value::Integer(number) if numeric && i64::try_from(*number).is_err() => Err(format!(
+            "column {name} stores only 64-bit integers: change it to a text type for larger values"
+        )),
         Value::Integer(number)
             if column.kind == ColumnKind::Float && number.unsigned_abs() > FLOAT_WHOLE_MAX =>
         {
-            Err(format!("{name} is {:?} and would round the value: make it BIGINT", column.declared))
+            Err(format!(
+                "column {name} has type {:?} and would round the value: change it to BIGINT",
+                column.declared
+            ))
         }
         Value::Decimal(digits) if numeric && significant(digits) > FLOAT_DIGITS_MAX => Err(format!(
-            "{name} is {:?} and would round a number of more than {FLOAT_DIGITS_MAX} digits: make it a text column",
+            "column {name} has type {:?} and would round a number of more than {FLOAT_DIGITS_MAX} digits: \
+             change it to a text type",
             column.declared
         )),
-        Value::Boolean(_) if column.kind == ColumnKind::Float => {
-            Err(format!("{name} is {:?} and would hold 1.0 for true: make it BIGINT", column.declared))
-        }
-        // No affinity changes text that is no number.
+        Value::Boolean(_) if column.kind == ColumnKind::Float => Err(format!(
+            "column {name} has type {:?} and would store true as 1.0: change it to BIGINT",
+            column.declared
+        )),
+        // A timestamp does not look like a number, so no affinity converts it.
         Value::Null | Value::Integer(_) | Value::Decimal(_) | Value::Boolean(_) | Value::Timestamp(_) => {
             Ok(())
         }
@@ -122,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_rounded_up_to_milliseconds() {
+    fn durations_are_rounded_up_to_milliseconds() {
         assert_eq!(modifier('+', 0), "+0.000 seconds");
         assert_eq!(modifier('+', 1), "+0.001 seconds");
         assert_eq!(modifier('-', 1_234_567), "-1.235 seconds");

@@ -1,4 +1,4 @@
-//! Markers of transaction messages.
+//! Reads and writes the markers of transaction messages.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use crate::statement::{LIST_MAX, lists, padded};
 use crate::transaction::{LocalMarkers, MarkerKeeping, MarkerRow, StoredTransaction, marker, put_off};
 use crate::unit::UnitError;
 
-/// The markers in `consign_transaction`. Cloning it shares the connections.
+/// The markers in `consign_transaction`. Clones share the same connections.
 #[derive(Clone, Debug)]
 pub struct TransactionMarkers<D = Database> {
     backend: D,
@@ -33,12 +33,12 @@ pub struct TransactionMarkers<D = Database> {
 }
 
 impl<D: Backend> TransactionMarkers<D> {
-    /// The markers of `database`, which must be no replica. `name` is the same wherever this table is seen.
+    /// Creates the store. `database` must not be a replica, and all its users must pass the same `name`.
     pub fn new(database: D, name: StoreName, keeping: MarkerKeeping) -> Self {
         Self { database: database.clone().into(), backend: database, name, keeping }
     }
 
-    /// The database they are in.
+    /// Returns the database that holds the markers.
     pub fn database(&self) -> &D {
         &self.backend
     }
@@ -65,12 +65,12 @@ impl<D: Backend> TransactionMarkers<D> {
         match inserted {
             Ok(_) => Ok(Mark::Inserted),
             Err(error) if failure::is_duplicate(&error) => Ok(Mark::Taken),
-            Err(error) => Err(self.database.judge(&migrated(error))),
+            Err(error) => Err(self.database.classify(&migrated(error))),
         }
     }
 }
 
-/// Each dialect's producers bring a transaction of its own type.
+/// Implements [`LocalMarkers`] for one dialect's sqlx transaction type.
 macro_rules! local_markers {
     ($backend:ty, $database:ty, $session:ident) => {
         impl LocalMarkers for TransactionMarkers<$backend> {
@@ -86,7 +86,7 @@ macro_rules! local_markers {
             }
 
             async fn commit(&self, tx: sqlx::Transaction<'static, $database>) -> Result<(), CommitError> {
-                tx.commit().await.map_err(|error| self.database.judge_commit(&error))
+                tx.commit().await.map_err(|error| self.database.classify_commit(&error))
             }
         }
     };
@@ -218,7 +218,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
     }
 }
 
-/// Takes what is due, and puts it off.
+/// Returns the unconfirmed transactions that are due for a check, and schedules their next check.
 async fn due(
     session: &mut Session<'_>,
     limit: u32,
@@ -255,7 +255,7 @@ fn stored(row: &Row) -> Result<StoredTransaction, sqlx::Error> {
 async fn keys(session: &mut Session<'_>, select: Query) -> Result<Vec<String>, UnitError> {
     let rows = select.fetch_all(session).await.map_err(migrated)?;
     let mut keys = rows.iter().map(|row| row.get(0)).collect::<Result<Vec<String>, sqlx::Error>>()?;
-    // Rows are changed in key order, as everywhere.
+    // Change rows in key order to avoid deadlocks.
     keys.sort_unstable();
     Ok(keys)
 }

@@ -1,4 +1,4 @@
-//! The values of a user's table, read without loss: two values that differ in the database give different cells.
+//! Reads the values of an application's table without loss, so that different values give different cells.
 
 use std::fmt::Write as _;
 
@@ -14,20 +14,20 @@ use crate::session::{Bind, Row};
 #[non_exhaustive]
 pub enum Cell {
     Null,
-    /// As [`plain_number`] writes it.
+    /// A number in the form of [`plain_number`].
     Number(String),
-    /// Also a date or time without trailing zeros in its fraction, and `BINARY(16)` as a UUID.
+    /// Text, a date or time without trailing zeros in its fraction, or `BINARY(16)` as a UUID.
     Text(String),
     /// A binary value that is valid UTF-8.
     Bytes(String),
     /// Any other binary value, in hexadecimal digits.
     Hex(String),
-    /// A `TIMESTAMP` of MySQL in the session's time zone, and in seconds of Unix time. The first alone is ambiguous.
+    /// A MySQL `TIMESTAMP` in the session's time zone, which alone is ambiguous, and in Unix seconds.
     Timestamp(String, String),
 }
 
 impl Cell {
-    /// The value as text, which does not show its type; `None` for NULL.
+    /// Returns the value as text, without its type; `None` for NULL.
     pub fn text(&self) -> Option<&str> {
         match self {
             Self::Null => None,
@@ -76,10 +76,11 @@ impl Form {
         }
     }
 
-    /// Two SQL expressions for a column: what [`Form::read`] needs besides the value, and the value.
+    /// Returns two SQL expressions for a column: the extra information that [`Form::read`] needs, and the
+    /// value.
     ///
-    /// A cast to text loses information: MySQL prints 6 digits of a FLOAT and SQLite 15 of a REAL, and MySQL's cast gives NULL
-    /// for bytes that are not text and for a result above `max_allowed_packet`.
+    /// A cast to text would lose data: MySQL prints 6 digits of a FLOAT and SQLite 15 of a REAL, and MySQL's
+    /// cast returns NULL for invalid text and for a result above `max_allowed_packet`.
     pub(super) fn selected(self, dialect: Dialect, name: &str) -> String {
         match (dialect, self) {
             (Dialect::Sqlite, _) => format!("typeof({name}), {name}"),
@@ -96,7 +97,6 @@ impl Form {
         }
     }
 
-    /// Reads the two columns of [`Form::selected`] that begin at `place`.
     pub(super) fn read(self, dialect: Dialect, row: &Row, place: usize) -> Result<Cell, sqlx::Error> {
         let form = match dialect {
             Dialect::MySql => self,
@@ -122,7 +122,7 @@ impl Form {
         })
     }
 
-    /// A whole number is written exactly. A fraction is written as the shortest decimal that identifies it in its precision.
+    /// Formats an integer exactly, and a fraction as the shortest decimal that round-trips.
     fn float(self, number: f64) -> Cell {
         #[expect(clippy::cast_possible_truncation, reason = "the driver widened it from 32 bits")]
         let text = match self {
@@ -133,7 +133,7 @@ impl Form {
         Cell::Number(plain_number(&text).unwrap_or(text))
     }
 
-    /// The cell for a value that the database sent as text or bytes.
+    /// Converts a value that the database sent as text or bytes.
     pub(super) fn bytes(self, bytes: Vec<u8>) -> Cell {
         if self == Self::Uuid
             && let Ok(uuid) = uuid::Uuid::from_slice(&bytes)
@@ -153,7 +153,7 @@ impl Form {
     }
 }
 
-/// The type of one value in SQLite, where any column can hold any of them. NULL is read as an absent blob.
+/// The type of a single SQLite value, since any column can hold any type. NULL is read as an absent blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum StorageClass {
@@ -164,7 +164,7 @@ pub(super) enum StorageClass {
 }
 
 impl StorageClass {
-    /// The class whose name begins with this letter.
+    /// Returns the class whose name begins with this letter.
     pub(super) fn of(initial: u8) -> Self {
         [Self::Integer, Self::Real, Self::Text]
             .into_iter()
@@ -172,7 +172,6 @@ impl StorageClass {
             .unwrap_or(Self::Blob)
     }
 
-    /// Reads a result of `typeof`.
     pub(super) fn read(row: &Row, place: usize) -> Result<Self, sqlx::Error> {
         Ok(row.get::<Vec<u8>>(place)?.first().copied().map_or(Self::Blob, Self::of))
     }
@@ -198,7 +197,7 @@ impl StorageClass {
     }
 }
 
-/// The canonical form of a number, without exponent and needless zeros; `None` for any other text.
+/// Returns a number without exponent or redundant zeros; `None` if `text` is not a number.
 pub fn plain_number(text: &str) -> Option<String> {
     // The parser would skip white space and a byte-order mark.
     let is_bare = text.bytes().all(|byte| byte.is_ascii_graphic());
@@ -208,7 +207,7 @@ pub fn plain_number(text: &str) -> Option<String> {
     }
 }
 
-/// The canonical form of a number that the server printed.
+/// Normalizes a number that the server printed.
 fn number(text: String) -> String {
     if !text.starts_with('0') && !text.contains('.') {
         return text;

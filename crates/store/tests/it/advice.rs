@@ -199,7 +199,7 @@ async fn what_the_config_mends(place: Place) {
     let schema = Schema::new(database.clone()).with_outbox(events.clone(), PayloadColumn::LongBlob);
     let refused =
         schema.clone().with_markers(MarkerMapping::default()).plan().await.expect_err("a name is missing");
-    assert!(refused.to_string().contains("lacks business_key: map them to the columns it has"), "{refused}");
+    assert!(refused.to_string().contains("lacks business_key: map these columns"), "{refused}");
     let schema = schema.with_markers(markers.clone());
     schema.apply().await.expect("the migration succeeds");
     let mut findings = Inbox::new(database.clone(), markers).findings().await.expect("findings");
@@ -239,7 +239,7 @@ fn what_a_new_declaration_mends() {
             let found = doctor.says().await;
             let [finding] = &found[..] else { panic!("{wrong}: {found:#?}") };
             assert!(
-                finding.code == code && finding.fix.contains("copy the rows into a table"),
+                finding.code == code && finding.fix.contains("copy the rows into a new table"),
                 "{finding:#?}"
             );
 

@@ -126,7 +126,7 @@ async fn rows_that_share_an_id_wait_and_all_others_are_sent(place: Place) {
     let outbox = site.outbox().await;
     let [untaken] = &outbox.status().await.unwrap().untaken[..] else { panic!("one reason") };
     assert_eq!((untaken.rows, untaken.finding.code), (4, "outbox-key-repeated"));
-    assert!(untaken.finding.text.ends_with(r#"repeat: "E-2", "e-1", "e-2""#), "{untaken:?}");
+    assert!(untaken.finding.text.ends_with(r#"duplicate ids: "E-2", "e-1", "e-2""#), "{untaken:?}");
     let about_the_key = async || {
         let mut faults = outbox.faults().await.unwrap();
         faults.retain(|fault| fault.text.contains("has no unique key"));

@@ -104,7 +104,7 @@ async fn a_command_that_refused_its_tables_works_when_its_advice_was_followed() 
         ("ALTER TABLE consumed_operation DROP COLUMN amount", consume, MIGRATE),
         ("ALTER TABLE consumed_operation DROP COLUMN comparison_version", consume, MIGRATE),
         ("ALTER TABLE consumed_operation DROP COLUMN applied_at", purge, MIGRATE),
-        (&format!("{dated} VARCHAR(40)"), purge, "make it DATETIME(6)"),
+        (&format!("{dated} VARCHAR(40)"), purge, "change the column to DATETIME(6)"),
         ("DROP TABLE consign_conflict", &["conflicts", "list"], MIGRATE),
         ("DROP TABLE consign_dead_delivery", &["dead", "list", "--side", "inbox"], MIGRATE),
     ] {

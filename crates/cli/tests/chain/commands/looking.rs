@@ -80,10 +80,10 @@ async fn check_finds_what_would_stop_a_consumer_and_says_how_to_mend_it() {
     let document = json(&output);
     for (code, text, fix) in [
         ("queue-missing", "the broker does not have it", "consign topology apply"),
-        ("comparison-column-missing", "lacks currency, which points-award compares", "consign migrate"),
+        ("comparison-column-missing", "currency, which consumer points-award compares", "consign migrate"),
         ("comparison-column-type", "rounds", "DECIMAL"),
         ("comparison-history", "version 1 would stop the consumer", "compare_history"),
-        ("inbox-table-missing", "there is no such table", "consign migrate"),
+        ("inbox-table-missing", "the table does not exist", "consign migrate"),
         ("statement-refused", "pointz", "correct its sql"),
         ("statement-refused", "nowhere", "correct its sql"),
     ] {

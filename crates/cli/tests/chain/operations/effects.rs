@@ -294,7 +294,7 @@ async fn answers_that_the_outbox_rejects_hold_up_no_event() {
     let relay = site.start();
 
     assert_eq!(dead(&site).await, [""; 0]);
-    eventually(SOON, || async { relay.log().contains("recorded in part") }).await;
+    eventually(SOON, || async { relay.log().contains("only part of it was recorded") }).await;
     drain(relay).await;
     assert_eq!(charged(&stub).await, [1, 2, 3, 4, 5]);
     assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%ch\\_%'")).await, 5);

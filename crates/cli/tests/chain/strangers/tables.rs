@@ -21,12 +21,11 @@ async fn rows_under_a_word_of_the_application_are_named_everywhere_and_sent_once
     world.run(GHOST).await;
     let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
     must(&["topology", "apply"], &config);
-    let named =
-        "no relay takes 1 row with the status \"pending\", which consign does not know, such as \"m-1\"";
+    let named = "no relay claims 1 row with the status \"pending\", which consign does not know; for example, event \"m-1\"";
 
     let relay = Child::start("relay", &config, &[]);
     world
-        .eventually(SOON, "the relay names the row", async || relay.log().contains("no relay takes 1 row"))
+        .eventually(SOON, "the relay names the row", async || relay.log().contains("no relay claims 1 row"))
         .await;
     drop(relay);
     let status = run(&["status", "--json"], &config);
@@ -48,7 +47,7 @@ async fn rows_under_a_word_of_the_application_are_named_everywhere_and_sent_once
     world.eventually(SOON, "the row is done", async || world.count("done").await == 1).await;
     assert_eq!(Post::open(Broker::RabbitMq).await.take_all(&format!("{}-audit", world.name)).await.len(), 1);
     let doctor = run(&["doctor"], &config);
-    assert!(doctor.code == 0 && !doctor.stdout.contains("no relay takes"), "{}", doctor.stdout);
+    assert!(doctor.code == 0 && !doctor.stdout.contains("no relay claims"), "{}", doctor.stdout);
 }
 
 /// T11: 150,000 rows waited behind a claim that sorts them all, and only `doctor` said why.

@@ -1,4 +1,4 @@
-//! Many rows in one INSERT: the row's own text again and again, every value bound as in a row of its own.
+//! Merges single-row INSERTs into a multi-row INSERT that binds every value exactly as before.
 
 use consign_core::declared::InsertShape;
 use consign_core::value::Value;
@@ -9,7 +9,6 @@ use crate::packet::{self, weight_of};
 use crate::session::query;
 use crate::text::Text;
 
-/// How an INSERT runs for many.
 #[derive(Debug)]
 pub(super) struct InsertPlan {
     head: String,
@@ -23,7 +22,7 @@ impl InsertPlan {
 
     pub(super) fn runs(&self, values: &[&[Value]]) -> Vec<Run> {
         let places: Vec<usize> = (0..values.len()).collect();
-        // The text travels once, the values each time; neither may be too long.
+        // Both the statement text and the bound values must stay within the packet size.
         let weigh = |at: &usize| {
             let content = values[*at].iter().map(weight_of).sum();
             packet::weight(values[*at].len(), content).max(self.row.len() + 2)

@@ -1,8 +1,8 @@
-//! Many rows in one UPDATE: the parameters come from a table that is made of JSON.
+//! Merges single-row UPDATEs into one UPDATE that reads its parameters from a `JSON_TABLE`.
 //!
-//! A value reaches the same place in the same type as a bound one would: whole numbers of 64 bits anywhere, decimal
-//! numbers where nothing is multiplied, other values only where they are all that is assigned to a column that takes
-//! them unchanged.
+//! Each value must keep the type that it would have as a bound parameter. That holds for 64-bit integers
+//! anywhere, for decimals unless the statement multiplies, and for other values only if they are assigned
+//! directly to a column that stores them unchanged.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -22,38 +22,37 @@ use crate::text::Text;
 const WHOLE_DIGITS: usize = 35;
 const FRACTION_DIGITS: usize = 30;
 
-/// How an UPDATE runs for many.
 #[derive(Debug)]
 pub(super) struct UpdatePlan {
     shape: UpdateShape,
-    /// What each placeholder may hold.
+    /// The values that each placeholder accepts.
     placeholders: Vec<Accepted>,
 }
 
-/// What a placeholder may hold.
+/// The values that a placeholder accepts in a merged UPDATE.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Accepted {
-    /// Whole numbers.
+    /// Integers.
     Whole,
-    /// Numbers with or without a fraction.
+    /// Integers and decimals.
     Number,
-    /// Anything that a column of this kind takes unchanged.
+    /// Any value that a column of this kind stores unchanged.
     Assigned(ColumnKind),
 }
 
-/// How a placeholder's values travel.
+/// How a placeholder's values are encoded in the JSON array.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Carrier {
-    /// As a JSON number in a BIGINT.
+enum Encoding {
+    /// As a JSON number, read as BIGINT.
     Integer,
-    /// As a JSON text.
+    /// As a JSON string.
     Text,
-    /// As a JSON text that becomes a DECIMAL.
+    /// As a JSON string, cast to DECIMAL.
     Decimal,
 }
 
 impl UpdatePlan {
-    /// `None` when the table does not make sure that each operation changes its own row.
+    /// Returns `None` unless the table's keys guarantee that each operation changes only its own row.
     pub(super) fn new(shape: &UpdateShape, target: &Target) -> Option<Self> {
         let exact =
             |column: &String| matches!(target.kind(column), Some(ColumnKind::Integer | ColumnKind::Decimal));
@@ -65,7 +64,7 @@ impl UpdatePlan {
             return None;
         }
         let placeholder = |role: &Role| match role {
-            // The digits behind a product's point would be cut where a bound number's are not.
+            // A product of `DECIMAL(65, 30)` values would lose fractional digits that bound numbers keep.
             Role::Operand if shape.multiplies => Some(Accepted::Whole),
             Role::Operand => Some(Accepted::Number),
             Role::Assigned(column) => target.kind(column).map(Accepted::Assigned),
@@ -74,21 +73,21 @@ impl UpdatePlan {
         Some(Self { shape: shape.clone(), placeholders })
     }
 
-    /// The statements in their order; `None` when a value could arrive as something else.
+    /// Returns the merged statements in order; `None` if the JSON encoding could change a value.
     pub(super) fn runs(&self, values: &[&[Value]]) -> Option<Vec<Run>> {
-        let carriers: Vec<Carrier> = self
+        let encodings: Vec<Encoding> = self
             .placeholders
             .iter()
             .enumerate()
             .map(|(index, placeholder)| {
                 let mut column = values.iter().map(|values| values.get(index));
-                let first = carrier(*placeholder, column.next()??)?;
+                let first = encoding(*placeholder, column.next()??)?;
                 column
-                    .all(|value| value.and_then(|value| carrier(*placeholder, value)) == Some(first))
+                    .all(|value| value.and_then(|value| encoding(*placeholder, value)) == Some(first))
                     .then_some(first)
             })
             .collect::<Option<_>>()?;
-        let text = Text::written(Dialect::MySql, self.sql(&carriers));
+        let text = Text::written(Dialect::MySql, self.sql(&encodings));
         let runs = self.waves(values)?.into_iter().flat_map(|wave| {
             let rows: Vec<(usize, String)> = wave.into_iter().map(|at| (at, json_row(values[at]))).collect();
             let pieces = packet::pieces(&rows, fitting).map(|piece| {
@@ -101,9 +100,8 @@ impl UpdatePlan {
         Some(runs.collect())
     }
 
-    /// The operations by how often their row was changed before: each row is changed once by one statement, by the
-    /// first operation on it, then by the second. The first wave locks all rows, in the order of their keys, as every
-    /// other transaction of the same consumer does: two of them cannot wait for each other.
+    /// Groups the operations into waves, so that wave N holds the Nth operation on each row. The first wave
+    /// locks all rows in key order, which prevents deadlocks between transactions of the same consumer.
     fn waves(&self, values: &[&[Value]]) -> Option<Vec<Vec<usize>>> {
         let mut waves: Vec<Vec<(i64, usize)>> = Vec::new();
         let mut seen: HashMap<i64, usize> = HashMap::with_capacity(values.len());
@@ -122,12 +120,12 @@ impl UpdatePlan {
         Some(waves.into_iter().map(in_order).collect())
     }
 
-    fn sql(&self, carriers: &[Carrier]) -> String {
+    fn sql(&self, encodings: &[Encoding]) -> String {
         let mut columns = String::new();
-        for (index, carrier) in carriers.iter().enumerate() {
-            let kind = match carrier {
-                Carrier::Integer => "BIGINT",
-                Carrier::Text | Carrier::Decimal => "LONGTEXT CHARACTER SET utf8mb4",
+        for (index, encoding) in encodings.iter().enumerate() {
+            let kind = match encoding {
+                Encoding::Integer => "BIGINT",
+                Encoding::Text | Encoding::Decimal => "LONGTEXT CHARACTER SET utf8mb4",
             };
             let comma = if index == 0 { "" } else { ", " };
             let _ = write!(
@@ -141,9 +139,9 @@ impl UpdatePlan {
         );
         for (index, part) in self.shape.parts.iter().enumerate() {
             sql.push_str(part);
-            let _ = match carriers.get(index) {
-                Some(Carrier::Integer | Carrier::Text) => write!(sql, "consign_each.consign_p{index}"),
-                Some(Carrier::Decimal) => write!(
+            let _ = match encodings.get(index) {
+                Some(Encoding::Integer | Encoding::Text) => write!(sql, "consign_each.consign_p{index}"),
+                Some(Encoding::Decimal) => write!(
                     sql,
                     "CAST(consign_each.consign_p{index} AS DECIMAL({}, {FRACTION_DIGITS}))",
                     WHOLE_DIGITS + FRACTION_DIGITS
@@ -155,7 +153,7 @@ impl UpdatePlan {
     }
 }
 
-/// How many rows of JSON the next statement takes.
+/// Returns how many of the JSON rows fit the next statement.
 fn fitting(rows: &[(usize, String)]) -> usize {
     let mut bytes = 0;
     rows.iter()
@@ -166,8 +164,8 @@ fn fitting(rows: &[(usize, String)]) -> usize {
         .count()
 }
 
-/// How a value travels to its placeholder; `None` when it might arrive as something else.
-fn carrier(placeholder: Accepted, value: &Value) -> Option<Carrier> {
+/// Chooses the encoding for a value; `None` if no encoding preserves it.
+fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
     let takes_numbers = match placeholder {
         Accepted::Whole | Accepted::Number => true,
         Accepted::Assigned(kind) => {
@@ -175,20 +173,21 @@ fn carrier(placeholder: Accepted, value: &Value) -> Option<Carrier> {
         }
     };
     match (placeholder, value) {
-        (_, Value::Integer(_) | Value::Boolean(_)) if takes_numbers => whole(value).map(|_| Carrier::Integer),
+        (_, Value::Integer(_) | Value::Boolean(_)) if takes_numbers => {
+            whole(value).map(|_| Encoding::Integer)
+        }
         (
             Accepted::Assigned(ColumnKind::Text | ColumnKind::DateTime),
             Value::Text(_) | Value::Timestamp(_),
         )
-        | (Accepted::Assigned(ColumnKind::Text | ColumnKind::Json), Value::Json(_)) => Some(Carrier::Text),
+        | (Accepted::Assigned(ColumnKind::Text | ColumnKind::Json), Value::Json(_)) => Some(Encoding::Text),
         (Accepted::Number | Accepted::Assigned(ColumnKind::Decimal), Value::Decimal(digits)) => {
-            fits_decimal(digits).then_some(Carrier::Decimal)
+            fits_decimal(digits).then_some(Encoding::Decimal)
         }
         (Accepted::Whole | Accepted::Number | Accepted::Assigned(_), _) => None,
     }
 }
 
-/// A value as a whole number of 64 bits.
 fn whole(value: &Value) -> Option<i64> {
     match value {
         Value::Integer(number) => i64::try_from(*number).ok(),
@@ -204,7 +203,6 @@ fn fits_decimal(digits: &str) -> bool {
     plain(whole) && plain(fraction) && whole.len() <= WHOLE_DIGITS && fraction.len() <= FRACTION_DIGITS
 }
 
-/// One operation's values as a JSON array.
 fn json_row(values: &[Value]) -> String {
     let cells: Vec<String> = values
         .iter()
@@ -221,23 +219,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_arrives_unchanged_travels() {
+    fn only_values_that_json_preserves_are_batched() {
         let number = Value::Integer(i64::MAX.into());
         let (text, decimal) = (Value::Text("1".into()), Value::Decimal("1.5".into()));
 
-        assert_eq!(carrier(Accepted::Whole, &number), Some(Carrier::Integer));
-        assert_eq!(carrier(Accepted::Number, &number), Some(Carrier::Integer));
-        assert_eq!(carrier(Accepted::Whole, &Value::Integer(i128::from(i64::MAX) + 1)), None);
-        assert_eq!(carrier(Accepted::Number, &text), None);
-        assert_eq!(carrier(Accepted::Whole, &decimal), None);
-        assert_eq!(carrier(Accepted::Number, &decimal), Some(Carrier::Decimal));
-        assert_eq!(carrier(Accepted::Number, &Value::Null), None);
-        assert_eq!(carrier(Accepted::Assigned(ColumnKind::Text), &text), Some(Carrier::Text));
-        assert_eq!(carrier(Accepted::Assigned(ColumnKind::Integer), &text), None);
-        assert_eq!(carrier(Accepted::Assigned(ColumnKind::Decimal), &decimal), Some(Carrier::Decimal));
-        assert_eq!(carrier(Accepted::Assigned(ColumnKind::Float), &decimal), None);
+        assert_eq!(encoding(Accepted::Whole, &number), Some(Encoding::Integer));
+        assert_eq!(encoding(Accepted::Number, &number), Some(Encoding::Integer));
+        assert_eq!(encoding(Accepted::Whole, &Value::Integer(i128::from(i64::MAX) + 1)), None);
+        assert_eq!(encoding(Accepted::Number, &text), None);
+        assert_eq!(encoding(Accepted::Whole, &decimal), None);
+        assert_eq!(encoding(Accepted::Number, &decimal), Some(Encoding::Decimal));
+        assert_eq!(encoding(Accepted::Number, &Value::Null), None);
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Text), &text), Some(Encoding::Text));
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Integer), &text), None);
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Decimal), &decimal), Some(Encoding::Decimal));
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Float), &decimal), None);
         let long = Value::Decimal("1".repeat(36));
-        assert_eq!(carrier(Accepted::Assigned(ColumnKind::Decimal), &long), None);
-        assert_eq!(carrier(Accepted::Assigned(ColumnKind::Text), &Value::Null), None);
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Decimal), &long), None);
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Text), &Value::Null), None);
     }
 }

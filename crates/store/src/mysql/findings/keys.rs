@@ -1,5 +1,5 @@
-//! The unique keys of a marker table: one on the whole of a consumer's name and a business key, and no other that could
-//! refuse a delivery.
+//! Checks that a marker table has a unique key on the full consumer name and business key, and no other
+//! unique key that could reject a marker.
 
 use consign_core::finding::Finding;
 
@@ -8,10 +8,9 @@ use crate::introspection::{ColumnKind, TableShape};
 use crate::introspection::{Index, IndexPart};
 use crate::mapping::MarkerMapping;
 
-/// More characters than this are too many for a key together with the consumer's name.
+/// Maximum column length that still fits an index together with the consumer name.
 const KEY_CHARACTERS: u64 = 255;
 
-/// Checks the unique keys among `indexes`.
 pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[Index]) -> Vec<Finding> {
     let names = mapping.names();
     let wanted = ["consumer_name", "business_key"].map(|column| names[column].as_str().to_ascii_lowercase());
@@ -37,7 +36,8 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
             "marker-key",
             table.as_str(),
             format!(
-                "{} takes different keys for one and refuses their deliveries: it covers only {}",
+                "the unique key {} treats different business keys as equal and rejects their messages, \
+                 because it covers only {}",
                 index.name,
                 index.covered()
             ),
@@ -46,11 +46,12 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
         (None, None) => Finding::error(
             "marker-key",
             table.as_str(),
-            "no unique key on exactly consumer_name and business_key: repeats would be applied again",
-            "make them the primary key",
+            "the table has no unique key on exactly consumer_name and business_key: duplicate messages \
+             would be applied again",
+            "make consumer_name and business_key the primary key",
         ),
     });
-    // A key that has all of the markers' own columns refuses nothing that those let in.
+    // A key that includes both marker columns in full cannot reject a new marker.
     let further = unique().filter(|index| !whole(index) && !numbered(index));
     let further = further.filter(|index| partly.is_none_or(|partly| partly.name != index.name));
     findings.extend(further.map(|index| {
@@ -58,7 +59,7 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
             "marker-key",
             table.as_str(),
             format!(
-                "the further unique key {} on {} refuses deliveries whose own key is free",
+                "the extra unique key {} on {} can reject messages that have a new business key",
                 index.name,
                 index.covered()
             ),
@@ -70,7 +71,7 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
     findings
 }
 
-/// A column of a type that has no whole key is made one that has.
+/// Returns the clauses that change key columns to VARCHAR if they are too long to be indexed in full.
 fn widened(shape: &TableShape, index: &Index) -> String {
     let columns = index.parts.iter().filter_map(|part| {
         shape.columns.values().find(|column| column.name.eq_ignore_ascii_case(&part.column))
@@ -112,7 +113,7 @@ impl Index {
         if self.is_primary() { "DROP PRIMARY KEY".into() } else { format!("DROP KEY {}", quoted(&self.name)) }
     }
 
-    /// The same key on the whole of its columns.
+    /// Returns the definition of this key on its full columns.
     fn whole(&self) -> String {
         let columns: Vec<String> = self.parts.iter().map(|part| quoted(&part.column)).collect();
         let key = if self.is_primary() {
@@ -123,7 +124,7 @@ impl Index {
         format!("{key} ({})", columns.join(", "))
     }
 
-    /// The same index without the demand that it be unique: queries and foreign keys may need it.
+    /// Returns the clause that recreates this index as non-unique, since queries or foreign keys may need it.
     fn plain(&self) -> Option<String> {
         if self.is_primary() || self.has("") {
             return None;

@@ -1,15 +1,15 @@
-//! Findings about the server and the sessions on it.
+//! Checks the server's configuration and consign's session settings.
 
 use consign_core::finding::Finding;
 use sqlx::mysql::MySqlRow;
 
 use crate::mysql::findings::cell;
 
-/// The process's clock may differ from the database's by this much before it is worth a word.
+/// Maximum difference between the process's clock and the database's clock before a warning.
 const SKEW_MICROS_MAX: i64 = 2_000_000;
-/// Packets smaller than this refuse payloads that brokers take.
+/// Minimum `max_allowed_packet`. A lower limit rejects payloads that brokers accept.
 const PACKET_BYTES_MIN: u64 = 16 << 20;
-/// The server closes idle connections after this many seconds at the earliest.
+/// Minimum `wait_timeout` that is accepted without a warning.
 const WAIT_SECONDS_MIN: u64 = 60;
 
 pub(super) fn findings(
@@ -24,14 +24,15 @@ pub(super) fn findings(
         zone(&cell(facts, "session_time_zone")?, &cell(facts, "global_time_zone")?, time_zone),
         clock(&cell(facts, "now_micros")?, process_micros),
     ];
-    findings.extend(summer(&cell(facts, "summer_minutes")?));
+    findings.extend(daylight_saving(&cell(facts, "summer_minutes")?));
     let mode = cell(facts, "global_sql_mode")?;
     if !mode.contains("STRICT_TRANS_TABLES") && !mode.contains("STRICT_ALL_TABLES") {
         findings.push(Finding::warning(
             "server-sql-mode",
             "server",
-            "sql_mode is not strict: producers' values that are too long are cut in silence",
-            "add STRICT_TRANS_TABLES to sql_mode; consign's own sessions have it",
+            "sql_mode is not strict, so the server silently truncates values from producers that are too \
+             long",
+            "add STRICT_TRANS_TABLES to the global sql_mode; consign already sets it for its own sessions",
         ));
     }
     if matches!(cell(facts, "read_only")?.as_str(), "1" | "ON") {
@@ -46,7 +47,7 @@ pub(super) fn findings(
         findings.push(Finding::error(
             "server-binlog-format",
             "server",
-            "binlog_format is STATEMENT, which refuses writes under READ COMMITTED",
+            "binlog_format is STATEMENT, so the server rejects writes under READ COMMITTED",
             "set binlog_format to ROW or MIXED",
         ));
     }
@@ -56,7 +57,7 @@ pub(super) fn findings(
             "server-packet",
             "server",
             format!("max_allowed_packet is {packet} bytes: larger events cannot be appended"),
-            "raise it to at least 16 MiB",
+            "raise max_allowed_packet to at least 16 MiB",
         ));
     }
     let wait = number("wait_timeout")?;
@@ -64,7 +65,7 @@ pub(super) fn findings(
         findings.push(Finding::warning(
             "server-wait-timeout",
             "server",
-            format!("idle connections are closed after {wait} s, so consign connects again and again"),
+            format!("the server closes idle connections after {wait} s, so consign has to reconnect often"),
             "raise wait_timeout to at least 60",
         ));
     }
@@ -73,13 +74,13 @@ pub(super) fn findings(
 
 fn isolation(level: &str) -> Finding {
     if level == "READ-COMMITTED" {
-        return Finding::fine("session-isolation", "session", "READ COMMITTED is in force");
+        return Finding::fine("session-isolation", "session", "the isolation level is READ COMMITTED");
     }
     Finding::error(
         "session-isolation",
         "session",
-        format!("{level} is in force although READ COMMITTED was asked for"),
-        "look for a proxy that resets sessions",
+        format!("the isolation level is {level}, although consign set READ COMMITTED"),
+        "check whether a proxy resets session settings",
     )
 }
 
@@ -88,7 +89,7 @@ fn zone(session: &str, global: &str, configured: Option<&str>) -> Finding {
         return Finding::fine(
             "session-time-zone",
             "session",
-            format!("time zone {session}, the server's own"),
+            format!("the session uses the server's time zone, {session}"),
         );
     }
     Finding::warning(
@@ -98,21 +99,22 @@ fn zone(session: &str, global: &str, configured: Option<&str>) -> Finding {
             "the session's time zone is {session} ({}), the server's is {global}",
             if configured.is_some() { "configured" } else { "not configured" }
         ),
-        "remove time_zone from [store], unless all producers write their dates in that zone",
+        "remove time_zone from [store], unless all producers write their timestamps in that zone",
     )
 }
 
-/// Leases and due dates are in the session's time zone, as the dates of producers are.
-fn summer(minutes: &str) -> Option<Finding> {
+/// Reports daylight saving time, which matters because leases and due times use the session's time zone.
+fn daylight_saving(minutes: &str) -> Option<Finding> {
     let shift = minutes.parse::<i64>().ok().filter(|minutes| *minutes != 0)?.abs();
     Some(Finding::warning(
         "session-summer-time",
         "session",
         format!(
-            "the clock of the session's time zone is put forward and back by {shift} minutes: in spring all events under way \
-             are published twice, in autumn what waits and what a killed process held waits as much longer"
+            "the session's time zone shifts by {shift} minutes for daylight saving time: in spring, all \
+             in-flight events are published twice; in autumn, waiting events and those of a crashed relay \
+             are delayed by {shift} minutes"
         ),
-        "switch the server to UTC, default_time_zone = '+00:00', as docs/operations/production.md says",
+        "switch the server to UTC with default_time_zone = '+00:00'; see docs/operations/production.md",
     ))
 }
 
@@ -126,6 +128,7 @@ fn clock(now_micros: &str, process_micros: i64) -> Finding {
         "clock-skew",
         "server",
         format!("the server's clock is {seconds} s ahead of this machine's (negative: behind)"),
-        "leases use the server's clock only, but logs will not line up: synchronise both",
+        "synchronise both clocks; leases use only the server's clock, but log times will not match database \
+         timestamps",
     )
 }

@@ -4,7 +4,6 @@ fn limits(rows: u32) -> Limits {
     Limits::new(rows, 1 << 20)
 }
 
-/// A due row of the aggregate whose head is `head`.
 fn row(id: &str, head: &str) -> Waiting {
     Waiting { id: id.into(), head: head.into(), payload_bytes: 10, ..Waiting::default() }
 }
@@ -65,7 +64,7 @@ fn nothing_passes_a_head_that_is_not_due() {
     let plan = plan(&page, &chains(&[chain]), limits(10));
 
     assert_eq!(ids(&plan), ["b1"]);
-    assert_eq!(deferred(&plan), [(8_388_608, vec!["a2", "a3"])], "as long as the head, and a little");
+    assert_eq!(deferred(&plan), [(8_388_608, vec!["a2", "a3"])], "the delay is that of the head, rounded up");
 }
 
 #[test]
@@ -81,13 +80,13 @@ fn a_chain_ends_at_the_first_row_that_is_not_due_and_those_behind_it_wait_for_th
 }
 
 #[test]
-fn rows_behind_more_rows_than_were_read_are_left_alone() {
+fn rows_beyond_the_chain_that_was_read_are_not_postponed() {
     let page = rows("a1", &["a1", "a9"]);
     let chain = rows("a1", &["a1", "a2", "a3"]);
 
     let plan = plan(&page, &chains(&[chain]), limits(10));
 
-    assert_eq!(ids(&plan), ["a1", "a2", "a3"], "due rows of the chain are taken, in the page or not");
+    assert_eq!(ids(&plan), ["a1", "a2", "a3"], "due rows outside the page are claimed too");
     assert!(plan.deferred.is_empty());
 }
 
@@ -100,11 +99,11 @@ fn a_row_that_is_sending_holds_its_aggregate_up_and_no_other() {
     let plan = plan(&page, &BTreeMap::new(), limits(10));
 
     assert_eq!(ids(&plan), ["b1"]);
-    assert!(plan.deferred.is_empty(), "they are no hindrance: nothing is behind them");
+    assert!(plan.deferred.is_empty(), "blocked rows are not postponed unless they hide other rows");
 }
 
 #[test]
-fn held_rows_move_when_they_hide_others() {
+fn blocked_rows_are_postponed_when_they_hide_others() {
     let limits = limits(8);
     let page: Vec<Waiting> =
         (0..limits.page).map(|place| Waiting { held: true, ..row(&format!("a{place}"), "a0") }).collect();
@@ -119,12 +118,12 @@ fn held_rows_move_when_they_hide_others() {
     assert_eq!(crowded.deferred.values().flatten().count(), limits.page);
     assert!(crowded.more && crowded.rows.is_empty());
     assert_eq!(mixed.rows.len(), 5);
-    assert!(mixed.deferred.is_empty(), "enough was found: they are left where they are");
+    assert!(mixed.deferred.is_empty(), "blocked rows are not postponed if the claim found enough rows");
 }
 
-/// A page of them each time: a hundred thousand rows of one aggregate would keep the claims busy with nothing else.
+/// Otherwise 100,000 rows of one aggregate would keep every claim busy with postponing them.
 #[test]
-fn held_rows_far_behind_their_head_stay_away_for_longer() {
+fn blocked_rows_far_behind_their_head_are_postponed_for_longer() {
     let limits = limits(10);
     let page = |first: usize| -> Vec<Waiting> {
         let held = |place| Waiting { held: true, ..row(&format!("a{place}"), "a0") };
@@ -139,7 +138,7 @@ fn held_rows_far_behind_their_head_stay_away_for_longer() {
 }
 
 #[test]
-fn a_chain_that_began_to_be_sent_since_the_page_was_read_is_left_alone() {
+fn a_chain_that_changed_since_the_page_was_read_is_skipped() {
     let page = rows("a1", &["a1", "a2", "a3"]);
     let held = rows("a1", &["a1", "a3"]).into_iter().map(|row| Waiting { held: true, ..row }).collect();
 
@@ -153,7 +152,7 @@ fn a_chain_that_began_to_be_sent_since_the_page_was_read_is_left_alone() {
 }
 
 #[test]
-fn rows_behind_a_dead_one_wait_for_people() {
+fn rows_behind_a_dead_row_are_postponed() {
     let dead = |id: &str, head: &str| Waiting { dead: true, ..row(id, head) };
     let blocked = [dead("a2", "a2")];
     let page = [dead("a2", "a2"), dead("a3", "a2")];
@@ -170,7 +169,7 @@ fn rows_behind_a_dead_one_wait_for_people() {
 
 /// An operator requeued the first of two DEAD rows.
 #[test]
-fn a_requeued_head_goes_and_what_is_behind_the_other_dead_row_stays() {
+fn a_requeued_head_is_claimed_but_rows_behind_another_dead_row_are_not() {
     let behind = Waiting { dead: true, ..row("a3", "a1") };
     let page = [row("a1", "a1"), behind.clone()];
 
@@ -181,7 +180,7 @@ fn a_requeued_head_goes_and_what_is_behind_the_other_dead_row_stays() {
 }
 
 #[test]
-fn a_suspect_goes_alone() {
+fn a_suspected_poison_message_is_claimed_alone() {
     let suspect = |id: &str, head: &str| Waiting { suspect: true, ..row(id, head) };
     let first = [suspect("a1", "a1"), row("b1", "b1")];
     let second = [row("b1", "b1"), suspect("a1", "a1"), row("c1", "c1")];
@@ -195,9 +194,17 @@ fn a_suspect_goes_alone() {
     assert_eq!((ids(&alone), alone.suspect, alone.more), (vec!["a1"], true, true));
     let before = plan(&second, &BTreeMap::new(), limits(10));
     assert_eq!((ids(&before), before.suspect), (vec!["b1"], false));
-    assert_eq!(ids(&plan(&follower, &chains(&[links]), limits(10))), ["a1"], "a chain ends before it");
+    assert_eq!(
+        ids(&plan(&follower, &chains(&[links]), limits(10))),
+        ["a1"],
+        "a chain ends before a suspected poison message"
+    );
     let begun = plan(&follower, &chains(&[head]), limits(10));
-    assert_eq!((ids(&begun), begun.suspect), (vec!["a1"], true), "nothing follows it");
+    assert_eq!(
+        (ids(&begun), begun.suspect),
+        (vec!["a1"], true),
+        "a suspected poison message is claimed alone"
+    );
 }
 
 #[test]
@@ -226,7 +233,7 @@ fn a_full_page_says_that_more_may_be_due() {
 }
 
 #[test]
-fn a_chain_ends_before_its_first_row_that_was_not_had() {
+fn a_chain_ends_before_its_first_row_that_was_not_locked() {
     let planned = |id: &str, head: &str| Planned { id: id.into(), head: head.into(), payload_bytes: 0 };
     let rows = [
         planned("a1", "a1"),
@@ -245,7 +252,7 @@ fn a_chain_ends_before_its_first_row_that_was_not_had() {
 }
 
 #[test]
-fn delays_fall_into_few_and_never_shorter_ones() {
+fn delays_are_rounded_up_to_few_distinct_values() {
     let mut distinct = HashSet::new();
     for micros in (1..400_000_000).step_by(9973) {
         let rounded = rounded(micros);
@@ -255,7 +262,6 @@ fn delays_fall_into_few_and_never_shorter_ones() {
     assert!(distinct.len() < 160, "{}", distinct.len());
 }
 
-/// Against a table played through in memory: whatever is read, no row is taken before an earlier one of its aggregate.
 #[test]
 fn no_plan_takes_a_row_before_an_earlier_unfinished_one() {
     let mut seed = 7_u64;

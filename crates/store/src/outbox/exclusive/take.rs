@@ -1,4 +1,4 @@
-//! An owner's claim: due ids out of the index, then the rows that it does not hold yet. Most stay NEW.
+//! The leader's version of a claim: it reads the due rows that it does not hold yet, and leaves most NEW.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,63 +13,64 @@ use futures_util::FutureExt;
 use super::{ExclusiveOutbox, Shared, Table, Turn};
 use crate::database::{Backend, Purpose};
 use crate::outbox::bookmark::Bookmark;
-use crate::outbox::claim::{Due, find, fitting, give_out, mark};
-use crate::outbox::ownership::hex;
-use crate::outbox::repeated;
-use crate::refusals::Passed;
+use crate::outbox::claim::{Due, find, fitting, into_claims, mark};
+use crate::outbox::duplicate_ids;
+use crate::outbox::leader_lease::hex;
+use crate::rejected_rows::Skipped;
 use crate::session::{Session, query};
 use crate::statement::{lists, padded};
 use crate::unit::UnitError;
 
-const RIVALS_EVERY: Duration = Duration::from_secs(1);
+const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 struct Unit {
     shared: Arc<Shared>,
     table: Arc<Table>,
     bookmark: Arc<Bookmark>,
     request: ClaimRequest,
-    tenure: u128,
-    looks_for_rivals: bool,
+    leader_token: u128,
+    checks_other_relays: bool,
 }
 
 pub(super) async fn take<D: Backend>(
     ExclusiveOutbox { outbox, shared }: &ExclusiveOutbox<D>,
     table: Arc<Table>,
     request: ClaimRequest,
-    tenure: u128,
+    leader_token: u128,
     turn: &mut Turn,
 ) -> Result<Claimed, StoreError> {
-    let looks_for_rivals = shared.now() >= turn.rivals_due;
-    if looks_for_rivals {
-        turn.rivals_due = shared.now().plus(RIVALS_EVERY);
+    let checks_other_relays = shared.now() >= turn.next_other_relays_check;
+    if checks_other_relays {
+        turn.next_other_relays_check = shared.now().plus(OTHER_RELAYS_CHECK_INTERVAL);
     }
     let unit = Arc::new(Unit {
         shared: Arc::clone(shared),
         table,
         bookmark: Arc::clone(&outbox.shared.bookmark),
         request,
-        tenure,
-        looks_for_rivals,
+        leader_token,
+        checks_other_relays,
     });
-    let once = |passed| {
+    let attempt = |skipped| {
         let unit = Arc::clone(&unit);
         outbox
             .store()
-            .transact(Purpose::Claim, move |session| async move { unit.run(session, &passed).await }.boxed())
+            .transact(Purpose::Claim, move |session| async move { unit.run(session, &skipped).await }.boxed())
     };
-    let taken = unit.table.prepared.refusals.around(once).await.inspect_err(|_| unit.bookmark.forget())?;
-    Ok(shared.owner().receive(shared.now(), tenure, taken))
+    let taken =
+        unit.table.prepared.rejected_rows.around(attempt).await.inspect_err(|_| unit.bookmark.clear())?;
+    Ok(shared.leader().receive(shared.now(), leader_token, taken))
 }
 
 impl Unit {
-    async fn run(&self, session: &mut Session<'_>, passed: &Passed) -> Result<Taken, UnitError> {
+    async fn run(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Taken, UnitError> {
         let (Self { shared, request, .. }, prepared) = (self, &*self.table.prepared);
-        if self.looks_for_rivals {
-            self.look_for_rivals(session).await?;
+        if self.checks_other_relays {
+            self.check_other_relays(session).await?;
         }
-        let ids = self.free_ids(session, passed).await?;
+        let ids = self.free_ids(session, skipped).await?;
         // Postponed rows are no longer due, so the lock leaves them out.
-        repeated::postpone(session, prepared, ids.iter()).await?;
+        duplicate_ids::postpone(session, prepared, ids.iter()).await?;
         let (mut due, checksums) = self.lock(session, &ids).await?;
         let (taken, short) = (fitting(&due, prepared, request), ids.len() < request.limit as usize);
         let (more, deferred) = (taken < due.len() || !short, ids.len() - due.len());
@@ -79,7 +80,7 @@ impl Unit {
             return Ok((Claimed { more, deferred, ..Claimed::default() }, Vec::new()));
         }
         failpoint::pass("claim.after_select");
-        let taking = shared.owner().taking(shared.now());
+        let taking = shared.leader().taking(shared.now());
         let (token, until) = (request.token().bits(), shared.now().plus(request.length));
         let hold = |(row, checksum): (&Due, i64)| {
             (
@@ -94,36 +95,36 @@ impl Unit {
         let held: Vec<(String, Held)> = due.iter().zip(checksums).map(hold).collect();
         let marked: Vec<String> =
             held.iter().filter(|(_, held)| held.checksum.is_none()).map(|(id, _)| id.clone()).collect();
-        mark(session, prepared, request, &marked, Some(self.tenure)).await?;
-        let claimed = give_out(session, prepared, request, due, taking == Taking::Inherit).await?;
+        mark(session, prepared, request, &marked, Some(self.leader_token)).await?;
+        let claimed = into_claims(session, prepared, request, due, taking == Taking::Inherit).await?;
         Ok((Claimed { more, deferred, ..claimed }, held))
     }
 
-    async fn look_for_rivals(&self, session: &mut Session<'_>) -> Result<(), UnitError> {
-        let own: Vec<_> = self.shared.owner().claims().into_iter().map(|token| Some(hex(token))).collect();
-        for row in query(&self.table.rivals).fetch_all(session).await? {
+    async fn check_other_relays(&self, session: &mut Session<'_>) -> Result<(), UnitError> {
+        let own: Vec<_> = self.shared.leader().claims().into_iter().map(|token| Some(hex(token))).collect();
+        for row in query(&self.table.other_claims).fetch_all(session).await? {
             if !own.contains(&row.get("token")?) {
-                self.shared.beware(
-                    "another relay has claimed rows, perhaps one of a release that knows no exclusive mode",
+                self.shared.fall_back_to_claims(
+                    "another relay has claimed rows, possibly an older release without exclusive mode",
                 );
             }
         }
         Ok(())
     }
 
-    async fn free_ids(&self, session: &mut Session<'_>, passed: &Passed) -> Result<Vec<String>, UnitError> {
+    async fn free_ids(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Vec<String>, UnitError> {
         let (Self { shared, table, request, .. }, prepared) = (self, &*self.table.prepared);
-        let in_the_way = shared.owner().sweep(shared.now()) + passed.len();
-        let limit = request.limit.saturating_add(u32::try_from(in_the_way).unwrap_or(u32::MAX));
+        let excluded = shared.leader().sweep(shared.now()) + skipped.len();
+        let limit = request.limit.saturating_add(u32::try_from(excluded).unwrap_or(u32::MAX));
         let found = find(session, prepared, table.ids.each_ref(), &self.bookmark, limit).await?;
         let ids = found.iter().filter_map(|row| prepared.ids.find(row, "event_id").transpose());
-        let (mut ids, owner) = (ids.collect::<Result<Vec<_>, _>>()?, shared.owner());
-        ids.retain(|id| owner.is_free(id) && !passed.contains(id));
+        let (mut ids, leader) = (ids.collect::<Result<Vec<_>, _>>()?, shared.leader());
+        ids.retain(|id| leader.is_free(id) && !skipped.contains(id));
         ids.truncate(request.limit as usize);
         Ok(ids)
     }
 
-    /// Those of the rows that are still due and that nobody has locked, in the same order, with their checksums.
+    /// Locks the rows that are still due and unlocked. Returns them in order, with their checksums.
     async fn lock(
         &self,
         session: &mut Session<'_>,
@@ -137,12 +138,12 @@ impl Unit {
                 if let Some(due) = Due::read(&row, prepared)?
                     && rows.insert(due.id.clone(), (due, row.get::<i64>("checksum")?)).is_some()
                 {
-                    self.shared.beware("two rows have one id");
+                    self.shared.fall_back_to_claims("two rows have the same event id");
                 }
             }
         }
         for id in ids.iter().filter(|id| !rows.contains_key(*id)) {
-            self.shared.owner().pass_by(id.clone(), self.shared.now());
+            self.shared.leader().pass_by(id.clone(), self.shared.now());
         }
         Ok(ids.iter().filter_map(|id| rows.remove(id)).unzip())
     }

@@ -1,5 +1,5 @@
-//! The rows of a settle that an owner has only read. Those that were sent take one write. All others are claimed now, in the settle's
-//! own transaction, and then go the way of any claimed row.
+//! Settles rows that the leader read without claiming them. A sent row takes one write. Any other row is
+//! first claimed in the settle's transaction, then settled like a claimed row.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use consign_core::ports::StoreError;
 use consign_core::settle::SettleBatch;
 
 use super::{Shared, Table};
-use crate::outbox::ownership::hex;
-use crate::refusals::{NO_ROW, attribute};
+use crate::outbox::leader_lease::hex;
+use crate::rejected_rows::{NO_ROW, attribute};
 use crate::session::{Bind, Query, Session, query};
 use crate::settling::{Change, Order, micros};
 use crate::statement::{lists, padded};
@@ -18,37 +18,36 @@ use crate::unit::UnitError;
 
 pub(crate) struct Unclaimed {
     table: Arc<Table>,
-    tenure: u128,
+    leader_token: u128,
     lease: Duration,
-    /// By the place of their rows in the batch.
+    /// The checksum of each unclaimed row, by its index in the batch.
     checksums: HashMap<usize, i64>,
 }
 
 impl Unclaimed {
-    /// `None` when there are none, or the lease is over: then no token of theirs is found, and they are fenced.
+    /// Returns `None` without unclaimed rows, or if the leader lease has expired, which fences them.
     pub(super) fn of(
         batch: &SettleBatch,
         shared: &Shared,
         table: Arc<Table>,
         lease: Duration,
     ) -> Option<Arc<Self>> {
-        let owner = shared.owner();
-        let tenure = owner.token(shared.now())?;
-        let read =
-            batch.settlements.iter().enumerate().filter_map(|(place, one)| {
-                Some((place, owner.checksum(one.id().as_str(), one.token().bits())?))
-            });
+        let leader = shared.leader();
+        let leader_token = leader.token(shared.now())?;
+        let read = batch.settlements.iter().enumerate().filter_map(|(place, one)| {
+            Some((place, leader.checksum(one.id().as_str(), one.token().bits())?))
+        });
         let checksums: HashMap<usize, i64> = read.collect();
-        (!checksums.is_empty()).then(|| Arc::new(Self { table, tenure, lease, checksums }))
+        (!checksums.is_empty()).then(|| Arc::new(Self { table, leader_token, lease, checksums }))
     }
 
-    /// The quick way; gives the orders that are left. Unless all is as it was read, the transaction must be rolled back.
+    /// The fast path. Returns the remaining settlements, or fails if a row or the lease has changed.
     pub(crate) async fn settle<'o>(
         &self,
         session: &mut Session<'_>,
         orders: &'o [Order],
     ) -> Result<Vec<&'o Order>, UnitError> {
-        // The log copies from claimed rows.
+        // The attempt log copies from claimed rows, so a logged success needs a claim.
         let logged = self.table.prepared.log.logs(&Change::Sent);
         let is_direct = |(place, order): &(usize, &Order)| {
             !logged && order.change == Change::Sent && self.checksums.contains_key(place)
@@ -64,18 +63,21 @@ impl Unclaimed {
         }
         self.claim(session, &rest).await?;
         if changed != sent.len() as u64 || !self.owns(session).await? {
-            return Err(StoreError::Mismatch("rows or lease are not as they were read".into()).into());
+            return Err(StoreError::Mismatch(
+                "a row or the leader lease has changed since it was read".into(),
+            )
+            .into());
         }
         Ok(rest.into_iter().map(|(_, order)| order).collect())
     }
 
-    /// The fence. Ask when the rows are locked.
+    /// Returns whether this relay is still the leader. Call it after locking the rows.
     pub(crate) async fn owns(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
-        let lease = self.table.ownership.lease(session).await?;
-        Ok(lease.live && lease.token == Some(hex(self.tenure)))
+        let lease = self.table.leader_lease.lease(session).await?;
+        Ok(lease.live && lease.token == Some(hex(self.leader_token)))
     }
 
-    /// Claims those of the rows that are as they were read.
+    /// Claims the rows that are unchanged since they were read.
     pub(crate) async fn claim(
         &self,
         session: &mut Session<'_>,

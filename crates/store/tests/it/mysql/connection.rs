@@ -147,7 +147,10 @@ async fn a_first_connection_is_waited_for_as_long_as_the_options_say(server: Ser
     let connected =
         Database::connect(&Options { connect_timeout: Duration::from_millis(50), ..options }).await;
 
-    assert_eq!(connected.err(), Some(StoreError::Unavailable("no connection within 50ms".into())));
+    assert_eq!(
+        connected.err(),
+        Some(StoreError::Unavailable("cannot connect to the server within 50ms".into()))
+    );
 }
 
 async fn a_server_that_comes_back_is_found_again(server: Server) {

@@ -109,7 +109,14 @@ async fn nobody_else_takes_rows_until_the_owner_has_left(server: Server) {
 
     let (left, ()) = tokio::join!(owner.release(), async {
         assert_eq!(names(&take(&next, 9).await) + &names(&take(&owner, 9).await), "");
-        assert!(competing.claim(request(9)).await.unwrap_err().to_string().contains("ada owns outbox_event"));
+        assert!(
+            competing
+                .claim(request(9))
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("ada is the leader of outbox_event")
+        );
         assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
     });
 

@@ -239,7 +239,7 @@ async fn the_words_that_a_status_column_lacks_are_named_and_the_fix_works(server
     for (status, text) in [
         ("ENUM('NEW','SENDING','SENT','FAILED') NOT NULL DEFAULT 'NEW'", "lacks DEAD, DISCARDED"),
         ("ENUM('NEW','SENDING','it''s') COLLATE utf8mb4_bin", "lacks SENT, DEAD, DISCARDED"),
-        ("VARCHAR(7) NOT NULL DEFAULT 'NEW'", "holds fewer than 9 characters"),
+        ("VARCHAR(7) NOT NULL DEFAULT 'NEW'", "it needs 9 characters"),
     ] {
         let table = "SELECT CONCAT_WS(' ', COLLATION_NAME, IS_NULLABLE, COLUMN_DEFAULT) FROM information_schema.COLUMNS \
                      WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'outbox_event' AND COLUMN_NAME = 'status'";

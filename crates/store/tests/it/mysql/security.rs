@@ -94,10 +94,10 @@ mod strangers {
             let mariadb = Options::new(plain.replacen(&address(&plain).ip().to_string(), ELSEWHERE, 1));
 
             for (options, severity, text) in [
-                (with(Encryption::AsUrl), Severity::Error, "nobody checks who answers"),
-                (with(Encryption::Required), Severity::Error, "nobody checks who answers"),
-                (mariadb, Severity::Error, "it is not encrypted"),
-                (with(Encryption::Off), Severity::Warning, "it is not encrypted"),
+                (with(Encryption::AsUrl), Severity::Error, "the server is not verified"),
+                (with(Encryption::Required), Severity::Error, "the server is not verified"),
+                (mariadb, Severity::Error, "the connection is not encrypted"),
+                (with(Encryption::Off), Severity::Warning, "the connection is not encrypted"),
                 (verified.clone(), Severity::Fine, ""),
             ] {
                 let finding = encryption(&options).await;

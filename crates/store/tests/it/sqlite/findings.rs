@@ -110,7 +110,7 @@ async fn rows_that_wait_for_long_or_for_ever_are_reported() {
     let findings = file.outbox().await.findings().await.unwrap();
 
     assert_eq!(severity(&findings, "outbox-due-far"), Some(Severity::Warning));
-    assert!(of(&findings, "outbox-date-form")[0].text.starts_with("the dates of 2 rows"), "{findings:#?}");
+    assert!(of(&findings, "outbox-date-form")[0].text.starts_with("found 2 rows"), "{findings:#?}");
     assert!(of(&findings, "outbox-key-type")[0].text.contains("1 row "), "{findings:#?}");
 }
 

@@ -490,7 +490,7 @@ async fn bytes_in_another_order_are_noticed(place: Place) {
 
         assert_eq!(noticed(order).await, None, "{order:?}");
         let wanted = (order != UuidBytes::InOrder)
-            .then(|| format!("write id_bytes = {:?} under [[outbox]]", order.word()));
+            .then(|| format!("set id_bytes = {:?} under [[outbox]]", order.word()));
         assert_eq!(noticed(UuidBytes::InOrder).await, wanted, "{order:?}");
     }
 }

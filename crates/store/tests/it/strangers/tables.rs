@@ -118,7 +118,7 @@ async fn rows_that_no_claim_takes_are_named_and_the_fix_works(place: Place) {
         assert_eq!(finding.code, code, "{finding:#?}");
         assert!(finding.text.contains("1 row "), "{finding:#?}");
         assert!(
-            code == "outbox-key-type" || finding.text.ends_with(&format!("such as {id:?}")),
+            code == "outbox-key-type" || finding.text.ends_with(&format!("for example, event {id:?}")),
             "{finding:#?}"
         );
         assert_eq!(claimed(&outbox).await, ["other"], "{broken}");
@@ -208,7 +208,7 @@ async fn what_a_table_lacks_is_added(place: Place) {
 async fn a_table_that_calls_its_content_otherwise_is_mapped_and_not_extended(place: Place) {
     let site = Site::contract(place).await;
     site.run("ALTER TABLE outbox_event RENAME COLUMN event_type TO kind").await;
-    let remedy = "say in `columns` of this outbox what the table calls event_type";
+    let remedy = "in `columns` of this outbox, set the table's own column names for: event_type";
     let schema =
         Schema::new(site.database().await).with_outbox(OutboxMapping::default(), PayloadColumn::Json);
 

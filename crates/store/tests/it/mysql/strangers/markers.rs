@@ -33,7 +33,7 @@ async fn what_is_found_about_a_marker_table_is_gone_when_its_fix_was_followed(se
         (
             "DROP PRIMARY KEY, ADD KEY (consumer_name, business_key)".to_owned(),
             "marker-key",
-            "make them the primary key",
+            "business_key the primary key",
             "ADD PRIMARY KEY (consumer_name, business_key)".to_owned(),
         ),
         (keys("utf8mb4_general_ci"), "marker-key-collation", exact, keys(exact)),
@@ -41,7 +41,7 @@ async fn what_is_found_about_a_marker_table_is_gone_when_its_fix_was_followed(se
         (
             "ADD price DOUBLE".to_owned(),
             "marker-comparison-float",
-            "make it DECIMAL",
+            "change it to DECIMAL",
             "MODIFY price DECIMAL(20, 4)".to_owned(),
         ),
         ("ENGINE = MyISAM".to_owned(), "table-engine", "ENGINE = InnoDB", "ENGINE = InnoDB".to_owned()),
@@ -84,7 +84,7 @@ async fn what_is_found_for_a_consumer_is_gone_when_its_fix_was_followed(server: 
             "VARCHAR(255)",
             "MODIFY paid VARCHAR(255)",
         ),
-        ("ADD paid INT", ValueType::Json, "comparison-column-type", "text column", "MODIFY paid LONGTEXT"),
+        ("ADD paid INT", ValueType::Json, "comparison-column-type", "text type", "MODIFY paid LONGTEXT"),
         (
             "ADD paid DATETIME",
             ValueType::Timestamp,

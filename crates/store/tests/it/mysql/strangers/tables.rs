@@ -136,7 +136,7 @@ async fn a_view_is_an_outbox_like_the_table_behind_it(server: Server) {
         .await;
     let schema = Schema::new(bench.database()).with_outbox(OutboxMapping::default(), PayloadColumn::Json);
     let refusal = schema.plan().await.expect_err("a view is not extended").to_string();
-    assert!(refusal.ends_with("add them to the view"), "{refusal}");
+    assert!(refusal.ends_with("add the missing columns to the view"), "{refusal}");
 }
 
 /// To a server every word equals the number 0: a purge of SENT rows would have taken those that wait.

@@ -82,7 +82,7 @@ async fn an_id_that_cannot_be_left_out_is_named(server: Server) {
     let refused = mark(&bench, &without).await;
 
     let Err(StoreError::Data(text)) = refused else { panic!("{refused:?}") };
-    assert!(text.contains("the message has no message id") && text.contains("let it be NULL"), "{text}");
+    assert!(text.contains("the message has no message id") && text.contains("allow NULL"), "{text}");
     bench.run("ALTER TABLE consumed_operation MODIFY event_id BIGINT NULL").await;
     assert_eq!(mark(&bench, &without).await, Ok(Mark::Inserted));
     let numbered = Operation { key: "l".into(), event_id: Some(EventId::stored("17")), ..without };

@@ -1,4 +1,4 @@
-//! What the account of a session may do.
+//! Parses the privileges of the session's account from `SHOW GRANTS`.
 
 use consign_core::finding::Finding;
 use sqlx::{MySqlConnection, Row, raw_sql};
@@ -9,25 +9,24 @@ const SESSION_RIGHTS: &str = include_str!("sql/session_rights.sql");
 
 const SESSION_SCHEMA: &str = "SELECT COALESCE(CAST(DATABASE() AS CHAR), '')";
 
-/// The rights of an account, as the server lists them.
 #[derive(Debug)]
-pub(crate) struct Rights {
+pub(crate) struct Privileges {
     /// The session's database.
     schema: String,
     grants: Vec<Grant>,
 }
 
-/// One line of the list: some rights on some tables.
+/// One line of `SHOW GRANTS`.
 #[derive(Debug, PartialEq, Eq)]
 struct Grant {
-    /// MySQL can take a part of a right away again.
+    /// Whether the line is a partial revoke, which only MySQL has.
     revoked: bool,
     rights: String,
     schema: String,
     table: String,
 }
 
-impl Rights {
+impl Privileges {
     pub(crate) async fn read(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
         let lines = raw_sql(SESSION_RIGHTS).fetch_all(&mut *connection).await?;
         let lines: Result<Vec<String>, _> = lines.iter().map(|line| line.try_get_unchecked(0)).collect();
@@ -39,7 +38,7 @@ impl Rights {
         Self { schema, grants: lines.iter().filter_map(|line| Grant::parse(line.as_ref())).collect() }
     }
 
-    /// Whether the server shows the account the triggers of a table. Without the right to it shows none, as if there were none.
+    /// Returns whether the account can see a table's triggers, which needs the TRIGGER privilege.
     pub(crate) fn show_triggers(&self, table: &Identifier) -> bool {
         let schema = table.schema().unwrap_or(&self.schema);
         let about = |revoked| {
@@ -49,47 +48,44 @@ impl Rights {
         about(false) && !about(true)
     }
 
-    /// What `doctor` says when consumers never see whether the tables they change have triggers.
+    /// Reports an account that cannot see triggers, which disables the batching of handler statements.
     pub(super) fn trigger_finding(&self) -> Option<Finding> {
         let sees = |grant: &Grant| !grant.revoked && grant.covers_some(&self.schema) && grant.has("TRIGGER");
         (!self.grants.iter().any(sees)).then(|| {
             Finding::warning(
                 "account-triggers",
                 "account",
-                "the server hides triggers from the account: a batch of deliveries changes business tables one row after another, \
-                 because a trigger could see the difference",
-                format!("GRANT TRIGGER ON {}.* to it", self.schema),
+                "the account lacks the TRIGGER privilege, so consign cannot rule out triggers on business \
+                 tables and runs a batch of deliveries one statement at a time",
+                format!("GRANT TRIGGER ON {}.* to the account", self.schema),
             )
         })
     }
 
-    /// What `doctor` says about rights that reach beyond databases of consign's own.
+    /// Reports global privileges, which consign does not need.
     pub(super) fn finding(&self) -> Finding {
         let wide: Vec<&str> =
             self.grants.iter().filter(|grant| grant.is_wide()).map(|grant| grant.rights.as_str()).collect();
         if wide.is_empty() {
-            return Finding::fine(
-                "account-rights",
-                "account",
-                "the account has no rights over the whole server",
-            );
+            return Finding::fine("account-rights", "account", "the account has no global privileges");
         }
         let all = wide.join(", ");
         let shown = if all.len() > SHOWN { format!("{}...", &all[..SHOWN]) } else { all };
         Finding::warning(
             "account-rights",
             "account",
-            format!("the account has rights over the whole server: {shown}"),
-            "give consign accounts that may do what they need and no more: docs/operations/security.md lists it",
+            format!("the account has global privileges: {shown}"),
+            "use an account with only the privileges that consign needs; docs/operations/security.md lists \
+             them",
         )
     }
 }
 
-/// Rights are words of ASCII.
+/// Maximum length of the privilege list in a finding. Privilege names are ASCII, so slicing by bytes is safe.
 const SHOWN: usize = 60;
 
 impl Grant {
-    /// Reads `GRANT SELECT, INSERT ON `shop`.* TO …`. Grants of roles, and of columns alone, say nothing about whole tables.
+    /// Parses a GRANT or REVOKE line. Role and column grants do not count as table privileges.
     fn parse(line: &str) -> Option<Self> {
         let (verb, rest) = line.split_once(' ')?;
         let (rights, rest) = rest.split_once(" ON ")?;
@@ -115,7 +111,7 @@ impl Grant {
     }
 }
 
-/// The star or quoted name that a text begins with, and what is behind it.
+/// Splits a leading `*` or quoted name from the rest of the text.
 fn name(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix('*') {
         return Some(("*".into(), rest));
@@ -135,7 +131,7 @@ fn name(text: &str) -> Option<(String, &str)> {
     None
 }
 
-/// Whether a schema's name fits the pattern of a grant, in which `_` is any character, `%` any text, and `\` takes that away.
+/// Matches a schema name against a grant's LIKE pattern, with `_`, `%` and the escape `\`.
 fn is_like(pattern: &str, name: &str) -> bool {
     let Some(first) = pattern.chars().next() else { return name.is_empty() };
     let rest = &pattern[first.len_utf8()..];
@@ -161,11 +157,12 @@ mod tests {
     use super::*;
 
     fn shows(lines: &[&str]) -> bool {
-        Rights::parse("shop_1".into(), lines).show_triggers(&Identifier::table("account").expect("a name"))
+        Privileges::parse("shop_1".into(), lines)
+            .show_triggers(&Identifier::table("account").expect("a name"))
     }
 
     #[test]
-    fn triggers_are_seen_with_the_right_on_the_table_its_schema_or_all() {
+    fn triggers_are_visible_with_a_table_schema_or_global_privilege() {
         for line in [
             "GRANT ALL PRIVILEGES ON *.* TO `root`@`localhost` WITH GRANT OPTION",
             "GRANT SELECT, TRIGGER ON `shop_1`.* TO `consign`@`%`",
@@ -189,8 +186,8 @@ mod tests {
     }
 
     #[test]
-    fn only_rights_over_the_whole_server_are_too_many() {
-        let severity = |line| Rights::parse("shop".into(), &[line]).finding().severity;
+    fn only_global_privileges_cause_a_warning() {
+        let severity = |line| Privileges::parse("shop".into(), &[line]).finding().severity;
 
         assert_eq!(severity("GRANT SELECT ON *.* TO `consign`@`%`"), Severity::Warning);
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Errors that handlers met on their own way to the database, as `?` brings them.
+//! Classifies the errors that handlers return, which may wrap a database error.
 
 use std::error::Error;
 
@@ -7,11 +7,10 @@ use sqlx::error::DatabaseError;
 
 use crate::failure;
 
-/// What an error means: what the first error of the database means among it and its sources, or else that it speaks against
-/// the message.
+/// Classifies the first database error in the source chain. Any other error counts against the message.
 pub(crate) fn meaning(
     error: &(dyn Error + 'static),
-    judge: impl Fn(&sqlx::Error) -> StoreError,
+    classify: impl Fn(&sqlx::Error) -> StoreError,
 ) -> StoreError {
     let mut source = Some(error);
     while let Some(error) = source {
@@ -19,9 +18,9 @@ pub(crate) fn meaning(
             return store.clone();
         }
         if let Some(driver) = error.downcast_ref::<sqlx::Error>() {
-            return driver_error(driver, judge);
+            return driver_error(driver, classify);
         }
-        // An error that is transparent shows what is below it, and not itself.
+        // A transparent wrapper hides the `sqlx::Error` itself and exposes only its source.
         if let Some(answer) = error.downcast_ref::<Box<dyn DatabaseError>>() {
             return failure::answer(&**answer);
         }
@@ -30,7 +29,7 @@ pub(crate) fn meaning(
     StoreError::Data(error.to_string())
 }
 
-/// The error that a database sent, among an error and its sources.
+/// Returns the database's error response from the source chain, if there is one.
 pub(crate) fn answer<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a dyn DatabaseError> {
     std::iter::successors(Some(error), |&error| error.source()).find_map(|error| {
         let sent = error.downcast_ref::<sqlx::Error>().and_then(sqlx::Error::as_database_error);
@@ -38,9 +37,9 @@ pub(crate) fn answer<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a dyn Dat
     })
 }
 
-/// In a handler, a row that is not there and a value that is of another type are about this message. In consign's own
-/// statements they are about the schema.
-fn driver_error(error: &sqlx::Error, judge: impl Fn(&sqlx::Error) -> StoreError) -> StoreError {
+/// Classifies a driver error. In a handler, a missing row or a type mismatch is caused by the message; in
+/// consign's own statements, it would be a schema error.
+fn driver_error(error: &sqlx::Error, classify: impl Fn(&sqlx::Error) -> StoreError) -> StoreError {
     match error {
         sqlx::Error::RowNotFound
         | sqlx::Error::InvalidArgument(_)
@@ -50,7 +49,7 @@ fn driver_error(error: &sqlx::Error, judge: impl Fn(&sqlx::Error) -> StoreError)
         | sqlx::Error::ColumnDecode { .. }
         | sqlx::Error::Encode(_)
         | sqlx::Error::Decode(_) => StoreError::Data(error.to_string()),
-        other => judge(other),
+        other => classify(other),
     }
 }
 
@@ -58,7 +57,6 @@ fn driver_error(error: &sqlx::Error, judge: impl Fn(&sqlx::Error) -> StoreError)
 mod tests {
     use super::*;
 
-    /// As a repository of the application wraps what it met.
     #[derive(Debug, thiserror::Error)]
     enum ShopError {
         #[error("the account cannot be read")]
@@ -67,11 +65,11 @@ mod tests {
         Transparent(sqlx::Error),
         #[error("the account is closed")]
         Closed,
-        #[error("the store says no")]
+        #[error("the store failed")]
         Store(#[from] StoreError),
     }
 
-    fn meant(error: &ShopError) -> StoreError {
+    fn classified(error: &ShopError) -> StoreError {
         let lost = |_: &sqlx::Error| StoreError::Unavailable("lost".into());
         meaning(error, lost)
     }
@@ -79,20 +77,20 @@ mod tests {
     #[test]
     fn an_error_of_the_database_is_found_among_the_sources() {
         assert_eq!(
-            meant(&ShopError::Wrapped(sqlx::Error::WorkerCrashed)),
+            classified(&ShopError::Wrapped(sqlx::Error::WorkerCrashed)),
             StoreError::Unavailable("lost".into())
         );
         let store = StoreError::Contended("deadlock".into());
-        assert_eq!(meant(&ShopError::Store(store.clone())), store);
+        assert_eq!(classified(&ShopError::Store(store.clone())), store);
     }
 
     #[test]
-    fn what_the_application_says_itself_and_a_missing_row_speak_against_the_message() {
-        assert_eq!(meant(&ShopError::Closed), StoreError::Data("the account is closed".into()));
+    fn application_errors_and_missing_rows_count_against_the_message() {
+        assert_eq!(classified(&ShopError::Closed), StoreError::Data("the account is closed".into()));
         for error in
             [ShopError::Wrapped(sqlx::Error::RowNotFound), ShopError::Transparent(sqlx::Error::RowNotFound)]
         {
-            assert!(matches!(meant(&error), StoreError::Data(_)), "{error:?}");
+            assert!(matches!(classified(&error), StoreError::Data(_)), "{error:?}");
         }
     }
 }

@@ -1,10 +1,9 @@
-//! Rows that no relay takes as they are. Whatever is in an outbox is sent, counted or named here, at a cost that does not grow
-//! with the table.
+//! Finds outbox rows that no relay can claim, at a cost that does not grow with the table.
 
 use consign_core::finding::Finding;
 
 use crate::dialect::Dialect;
-use crate::findings::{repeated, subject, words};
+use crate::findings::{duplicate_ids, status_column, subject};
 use crate::ids::IdKind;
 use crate::introspection::TableShape;
 use crate::mapping::OutboxMapping;
@@ -15,13 +14,13 @@ use crate::status::{UNTAKEN_MAX, UntakenRows};
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// More words than this are not looked for.
-const WORDS_MAX: usize = 32;
+/// Maximum number of distinct status values that are examined.
+const STATUS_VALUES_MAX: usize = 32;
 
-/// How SQLite's dates must look.
-const DATES: &str = "let producers write UTC, as strftime('%Y-%m-%d %H:%M:%f000', 'now') does";
+/// The fix for producers that write timestamps in a format or time zone that SQLite does not expect.
+const TIMESTAMP_FIX: &str =
+    "make producers write UTC timestamps in the format of strftime('%Y-%m-%d %H:%M:%f000', 'now')";
 
-/// The codes of what is found here.
 pub(crate) const CODES: [&str; 8] = [
     "outbox-status-unknown",
     "outbox-status-null",
@@ -33,63 +32,63 @@ pub(crate) const CODES: [&str; 8] = [
     "outbox-lease-far",
 ];
 
-/// Looks for rows that no relay takes, or not for long.
-pub(crate) async fn look(
+/// Finds the rows that no relay can claim, either at all or for a long time.
+pub(crate) async fn find(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Vec<UntakenRows>, UnitError> {
-    let mut looking = Looking { session, mapping, shape, found: Vec::new() };
-    for word in looking.unknown_words().await? {
-        looking.unknown(&word).await?;
+    let mut search = Search { session, mapping, shape, found: Vec::new() };
+    for word in search.unknown_statuses().await? {
+        search.unknown(&word).await?;
     }
-    looking.incomplete().await?;
-    looking.late().await?;
-    let Looking { session, mut found, .. } = looking;
-    found.extend(repeated::waiting(session, mapping, shape).await?);
+    search.incomplete().await?;
+    search.late().await?;
+    let Search { session, mut found, .. } = search;
+    found.extend(duplicate_ids::waiting(session, mapping, shape).await?);
     Ok(found)
 }
 
-struct Looking<'l, 's> {
+struct Search<'l, 's> {
     session: &'l mut Session<'s>,
     mapping: &'l OutboxMapping,
     shape: &'l TableShape,
     found: Vec<UntakenRows>,
 }
 
-/// Rows as one statement counts them.
 struct Counted {
     rows: u64,
     example: Option<String>,
-    /// How many minutes in the future they were created, where that was asked.
+    /// How many minutes in the future the rows were created; 0 unless the query has the flag `ahead`.
     minutes: i64,
 }
 
 impl Counted {
-    /// The sentence about them, with their number for `{}` and one of them at its end.
-    fn tell(&self, sentence: &str) -> String {
+    /// Replaces `{}` in `sentence` with the row count, and appends an example id.
+    fn describe(&self, sentence: &str) -> String {
         let number = match self.rows {
             1 => "1 row".to_owned(),
             rows if rows >= UNTAKEN_MAX.into() => format!("{rows} rows or more"),
             rows => format!("{rows} rows"),
         };
-        let example = self.example.as_ref().map(|id| format!(", such as {id:?}")).unwrap_or_default();
+        let example =
+            self.example.as_ref().map(|id| format!("; for example, event {id:?}")).unwrap_or_default();
         sentence.replacen("{}", &number, 1) + &example
     }
 }
 
-impl Looking<'_, '_> {
-    /// Words that stand for no status. No server reads an ENUM by ranges; it has the words that it was declared with, and the
-    /// empty one for what was refused without strict mode.
-    async fn unknown_words(&mut self) -> Result<Vec<String>, UnitError> {
+impl Search<'_, '_> {
+    /// Returns the values of the status column that map to no status. Servers cannot range-scan an ENUM, so
+    /// its declared values are used, plus the empty string that non-strict mode stores for an invalid value.
+    async fn unknown_statuses(&mut self) -> Result<Vec<String>, UnitError> {
         let statuses = self.mapping.statuses();
-        if let Some(mut words) = self.shape.column("status").and_then(words::declared) {
+        if let Some(mut words) = self.shape.column("status").and_then(status_column::declared) {
             words.push(String::new());
             words.retain(|word| statuses.status(word).is_none());
             return Ok(words);
         }
         let (mut unknown, mut last) = (Vec::new(), None::<String>);
-        for _ in 0..WORDS_MAX {
+        for _ in 0..STATUS_VALUES_MAX {
             let text = self.text(UNTAKEN_WORD, &["after"][..usize::from(last.is_some())]);
             let mut select = query(&text);
             if let Some(last) = &last {
@@ -111,32 +110,35 @@ impl Looking<'_, '_> {
     async fn unknown(&mut self, word: &str) -> Result<(), UnitError> {
         let Some(counted) = self.count(&["word"], Some(word)).await? else { return Ok(()) };
         let column = &self.shape.columns["status"];
-        let sentence = format!("no relay takes {{}} with the status {word:?}, which consign does not know");
-        // A spelling of a known word, or what every new row gets, is nobody's way to put rows aside.
-        let meant = self.mapping.statuses().status(word.trim()).is_some();
-        let graded =
-            if meant || column.default.as_deref() == Some(word) { Finding::error } else { Finding::warning };
+        let sentence = format!("no relay claims {{}} with the status {word:?}, which consign does not know");
+        // An unknown status may be deliberate, unless it is a misspelled status or the column's default.
+        let is_misspelled = self.mapping.statuses().status(word.trim()).is_some();
+        let graded = if is_misspelled || column.default.as_deref() == Some(word) {
+            Finding::error
+        } else {
+            Finding::warning
+        };
         let finding = graded(
             "outbox-status-unknown",
             format!("{} {word:?}", subject(self.mapping.table(), column)),
-            counted.tell(&sentence),
+            counted.describe(&sentence),
             format!(
-                "if they wait to be sent, write statuses = {{ NEW = {word:?} }} for this outbox in the config; otherwise \
-                 name the status that the word stands for: SENDING, SENT, DEAD or DISCARDED"
+                "if these rows should be sent, set statuses = {{ NEW = {word:?} }} for this outbox in the \
+                 config; otherwise map the value to SENDING, SENT, DEAD or DISCARDED"
             ),
         );
         self.add(counted, finding);
         Ok(())
     }
 
-    /// Rows that lack what a claim needs.
+    /// Reports waiting rows that lack a status, a due time or a usable id.
     async fn incomplete(&mut self) -> Result<(), UnitError> {
         let new = self.mapping.statuses().word("NEW");
         let [status, available_at, event_id] =
             ["status", "available_at", "event_id"].map(|column| self.quoted(column));
         let table = self.mapping.table().quoted(self.session.dialect().quote());
         let sqlite = self.session.dialect() == Dialect::Sqlite;
-        // What a producer leaves out gets a default, so that the next row is taken.
+        // The fix also sets a column default, so that future rows can be claimed.
         let default = |column: &str, value: &str| {
             if sqlite {
                 String::new()
@@ -147,17 +149,18 @@ impl Looking<'_, '_> {
         if self.nullable("status")
             && let Some(counted) = self.count(&["wordless"], None).await?
         {
-            let text = counted.tell("no relay takes {} without a status");
+            let text = counted.describe("no relay claims {} whose status is NULL");
             let default = default(&status, &format!("'{new}'"));
             let fix = format!(
-                "if they wait to be sent: UPDATE {table} SET {status} = '{new}' WHERE {status} IS NULL{default}"
+                "if these rows should be sent: UPDATE {table} SET {status} = '{new}' WHERE {status} IS \
+                 NULL{default}"
             );
             self.add(counted, Finding::error("outbox-status-null", self.subject("status"), text, fix));
         }
         if self.nullable("available_at")
             && let Some(counted) = self.count(&["dateless"], None).await?
         {
-            let text = counted.tell("no relay takes {} that wait without a date from which on they are due");
+            let text = counted.describe("no relay claims {} with status NEW whose due time is NULL");
             let now = if sqlite { "strftime('%Y-%m-%d %H:%M:%f000', 'now')" } else { "NOW(6)" };
             let default = default(&available_at, "(NOW(6))");
             let fix = format!(
@@ -177,22 +180,23 @@ impl Looking<'_, '_> {
                         "UPDATE {table} SET {event_id} = CAST({event_id} AS TEXT) WHERE typeof({event_id}) <> 'text'"
                     )
                 } else {
-                    format!("write each id as {meaning}")
+                    format!("store each id as {meaning}")
                 };
                 (
-                    counted.tell(&format!("no relay takes {{}} that wait with an id that is not {meaning}")),
+                    counted
+                        .describe(&format!("no relay claims {{}} with status NEW whose id is not {meaning}")),
                     fix,
                 )
             } else {
                 let fix = format!("UPDATE {table} SET {event_id} = UUID() WHERE {event_id} IS NULL");
-                (counted.tell("no relay takes {} that wait without an id"), fix)
+                (counted.describe("no relay claims {} with status NEW whose id is NULL"), fix)
             };
             self.add(counted, Finding::error("outbox-key-type", self.subject("event_id"), text, fix));
         }
         Ok(())
     }
 
-    /// Rows that are due, or free, much later than they should be.
+    /// Reports rows with malformed timestamps, or with a due time or lease expiry far in the future.
     async fn late(&mut self) -> Result<(), UnitError> {
         let sqlite = self.session.dialect() == Dialect::Sqlite;
         let [status, due, created] =
@@ -205,49 +209,58 @@ impl Looking<'_, '_> {
             ("NOW(6)", "NOW(6) + INTERVAL 1 DAY")
         };
         if sqlite && let Some(counted) = self.count(&["misdated"], None).await? {
-            let text = counted.tell("the dates of {} that wait are not of the form YYYY-MM-DD HH:MM:SS");
+            let text = counted.describe(
+                "found {} with status NEW whose timestamps are not in the format YYYY-MM-DD HH:MM:SS",
+            );
             let read = format!("COALESCE(strftime('%Y-%m-%d %H:%M:%f000', {due}, 'auto'), {now})");
             let other = format!("{due} NOT GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9] [0-9][0-9]:*'");
-            let fix = format!("{DATES}, and: UPDATE {table} SET {due} = {read} WHERE {waiting} AND {other}");
+            let fix = format!(
+                "{TIMESTAMP_FIX}, and: UPDATE {table} SET {due} = {read} WHERE {waiting} AND {other}"
+            );
             self.add(counted, Finding::error("outbox-date-form", self.subject("available_at"), text, fix));
         }
         if let Some(counted) = self.count(&["ahead", "ordered"], None).await? {
             let (hours, minutes) = (counted.minutes / 60, counted.minutes % 60);
-            let text = counted.tell(&format!(
-                "{{}} that wait were created in the future, up to {hours} h {minutes} min from now: producers write dates in \
-                 another time zone, and their events go out late"
+            let text = counted.describe(&format!(
+                "found {{}} with status NEW created in the future, up to {hours} h {minutes} min from now: \
+                 producers write timestamps in another time zone, so their events are published late"
             ));
             let fix = if sqlite {
                 format!(
-                    "{DATES}, and: UPDATE {table} SET {created} = {now}, {due} = {now} WHERE {waiting} AND {created} > {now}"
+                    "{TIMESTAMP_FIX}, and: UPDATE {table} SET {created} = {now}, {due} = {now} WHERE {waiting} AND {created} > {now}"
                 )
             } else {
-                "set store.time_zone to the zone in which producers write their dates: for UTC \"+00:00\""
+                "set store.time_zone to the time zone in which producers write timestamps, such as \
+                 \"+00:00\" for UTC"
                     .into()
             };
             self.add(counted, Finding::error("outbox-time-zone", self.subject("created_at"), text, fix));
         }
         if let Some(counted) = self.count(&["far"], None).await? {
-            let text = counted.tell("{} that wait are due more than a day from now");
+            let text = counted.describe("found {} with status NEW due more than a day from now");
             let fix = format!(
-                "if they were not meant to wait: UPDATE {table} SET {due} = {now} WHERE {waiting} AND {due} > {tomorrow}"
+                "if the delay is not intended: UPDATE {table} SET {due} = {now} WHERE {waiting} AND {due} > \
+                 {tomorrow}"
             );
             self.add(counted, Finding::warning("outbox-due-far", self.subject("available_at"), text, fix));
         }
         if let Some(counted) = self.count(&["leased"], None).await? {
-            let text =
-                counted.tell("{} on their way are leased for more than a day, and nobody takes them before");
+            let text = counted.describe(
+                "found {} with status SENDING leased for more than a day: no relay retries an event \
+                     until its lease expires",
+            );
             let locked_until = self.quoted("locked_until");
             let sending = self.mapping.statuses().word("SENDING");
             let fix = format!(
-                "unless another program is at work on them: UPDATE {table} SET {locked_until} = NULL WHERE {status} = '{sending}'"
+                "unless another program is processing these rows: UPDATE {table} SET {locked_until} = NULL \
+                 WHERE {status} = '{sending}'"
             );
             self.add(counted, Finding::warning("outbox-lease-far", self.subject("locked_until"), text, fix));
         }
         Ok(())
     }
 
-    /// The rows that these words of the file choose; `None` without any.
+    /// Counts the rows that the template flags `words` select; `None` if there are none.
     async fn count(&mut self, words: &[&str], status: Option<&str>) -> Result<Option<Counted>, UnitError> {
         let text = self.text(UNTAKEN_ROWS, words);
         let mut select = query(&text);

@@ -1,14 +1,14 @@
-//! The lease by which one relay owns an outbox: a row of `consign_partition`.
+//! The leader lease of exclusive mode, stored as a row of `consign_partition`.
 //!
-//! The row has the server's name of the table, so that `outbox_event` and `shop.outbox_event` share one lease. Relays of earlier
-//! releases name the row as their config spells the table. Where the two names differ, the owner keeps a copy of its lease in
-//! that row, and respects a lease that it finds there.
+//! The row is keyed by the server's name for the table, so `outbox_event` and `shop.outbox_event` share one
+//! lease. Earlier releases key it by the name in their config. If the two names differ, the leader also
+//! copies its lease to that row, and respects a lease that it finds there.
 
 use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::session::{Bind, Session, query};
 use crate::settling::micros;
@@ -17,15 +17,15 @@ use crate::text::Text;
 use crate::unit::UnitError;
 
 #[derive(Clone, Debug)]
-pub(super) struct Ownership {
-    /// The server's name of the table.
+pub(super) struct LeaderLease {
+    /// The table's name as the server spells it.
     outbox: String,
-    /// The config's name of the table.
+    /// The table's name as the config spells it.
     spelled: String,
     select: Text,
 }
 
-/// The row. An owner that took leave has left no token.
+/// The lease row. `token` is `None` after a leader has resigned cleanly.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lease {
     pub(super) relay: Option<String>,
@@ -37,17 +37,17 @@ pub(super) fn hex(token: u128) -> String {
     format!("{token:032x}")
 }
 
-impl Ownership {
-    /// `None` without the table.
+impl LeaderLease {
+    /// Returns `None` on SQLite, or if `consign_partition` does not exist.
     pub(super) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
     ) -> Result<Option<Self>, UnitError> {
-        let table = Identifier::table("consign_partition").expect("a constant name");
-        if session.dialect().locks_all() || !look::exists(session, &table).await? {
+        let table = Identifier::table("consign_partition").expect("the constant is a valid table name");
+        if session.dialect().locks_all() || !catalog::exists(session, &table).await? {
             return Ok(None);
         }
-        let outbox = look::server_name(session, mapping.table()).await?.to_string();
+        let outbox = catalog::server_name(session, mapping.table()).await?.to_string();
         Ok(Some(Self { outbox, spelled: mapping.table().to_string(), select: session.own(OWNER_SELECT) }))
     }
 
@@ -60,24 +60,25 @@ impl Ownership {
         Ok(if copy.live && !own.live { copy } else { own })
     }
 
-    /// Fails while the outbox is owned under another token.
+    /// Fails if a leader with a token other than `leader_token` holds the lease.
     pub(super) async fn admit(
         &self,
         session: &mut Session<'_>,
-        tenure: Option<u128>,
+        leader_token: Option<u128>,
     ) -> Result<(), UnitError> {
         let Lease { relay, token, live } = self.lease(session).await?;
-        if live && token != tenure.map(hex) {
+        if live && token != leader_token.map(hex) {
             let (outbox, relay) = (&self.outbox, relay.unwrap_or_default());
             return Err(StoreError::Unavailable(format!(
-                "{relay} owns {outbox} in exclusive mode, so this relay stands by: give all relays one mode"
+                "{relay} is the leader of {outbox} in exclusive mode, so this relay stands by: configure \
+                 the same mode for all relays"
             ))
             .into());
         }
         Ok(())
     }
 
-    /// Gives the lease to a relay under a token, or to nobody. False when it is no longer as `known`.
+    /// Assigns or clears the lease. Returns false if the row no longer matches `known`.
     pub(super) async fn change(
         &self,
         session: &mut Session<'_>,
@@ -103,7 +104,7 @@ impl Ownership {
     }
 }
 
-/// Creates the row of this name unless it exists.
+/// Creates the lease row for `outbox` unless it exists.
 async fn insert(session: &mut Session<'_>, outbox: &str) -> Result<(), UnitError> {
     query(&session.own(PARTITION_INSERT)).bind(outbox).bind_all([0_u16; 2]).execute(session).await?;
     Ok(())

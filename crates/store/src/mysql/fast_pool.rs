@@ -1,8 +1,7 @@
-//! Connections for the units of work that come in great number: claims and settles.
+//! A small connection pool for the most frequent transactions: claims and settles.
 //!
-//! sqlx's pool asks the server for a sign of life each time a connection comes back. Here a connection comes back only
-//! after the server answered COMMIT or ROLLBACK, and any other is closed; so no packet is needed in between, and the next
-//! unit finds the connection ready at once.
+//! sqlx's pool pings the server whenever a connection is returned. This pool takes a connection back only
+//! after a successful COMMIT or ROLLBACK and closes all others, so it needs no ping.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,21 +12,21 @@ use sqlx::{ConnectOptions, Connection, MySqlConnection, raw_sql};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::mysql::connection::{CLEANUP_LIMIT, IDLE_CHECK_AFTER, Trust, prepare_session};
+use crate::mysql::connection::{CLEANUP_LIMIT, Failover, IDLE_CHECK_AFTER, prepare_session};
 
-/// How many units for one purpose run at the same time.
+/// Maximum number of connections in one pool.
 const CONNECTIONS: u32 = 3;
 
-/// A connection is replaced at this age, so that servers behind a changed address or a load balancer are found.
+/// Connections are replaced at this age, so that DNS and load balancer changes take effect.
 const AGE_MAX: Duration = Duration::from_mins(30);
 
-/// The connections for one purpose. Sessions have autocommit off: a unit begins with its first statement.
-pub(crate) struct Reserve {
+/// The pool for one purpose. Autocommit is off, so a transaction begins with its first statement.
+pub(crate) struct FastPool {
     connect: Arc<MySqlConnectOptions>,
     connect_timeout: Duration,
-    trust: Arc<Trust>,
+    failover: Arc<Failover>,
     permits: Arc<Semaphore>,
-    /// The one used last comes first.
+    /// Idle connections. The most recently used one is reused first.
     idle: Mutex<Vec<Idle>>,
 }
 
@@ -37,48 +36,46 @@ struct Idle {
     since: Instant,
 }
 
-/// A connection for one unit. Dropping it closes the socket; the server then rolls back.
-pub(crate) struct Lent {
+/// A borrowed connection. Dropping it closes the socket, and the server then rolls back.
+pub(crate) struct Borrowed {
     connection: MySqlConnection,
     opened: Instant,
-    reserve: Arc<Reserve>,
-    /// Free again only when the connection is back or gone.
+    pool: Arc<FastPool>,
+    /// Released when the connection is returned or dropped.
     _permit: OwnedSemaphorePermit,
 }
 
-impl Reserve {
+impl FastPool {
     pub(crate) fn new(
         connect: Arc<MySqlConnectOptions>,
         connect_timeout: Duration,
-        trust: Arc<Trust>,
+        failover: Arc<Failover>,
     ) -> Self {
         let permits = Arc::new(Semaphore::new(CONNECTIONS as usize));
-        Self { connect, connect_timeout, trust, permits, idle: Mutex::default() }
+        Self { connect, connect_timeout, failover, permits, idle: Mutex::default() }
     }
 
-    /// An idle connection, or a new one.
-    pub(crate) async fn acquire(self: &Arc<Self>) -> Result<Lent, sqlx::Error> {
+    pub(crate) async fn acquire(self: &Arc<Self>) -> Result<Borrowed, sqlx::Error> {
         timeout(self.connect_timeout, self.find()).await.unwrap_or(Err(sqlx::Error::PoolTimedOut))
     }
 
-    async fn find(self: &Arc<Self>) -> Result<Lent, sqlx::Error> {
+    async fn find(self: &Arc<Self>) -> Result<Borrowed, sqlx::Error> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| sqlx::Error::PoolClosed)?;
         while let Some(idle) = self.pop() {
             let opened = idle.opened;
             if let Some(connection) = self.check(idle).await {
-                return Ok(Lent { connection, opened, reserve: Arc::clone(self), _permit: permit });
+                return Ok(Borrowed { connection, opened, pool: Arc::clone(self), _permit: permit });
             }
         }
         let opened = Instant::now();
         let mut connection = self.connect.connect().await?;
         prepare_session(&mut connection).await?;
         raw_sql("SET autocommit = 0").execute(&mut connection).await?;
-        Ok(Lent { connection, opened, reserve: Arc::clone(self), _permit: permit })
+        Ok(Borrowed { connection, opened, pool: Arc::clone(self), _permit: permit })
     }
 
-    /// Closes all connections, after the units under way.
     pub(crate) async fn close(&self) {
-        // An error means that somebody else closed them.
+        // An error means that the pool is already closed.
         let Ok(_all) = self.permits.acquire_many(CONNECTIONS).await else { return };
         self.permits.close();
         while let Some(idle) = self.pop() {
@@ -86,11 +83,11 @@ impl Reserve {
         }
     }
 
-    /// The connection, when it can still be relied upon.
+    /// Returns the connection unless it is too old, predates a failover, or fails a ping.
     async fn check(&self, idle: Idle) -> Option<MySqlConnection> {
         let Idle { mut connection, opened, since } = idle;
         let age = opened.elapsed();
-        if age > AGE_MAX || !self.trust.admits(age) {
+        if age > AGE_MAX || !self.failover.admits(age) {
             close(connection).await;
             return None;
         }
@@ -111,20 +108,20 @@ impl Reserve {
     }
 }
 
-/// Says goodbye to the server. It takes the session down in any case.
+/// Closes a connection gracefully. Errors are ignored, because the server ends the session in any case.
 async fn close(connection: MySqlConnection) {
     let _ = timeout(CLEANUP_LIMIT, connection.close()).await;
 }
 
-impl Lent {
-    /// For the next unit. The server has ended the transaction.
+impl Borrowed {
+    /// Returns the connection to the pool. Its transaction must have ended.
     pub(crate) fn give_back(self) {
-        let Self { connection, opened, reserve, _permit } = self;
-        reserve.idle().push(Idle { connection, opened, since: Instant::now() });
+        let Self { connection, opened, pool, _permit } = self;
+        pool.idle().push(Idle { connection, opened, since: Instant::now() });
     }
 }
 
-impl Deref for Lent {
+impl Deref for Borrowed {
     type Target = MySqlConnection;
 
     fn deref(&self) -> &MySqlConnection {
@@ -132,7 +129,7 @@ impl Deref for Lent {
     }
 }
 
-impl DerefMut for Lent {
+impl DerefMut for Borrowed {
     fn deref_mut(&mut self) -> &mut MySqlConnection {
         &mut self.connection
     }

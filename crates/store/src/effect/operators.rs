@@ -1,4 +1,4 @@
-//! Effects for operators: what is open, what follows from their decisions, and what may be forgotten.
+//! Operator queries and actions on HTTP calls, and the purge of old results.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use futures_util::FutureExt;
 
 use super::follow_up::Detail;
 use super::tables::{Known, Table, Tables};
-use super::{EffectRecords, InDoubtRecord, ResultRecord, ending};
+use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::audit;
 use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
@@ -27,32 +27,26 @@ use crate::statement::{LIST_MAX, padded};
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
 
-/// The effects at one destination that are not in order.
+/// The HTTP calls to one destination that need an operator's attention.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenEffects {
-    /// How many may or may not have been done. Those of which a copy is under way do not count.
+    /// Number of calls with an unknown outcome, not counting calls in flight.
     pub doubtful: u64,
-    /// How many were done twice, and nobody has dealt with that.
+    /// Number of unresolved calls that the provider executed twice.
     pub doubled: u64,
-    /// The oldest of the doubtful.
+    /// The oldest calls with an unknown outcome.
     pub doubts: Vec<InDoubtRecord>,
-    /// The newest of those done twice.
+    /// The newest calls that the provider executed twice.
     pub doubles: Vec<ResultRecord>,
 }
 
 impl<D: Backend> Outbox<D> {
-    /// What is recorded of the effects of these events.
-    ///
-    /// # Errors
-    /// The database cannot be reached, or lacks the tables.
+    /// Returns the in-doubt calls and results recorded for these events.
     pub async fn effects(&self, ids: &[EventId]) -> Result<EffectRecords, StoreError> {
         Ok(self.known(ids.to_vec()).await?.records)
     }
 
-    /// What is recorded of this event's effect, without a confirmed result that another request left under the same id.
-    ///
-    /// # Errors
-    /// As [`Outbox::effects`].
+    /// Returns the records of this event's HTTP call, ignoring a result of another request with its id.
     pub async fn effects_of(&self, event: &Event) -> Result<EffectRecords, StoreError> {
         let (mut known, prepared) = (self.known(vec![event.id.clone()]).await?, self.prepared().await?);
         if known.result_conflict(event.id.as_str(), &Fingerprint::new(event, false), &prepared).is_some() {
@@ -61,10 +55,7 @@ impl<D: Backend> Outbox<D> {
         Ok(known.records)
     }
 
-    /// True when both effect tables are keyed by outbox and id and keep digests; `consign migrate` brings them there.
-    ///
-    /// # Errors
-    /// The database cannot be reached.
+    /// Returns whether both call tables have the current layout, which `consign migrate` creates.
     pub async fn effect_tables_are_current(&self) -> Result<bool, StoreError> {
         self.store()
             .read(|session| async { Ok(super::tables::migration(session).await?.is_empty()) }.boxed())
@@ -83,10 +74,7 @@ impl<D: Backend> Outbox<D> {
         reading.await
     }
 
-    /// Counts the effects that were done twice or have been in doubt for longer than `grace`, and names up to `limit` of each.
-    ///
-    /// # Errors
-    /// As [`Outbox::effects`].
+    /// Counts calls executed twice and calls in doubt for over `grace`, and lists up to `limit` of each.
     pub async fn open_effects(
         &self,
         destination: &str,
@@ -110,10 +98,7 @@ impl<D: Backend> Outbox<D> {
         Ok(open)
     }
 
-    /// The newest results that need nobody.
-    ///
-    /// # Errors
-    /// As [`Outbox::effects`].
+    /// Returns the newest results that need no operator action.
     pub async fn latest_results(&self, limit: u32) -> Result<Vec<ResultRecord>, StoreError> {
         let select = query(&Text::own_where(self.dialect(), RESULT_SELECT, [("listed", true)]));
         self.store()
@@ -121,10 +106,7 @@ impl<D: Backend> Outbox<D> {
             .await
     }
 
-    /// Notes that somebody has dealt with an effect that was done twice. False when there is none that waits for that.
-    ///
-    /// # Errors
-    /// As [`Outbox::effects`].
+    /// Marks a duplicate execution as resolved. Returns false if the event has no unresolved one.
     pub async fn resolve_double(&self, id: &EventId, audit: &Audit) -> Result<bool, StoreError> {
         let update =
             query(&Text::own(self.dialect(), RESULT_RESOLVE)).bind(id).bind(self.mapping().table().as_str());
@@ -142,11 +124,12 @@ impl<D: Backend> Outbox<D> {
         unit.await
     }
 
-    /// Deletes some results from before the date whose events are gone: while an event is there, its result is what keeps a
-    /// replay from repeating the effect. True when there may be more.
+    /// Deletes one batch of results older than `before`. Returns true if more may remain.
+    ///
+    /// A result is kept as long as its event exists, because it stops a replay from repeating the call.
     pub(crate) async fn purge_results(&self, before: &str) -> Result<bool, StoreError> {
         let (prepared, before) = (self.prepared().await?, before.to_owned());
-        if !self.store().read(|session| are_kept(session).boxed()).await? {
+        if !self.store().read(|session| result_table_exists(session).boxed()).await? {
             return Ok(false);
         }
         self.store()
@@ -171,10 +154,10 @@ async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> 
         }
         let select =
             query(standing.sized(old.len())).bind_all(ids.bind_all(padded(&old).map(String::as_str)));
-        let there = select.fetch_all(session).await?;
-        let there: HashSet<String> =
-            there.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;
-        let gone: Vec<&str> = old.iter().filter(|id| !there.contains(*id)).map(String::as_str).collect();
+        let existing = select.fetch_all(session).await?;
+        let existing: HashSet<String> =
+            existing.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;
+        let gone: Vec<&str> = old.iter().filter(|id| !existing.contains(*id)).map(String::as_str).collect();
         if !gone.is_empty() {
             Tables::of(session, prepared).await?.delete(session, Table::Results, &gone).await?;
             return Ok(true);
@@ -183,24 +166,28 @@ async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> 
     }
 }
 
-async fn are_kept(session: &mut Session<'_>) -> Result<bool, UnitError> {
-    look::exists(session, &Identifier::table("consign_effect_result").expect("a constant name")).await
+async fn result_table_exists(session: &mut Session<'_>) -> Result<bool, UnitError> {
+    catalog::exists(
+        session,
+        &Identifier::table("consign_effect_result").expect("the constant is a valid table name"),
+    )
+    .await
 }
 
 fn texts(ids: &[EventId]) -> Vec<&str> {
     ids.iter().map(EventId::as_str).collect()
 }
 
-/// What a decision about events means for their effects.
-pub(crate) enum Sequel {
-    /// Nobody wants to know any more.
+/// How an operator's action on events changes the records of their HTTP calls.
+pub(crate) enum CallUpdate {
+    /// The outcome no longer matters, so the in-doubt records are deleted.
     Discarded,
     Renewed,
     Resolved(Box<Ending>),
 }
 
-impl Sequel {
-    /// In the decision's transaction, for the events that it changed.
+impl CallUpdate {
+    /// Updates the records of the `changed` events, in the transaction of the operator's action.
     pub(crate) async fn follow(
         &self,
         session: &mut Session<'_>,
@@ -211,9 +198,9 @@ impl Sequel {
         let tables = Tables::of(session, prepared).await?;
         match self {
             Self::Resolved(ending) if !ids.is_empty() => {
-                ending::record(session, tables, &[ending], Detail::Full).await.map_err(migrated)?;
+                results::record(session, tables, &[ending], Detail::Full).await.map_err(migrated)?;
             }
-            Self::Discarded if are_kept(session).await? => {
+            Self::Discarded if result_table_exists(session).await? => {
                 tables.delete(session, Table::Doubts, &ids).await?;
             }
             Self::Resolved(_) | Self::Discarded => {}

@@ -1,16 +1,16 @@
-//! Rows that share an id, in a table without a unique key on it.
+//! Handles rows that share an id, in a table without a unique key on it.
 //!
-//! Claims and settles address a row by its id, so they cannot tell such rows apart, and consumers would take one for a
-//! duplicate of the other. The rows stay NEW and are postponed, so that any number of them delays no other event. They are
-//! published once their ids differ. Finding them costs one statement per claim, and only in such a table.
+//! Claims and settles address rows by id, and consumers would treat one such row as a duplicate of the other.
+//! So the rows stay NEW and are postponed until their ids differ, without delaying other events. The check
+//! costs one statement per claim, and only in such a table.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::introspection::{TableShape, look};
+use crate::introspection::{TableShape, catalog};
 use crate::mapping::OutboxMapping;
 use crate::outbox::prepared::Prepared;
-use crate::refusals::Change;
+use crate::rejected_rows::Change;
 use crate::session::{Bind, Session, query};
 use crate::settling::micros;
 use crate::sql::{ORDERED_DEFER, REPEATED_IDS};
@@ -18,16 +18,14 @@ use crate::statement::{lists, padded};
 use crate::text::ListText;
 use crate::unit::UnitError;
 
-/// How long until a claim looks at the rows again.
 pub(crate) const POSTPONEMENT: Duration = Duration::from_secs(30);
 
-/// A message names at most this many ids.
+/// Maximum number of ids listed in a message.
 pub(crate) const NAMED_MAX: usize = 10;
 
 const REASON: &str = "not published: another unsent row has the same event_id, because event_id has no unique key; give each \
                       row its own id";
 
-/// The statements for a table whose ids may repeat.
 #[derive(Debug)]
 pub(crate) struct RepeatedIds {
     select: ListText,
@@ -35,14 +33,14 @@ pub(crate) struct RepeatedIds {
 }
 
 impl RepeatedIds {
-    /// `None` where a unique key keeps ids from repeating.
+    /// Returns `None` if a unique key prevents duplicate ids.
     pub(super) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
         shape: &TableShape,
         update_words: &[(&'static str, bool)],
     ) -> Result<Option<Self>, UnitError> {
-        if look::has_unique_id(session, mapping, shape).await? {
+        if catalog::has_unique_id(session, mapping, shape).await? {
             return Ok(None);
         }
         let (dialect, names) = (session.dialect(), mapping.names());
@@ -54,7 +52,7 @@ impl RepeatedIds {
     }
 }
 
-/// Postpones the rows of those `ids` that several unsent rows have, and returns these ids in every spelling.
+/// Postpones all unsent rows that share one of `ids`. Returns the shared ids in every spelling found.
 pub(crate) async fn postpone<'i>(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -73,7 +71,7 @@ pub(crate) async fn postpone<'i>(
     }
     let all: Vec<String> = repeated.iter().cloned().collect();
     if !all.is_empty() {
-        prepared.refusals.change(&Postponing { prepared, texts }, session, &all).await?;
+        prepared.rejected_rows.change(&Postponing { prepared, texts }, session, &all).await?;
         let (count, event_ids) = (all.len(), &all[..all.len().min(NAMED_MAX)]);
         tracing::error!(count, ?event_ids, "{REASON}");
     }

@@ -1,4 +1,4 @@
-//! Recorded messages that are to be processed after all.
+//! Turns conflict and dead-letter records back into parked messages.
 
 use std::time::Duration;
 
@@ -9,12 +9,9 @@ use crate::record::draft::ParkedDraft;
 use crate::record::{ConflictRecord, DeadDeliveryRecord};
 
 impl ParkedDraft {
-    /// The message of a conflict, due now and with all its attempts.
-    ///
-    /// # Errors
-    /// The message was cut when it was recorded.
+    /// Parks the message of a conflict for immediate processing. Fails if the stored body is truncated.
     pub(crate) fn reprocessed(conflict: &ConflictRecord) -> Result<Self, StoreError> {
-        whole("conflict", conflict.id, &conflict.payload, conflict.payload_bytes)?;
+        require_full_body("conflict", conflict.id, &conflict.payload, conflict.payload_bytes)?;
         let message = Message {
             id: conflict.message_id.clone(),
             message_type: conflict.message_type.clone(),
@@ -27,12 +24,9 @@ impl ParkedDraft {
         Self::again(&conflict.consumer, Some(&conflict.business_key), &message, &detail)
     }
 
-    /// The message of a dead delivery, due now and with all its attempts.
-    ///
-    /// # Errors
-    /// The record holds a part of the message only.
+    /// Parks a dead letter for immediate processing. Fails if the record holds only part of the body.
     pub(crate) fn requeued(dead: &DeadDeliveryRecord) -> Result<Self, StoreError> {
-        whole("dead delivery", dead.id, &dead.payload, dead.payload_bytes)?;
+        require_full_body("dead delivery", dead.id, &dead.payload, dead.payload_bytes)?;
         let message = Message {
             id: dead.message_id.clone(),
             message_type: dead.message_type.clone(),
@@ -64,13 +58,14 @@ impl ParkedDraft {
     }
 }
 
-/// Refuses to deliver a message again that is no longer whole.
-fn whole(what: &str, id: i64, payload: &[u8], payload_bytes: u64) -> Result<(), StoreError> {
+/// Fails if the record does not hold the full body.
+fn require_full_body(what: &str, id: i64, payload: &[u8], payload_bytes: u64) -> Result<(), StoreError> {
     if payload.len() as u64 == payload_bytes {
         return Ok(());
     }
     Err(StoreError::Data(format!(
-        "{what} {id} holds {} of the message's {payload_bytes} bytes: join the parts, or send the message again from where it came",
+        "{what} {id} holds only {} of the message's {payload_bytes} bytes: join the parts, or resend the \
+         message from its source",
         payload.len()
     )))
 }

@@ -1,4 +1,5 @@
-//! The transaction before a call: it records the doubt, and checks that earlier records under the id are of the same request.
+//! The transaction before an HTTP call. It records the call as in doubt, and checks that earlier records with
+//! the same event id belong to the same request.
 
 use consign_core::effect::{Departure, Fingerprint, IdConflict, Past};
 use consign_core::ports::StoreError;
@@ -7,7 +8,7 @@ use consign_failpoint as failpoint;
 use super::EffectRecords;
 use super::tables::{Known, Origin, Table, Tables};
 use crate::dialect::Dialect;
-use crate::introspection::look;
+use crate::introspection::catalog;
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::outbox::prepared::Prepared;
 use crate::session::{Bind, Session, query};
@@ -17,17 +18,17 @@ use crate::statement::padded;
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// A call that is about to start. Without a fingerprint, every record of its outbox and id counts as its own.
+/// A call about to start. Without a fingerprint, any record with its outbox and event id counts as a match.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     pub copy: Departure,
     pub request: Option<Fingerprint>,
 }
 
-/// The call's idempotency key and its past, or why it must not be made.
+/// The call's idempotency key and history, or the id conflict that forbids the call.
 pub(super) type Departed = Result<(String, Past), IdConflict>;
 
-/// Gives one result for each call, in their order.
+/// Records the calls as in doubt and returns one result per call, in order.
 pub(super) async fn depart(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -35,7 +36,7 @@ pub(super) async fn depart(
 ) -> Result<Vec<Departed>, UnitError> {
     let tables = Tables::of(session, prepared).await?;
     insert(session, tables, calls).await?;
-    // The read locks, so that of two outboxes that use one id at the same moment, at least one sees the other.
+    // A locking read: if two outboxes use the same id concurrently, at least one sees the other's record.
     let known = tables.read(session, &calls.iter().map(Call::id).collect::<Vec<_>>(), true).await?;
     failpoint::pass("effect.before_doubt");
     let mut departed = Vec::with_capacity(calls.len());
@@ -52,7 +53,6 @@ pub(super) async fn depart(
     Ok(departed)
 }
 
-/// Writes a doubt for each call that has none.
 async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -> Result<(), sqlx::Error> {
     let mut insert = query(&session.own_list_where(DOUBT_DEPART, calls.len(), tables.word()));
     for Call { copy, request } in padded(calls) {
@@ -65,7 +65,7 @@ async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -
     insert.execute(session).await.map(drop)
 }
 
-/// Writes the doubt of one call unless it has one, and reads all rows under its id.
+/// Inserts an in-doubt record for the call unless one exists, and reads all records with its event id.
 async fn record(session: &mut Session<'_>, tables: Tables<'_>, call: &Call) -> Result<Known, sqlx::Error> {
     insert(session, tables, std::slice::from_ref(call)).await?;
     tables.read(session, &[call.id()], false).await
@@ -84,14 +84,14 @@ async fn depart_reused(
     }
     let other = known.others.get(id).and_then(|others| others.first()).map(|other| other.outbox.clone());
     let conflict = call.conflict(&known, tables);
-    // The key derives from the id, so the provider would take this call for a duplicate of the other one.
+    // The key derives from the id, so the provider would treat this call as a duplicate of the other request.
     let needs_new_key =
         conflict.is_some() || call.was_corrected(&known) || other.is_some() && call.is_first(&known);
-    let refusal = match &other {
+    let rejection = match &other {
         Some(outbox) if !tables.migrated => Some(IdConflict::OtherOutbox(outbox.clone())),
         Some(_) | None => conflict.filter(|_| call.request.as_ref().is_some_and(|request| !request.harmless)),
     };
-    if let Some(conflict) = refusal {
+    if let Some(conflict) = rejection {
         if call.owns_doubt(&known) {
             tables.delete(session, Table::Doubts, &[id]).await?;
         }
@@ -106,8 +106,8 @@ async fn depart_reused(
     Ok(Ok(past(&record(session, tables, call).await?.records, &call.copy)?))
 }
 
-/// Takes over the records that this outbox wrote under another name, which would otherwise stop guarding their event. Returns
-/// whether there were any.
+/// Takes over the records that this outbox wrote under a former name, so that they keep protecting their
+/// event. Returns whether there were any.
 async fn adopt(
     session: &mut Session<'_>,
     tables: Tables<'_>,
@@ -127,7 +127,7 @@ async fn adopt(
     Ok(false)
 }
 
-/// True when the record names this outbox's table in another spelling, or a table that is gone, as after a `RENAME TABLE`.
+/// Returns whether the record names this table in another spelling, or a table that was renamed away.
 async fn is_former_name(
     session: &mut Session<'_>,
     tables: Tables<'_>,
@@ -147,10 +147,10 @@ async fn is_former_name(
             return Ok(true);
         }
     }
-    // A table that this account may not see looks as if it were gone, so the record must also fit the call.
+    // A table that this account cannot see also appears to be missing, so the record must match the call too.
     let fits = record.destination == call.copy.destination.as_str()
         && !call.request.as_ref().is_some_and(|request| record.differs_from(request));
-    Ok(fits && !look::exists(session, &named).await?)
+    Ok(fits && !catalog::exists(session, &named).await?)
 }
 
 impl Call {
@@ -163,7 +163,7 @@ impl Call {
         doubt.is_some_and(|doubt| doubt.token == self.copy.token)
     }
 
-    /// True when the outbox has no result, no earlier call in doubt and no assigned key under the id.
+    /// Returns whether the event id has no result, earlier in-doubt call or assigned key in this outbox.
     fn is_first(&self, known: &Known) -> bool {
         let doubt = known.records.doubts.get(self.id());
         !known.records.results.contains_key(self.id())
@@ -176,7 +176,7 @@ impl Call {
         of_result.or_else(|| known.doubt_conflict(self.id(), request))
     }
 
-    /// True when the provider rejected other content under the id, and no call is in doubt.
+    /// Returns whether the provider rejected a different request with this id, and no call is in doubt.
     fn was_corrected(&self, known: &Known) -> bool {
         self.owns_doubt(known)
             && self.request.as_ref().is_some_and(|request| known.rejected_another(self.id(), request))
@@ -187,12 +187,14 @@ fn past(records: &EffectRecords, copy: &Departure) -> Result<(String, Past), Sto
     let (id, here) = (copy.id.as_str(), copy.destination.as_str());
     let past = match (records.done(id), records.doubt(id)) {
         (Some(result), _) if result.destination == here => Past::Done(result.answer.clone(), result.since),
-        // No other provider knows its key.
+        // Another destination confirmed the call, so this provider has never seen its idempotency key.
         (Some(result), _) => Past::Done(result.answer.clone(), std::time::Duration::MAX),
         (None, Some(doubt)) if doubt.token == copy.token => Past::Clear,
         (None, Some(doubt)) => Past::Doubted(doubt.clone()),
         (None, None) => {
-            return Err(StoreError::Mismatch(format!("the doubt about {id:?} was written and is not there")));
+            return Err(StoreError::Mismatch(format!(
+                "the in-doubt record of event {id:?} was inserted but cannot be read back"
+            )));
         }
     };
     Ok((records.key(&copy.id), past))

@@ -1,4 +1,4 @@
-//! Whether the status column takes every word that an event's status can be. Only servers refuse words; SQLite takes them all.
+//! Checks that the status column can store every status value. SQLite accepts any value.
 
 use std::ops::RangeInclusive;
 
@@ -9,10 +9,10 @@ use crate::introspection::{Column, ColumnKind, TableShape};
 use crate::mapping::{Identifier, OutboxMapping, STATUSES};
 use crate::schema::STATUS_LENGTH;
 
-/// Only MySQL has such types.
+/// MySQL's identifier quote. These checks do not apply to SQLite.
 const QUOTE: char = '`';
 
-/// The words a column is declared to take, when it is an ENUM or a SET.
+/// Returns the declared values of an ENUM or SET column.
 pub(crate) fn declared(column: &Column) -> Option<Vec<String>> {
     let (kind, words) = column.declared.split_once('(')?;
     if !["enum", "set"].contains(&kind.to_ascii_lowercase().as_str()) {
@@ -22,7 +22,7 @@ pub(crate) fn declared(column: &Column) -> Option<Vec<String>> {
     Some(words.split("','").map(|word| word.replace("''", "'")).collect())
 }
 
-/// The words that the column cannot hold: no event can be given such a status.
+/// Reports the status values that the column cannot store.
 pub(crate) fn lacking(mapping: &OutboxMapping, shape: &TableShape) -> Option<Finding> {
     let column = shape.column("status")?;
     let words = mapping.statuses().words();
@@ -35,37 +35,38 @@ pub(crate) fn lacking(mapping: &OutboxMapping, shape: &TableShape) -> Option<Fin
     let longest = mapping.statuses().longest();
     let (code, text, fix) = if declared(column).is_some() {
         let all = column.declared.strip_suffix(')').unwrap_or(&column.declared);
-        let text = format!("{} lacks {list}: no event can be given such a status", column.declared);
+        let text = format!("the type {} lacks {list}, so relays cannot write every status", column.declared);
         ("outbox-status-words", text, alter(&format!("{all},'{}')", lacking.join("','"))))
     } else if matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes) {
-        let text = format!("{} holds fewer than {longest} characters, as {list} has", column.declared);
+        let text =
+            format!("the type {} is too short for {list}: it needs {longest} characters", column.declared);
         ("outbox-column-short", text, alter(&format!("VARCHAR({})", longest.max(STATUS_LENGTH))))
     } else if column.kind == ColumnKind::Integer && words.iter().all(|word| word.parse::<i64>().is_ok()) {
-        ("outbox-status-words", format!("{} cannot hold {list}", column.declared), alter("BIGINT"))
+        ("outbox-status-words", format!("the type {} cannot store {list}", column.declared), alter("BIGINT"))
     } else {
-        let text = format!("is {}, and {list} is no such value", column.declared);
+        let text = format!("the column's type is {}, which cannot store {list}", column.declared);
         ("outbox-status-words", text, numbers())
     };
     Some(Finding::error(code, subject(mapping.table(), column), text, fix))
 }
 
-/// Why nothing may be done with the table: to the server any word equals the number 0, so that each statement would take the
-/// rows of that status, whatever it asks for.
+/// Returns an error text if the status column is numeric but some status values are not. MySQL compares such
+/// a value equal to 0, so every statement would match the rows with status 0.
 pub(crate) fn misread(mapping: &OutboxMapping, shape: &TableShape) -> Option<String> {
     let column = shape.column("status")?;
     let numeric = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float);
     let is_number = |word: &str| word.parse::<i64>().is_ok();
     (numeric && !mapping.statuses().words().into_iter().all(is_number))
-        .then(|| format!("{} is {}: {}", subject(mapping.table(), column), column.declared, numbers()))
+        .then(|| format!("{} has type {}: {}", subject(mapping.table(), column), column.declared, numbers()))
 }
 
 fn numbers() -> String {
-    format!("say in `statuses` of this outbox which number stands for each of {}", STATUSES.join(", "))
+    format!("in `statuses` of this outbox, set the number that represents each of {}", STATUSES.join(", "))
 }
 
 fn holds(column: &Column, word: &str) -> bool {
     if let Some(words) = declared(column) {
-        // Most collations take two spellings of a word for one, and an ENUM cannot have both.
+        // Most collations ignore case, and an ENUM cannot have two values that differ only in case.
         return words.iter().any(|declared| declared.to_lowercase() == word.to_lowercase());
     }
     match column.kind {
@@ -78,7 +79,7 @@ fn holds(column: &Column, word: &str) -> bool {
     }
 }
 
-/// What an integer type holds.
+/// Returns the range of a MySQL integer type.
 fn numbers_of(declared: &str) -> RangeInclusive<i128> {
     let declared = declared.to_ascii_lowercase();
     let bits = [("tinyint", 8), ("smallint", 16), ("mediumint", 24), ("bigint", 64)];
@@ -90,7 +91,7 @@ fn numbers_of(declared: &str) -> RangeInclusive<i128> {
     }
 }
 
-/// The statement that declares a date column again without its ON UPDATE clause, and with microseconds.
+/// Returns the statement that redeclares a timestamp column with microseconds and without ON UPDATE.
 pub(crate) fn redeclared(table: &Identifier, column: &Column) -> String {
     modified(
         table,
@@ -99,7 +100,7 @@ pub(crate) fn redeclared(table: &Identifier, column: &Column) -> String {
     )
 }
 
-/// The statement that changes a column's type and nothing else about it; dates become exact.
+/// Returns the statement that changes only a column's type. A `CURRENT_TIMESTAMP` default gains microseconds.
 pub(crate) fn modified(table: &Identifier, column: &Column, to: &str) -> String {
     let collation = column.collation.as_ref().map(|name| format!(" COLLATE {name}")).unwrap_or_default();
     let nullable = if column.nullable { " NULL" } else { " NOT NULL" };
@@ -122,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn integers_hold_what_the_server_says() {
+    fn integer_ranges_match_the_declared_type() {
         for (declared, least, most) in [
             ("tinyint(1)", -128, 127),
             ("TINYINT(3) UNSIGNED", 0, 255),

@@ -1,18 +1,18 @@
-//! Columns that relays trust to stay as they were written, and that the table's definition changes.
+//! Finds columns that relays expect to stay constant, but that the table definition changes on UPDATE.
 //!
-//! Relays prevent `ON UPDATE` in their own statements (`claim_mark.sql`). They cannot prevent a trigger or a generated column.
+//! Relays suppress `ON UPDATE` in their own statements (`claim_mark.sql`), but not triggers or generated
+//! columns.
 
 use consign_core::finding::Finding;
 
-use crate::findings::{subject, words};
-use crate::introspection::{TableShape, look};
+use crate::findings::{status_column, subject};
+use crate::introspection::{TableShape, catalog};
 use crate::mapping::OutboxMapping;
 use crate::session::Session;
 use crate::sql::INTROSPECT_UPDATE_TRIGGERS;
 use crate::unit::UnitError;
 
-/// The columns that only relays write.
-const OF_RELAYS: [&str; 8] = [
+const WRITTEN_BY_RELAYS: [&str; 8] = [
     "status",
     "attempts",
     "available_at",
@@ -23,23 +23,22 @@ const OF_RELAYS: [&str; 8] = [
     "sent_at",
 ];
 
-/// A column of the contract that changes when its row is updated.
+/// A standard column that changes when its row is updated.
 struct Changing<'s> {
     column: &'s str,
-    /// Whether the updates of relays change it too.
+    /// Whether a relay's own UPDATE changes the column too.
     by_relays: bool,
     cause: String,
     fix: String,
 }
 
-/// Warns of every such column, in any mode.
 pub(super) async fn columns(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Vec<Finding>, UnitError> {
     let finding = |Changing { column, cause, fix, .. }| {
-        let harm = match column {
+        let consequence = match column {
             "created_at" => {
                 "the event's age and timestamp change, and so does its order in a table without sequence"
             }
@@ -47,15 +46,15 @@ pub(super) async fn columns(
             "locked_until" | "lease_token" => "a claim may end early, so that the event is published twice",
             "sequence" => "the event's order changes",
             "event_id" => "relays cannot find the row again",
-            _ => "a later attempt may publish another message than the producer wrote",
+            _ => "a retry may publish a different message from the one that the producer wrote",
         };
         let subject = subject(mapping.table(), &shape.columns[column]);
-        Finding::warning("outbox-column-changes", subject, format!("{cause}: {harm}"), fix)
+        Finding::warning("outbox-column-changes", subject, format!("{cause}: {consequence}"), fix)
     };
     Ok(changing(session, mapping, shape).await?.into_iter().map(finding).collect())
 }
 
-/// Reports the columns that the order rests on, where a relay's own update changes them.
+/// Reports the ordering columns that a relay's own UPDATE changes.
 pub(crate) async fn order(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -79,25 +78,28 @@ async fn changing<'s>(
     shape: &'s TableShape,
 ) -> Result<Vec<Changing<'s>>, UnitError> {
     let table = mapping.table();
-    let automatic = look::automatic(session, table).await?;
+    let automatic = catalog::automatic(session, table).await?;
     let mut triggers: Vec<(String, Vec<String>)> = Vec::new();
-    for row in look::about(session, INTROSPECT_UPDATE_TRIGGERS, table).await? {
+    for row in catalog::about(session, INTROSPECT_UPDATE_TRIGGERS, table).await? {
         triggers.push((row.get("name")?, assigned(&row.get::<String>("body")?, table.local())));
     }
-    let of_relays = OF_RELAYS.iter().filter_map(|column| shape.column(column));
+    let of_relays = WRITTEN_BY_RELAYS.iter().filter_map(|column| shape.column(column));
     let mut moving: Vec<String> = of_relays.map(|column| column.name.to_ascii_lowercase()).collect();
     moving.extend(automatic.on_update.iter().chain(triggers.iter().flat_map(|(_, set)| set)).cloned());
 
     let mut found = Vec::new();
-    // Applications may keep these up themselves, and relays do not depend on them staying as they are.
+    // Applications may maintain these columns themselves, and relays do not need them to stay constant.
     let harmless = ["status", "attempts", "last_outcome", "last_error", "sent_at"];
     for (contract, column) in shape.columns.iter().filter(|(name, _)| !harmless.contains(&name.as_str())) {
         let name = column.name.to_ascii_lowercase();
         let mut add =
             |by_relays, cause, fix| found.push(Changing { column: contract, by_relays, cause, fix });
         if automatic.on_update.contains(&name) {
-            let cause = "has ON UPDATE, so any UPDATE of the row other than consign's own changes it".into();
-            add(false, cause, words::redeclared(table, column));
+            let cause =
+                "the column has ON UPDATE, so it changes whenever a program other than consign updates the \
+                 row"
+                .into();
+            add(false, cause, status_column::redeclared(table, column));
         }
         let expression = automatic.generated.iter().find(|(generated, _)| *generated == name);
         let source = |(_, sql): &(String, String)| tokens(sql).into_iter().find(|word| moving.contains(word));
@@ -105,17 +107,25 @@ async fn changing<'s>(
             let fix = format!(
                 "map {contract} to a column that only the producer writes, in `columns` of this outbox"
             );
-            add(true, format!("is generated from {source}, which changes when a relay updates the row"), fix);
+            add(
+                true,
+                format!("the column is generated from {source}, which changes when a relay updates the row"),
+                fix,
+            );
         }
         for (trigger, _) in triggers.iter().filter(|(_, set)| set.contains(&name)) {
             let fix = format!("remove the assignment to {} from the trigger {trigger}", column.name);
-            add(true, format!("is set by the trigger {trigger} when a relay updates the row"), fix);
+            add(
+                true,
+                format!("the column is set by the trigger {trigger} when a relay updates the row"),
+                fix,
+            );
         }
     }
     Ok(found)
 }
 
-/// The columns that a trigger's body assigns in its own row: by `SET NEW.column =`, or by an UPDATE of `table` as in SQLite.
+/// Returns the columns that a trigger assigns in its own row, by `SET NEW.x =` or by updating `table`.
 fn assigned(body: &str, table: &str) -> Vec<String> {
     let (tokens, table) = (tokens(body), tokens(table));
     let mut columns = Vec::new();
@@ -128,7 +138,7 @@ fn assigned(body: &str, table: &str) -> Vec<String> {
         });
         for assignment in list {
             match assignment.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-                // This is how a trigger protects a column.
+                // `NEW.x = OLD.x` protects the column instead of changing it.
                 ["new", column, "=", "old", same] if column == same => {}
                 ["new", column, "=", ..] => columns.push(column.to_owned()),
                 [column, "=", ..] if own_table => columns.push(column.to_owned()),
@@ -139,7 +149,7 @@ fn assigned(body: &str, table: &str) -> Vec<String> {
     columns
 }
 
-/// The words of SQL in lower case, and the punctuation that [`assigned`] needs. String literals are left out.
+/// Splits SQL into lower-case words and the punctuation that [`assigned`] needs. Skips string literals.
 fn tokens(sql: &str) -> Vec<String> {
     let mut spaced = String::new();
     for next in sql.split('\'').step_by(2).flat_map(|code| code.chars().chain([' '])) {

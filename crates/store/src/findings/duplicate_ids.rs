@@ -1,4 +1,4 @@
-//! An id without a unique key, and the ids that repeat. `outbox/repeated.rs` says what relays do with their rows.
+//! Reports an id column without a unique key, and the duplicate ids in it.
 
 use std::collections::BTreeSet;
 
@@ -6,35 +6,35 @@ use consign_core::finding::Finding;
 
 use crate::dialect::Dialect;
 use crate::findings::{ids, sampled, subject};
-use crate::introspection::{TableShape, look};
+use crate::introspection::{TableShape, catalog};
 use crate::mapping::OutboxMapping;
-use crate::outbox::repeated::NAMED_MAX;
+use crate::outbox::duplicate_ids::NAMED_MAX;
 use crate::session::{Session, query};
 use crate::sql::REPEATED_IDS;
 use crate::status::{UNTAKEN_MAX, UntakenRows};
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// How many rows are compared.
+/// Maximum number of rows searched for duplicate ids.
 const SAMPLE: u32 = 10_000;
 
-/// Reports a table that has no unique key on its id.
 pub(super) async fn key(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Option<Finding>, UnitError> {
-    if look::has_unique_id(session, mapping, shape).await? {
+    if catalog::has_unique_id(session, mapping, shape).await? {
         return Ok(None);
     }
     let repeated = repeated(session, mapping, shape, true).await?;
     let (dialect, table) = (session.dialect(), mapping.table());
     let (quoted, id) = (table.quoted(dialect.quote()), mapping.names()["event_id"].quoted(dialect.quote()));
     let mut text =
-        "has no unique key of its own, so ids can repeat: relays do not publish unsent rows that share an id"
+        "the column has no unique key of its own, so duplicate ids are possible: relays do not publish \
+         unsent rows that share an id"
             .to_owned();
     if !repeated.is_empty() {
-        text = format!("{text}; these ids repeat: {}", listed(&repeated));
+        text = format!("{text}; duplicate ids found: {}", listed(&repeated));
     }
     let subject = subject(table, &shape.columns["event_id"]);
     Ok(Some(match dialect {
@@ -56,13 +56,13 @@ pub(super) async fn key(
     }))
 }
 
-/// The unsent rows that share an id.
+/// Reports the unsent rows that share an id.
 pub(super) async fn waiting(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Option<UntakenRows>, UnitError> {
-    if look::has_unique_id(session, mapping, shape).await? {
+    if catalog::has_unique_id(session, mapping, shape).await? {
         return Ok(None);
     }
     let repeated = repeated(session, mapping, shape, false).await?;
@@ -71,7 +71,7 @@ pub(super) async fn waiting(
         "outbox-key-repeated",
         subject(mapping.table(), &shape.columns["event_id"]),
         format!(
-            "event_id has no unique key, and relays do not publish {} unsent rows whose ids repeat: {}",
+            "event_id has no unique key, and relays do not publish {} unsent rows with duplicate ids: {}",
             repeated.len(),
             listed(&repeated)
         ),
@@ -81,7 +81,7 @@ pub(super) async fn waiting(
     Ok(Some(UntakenRows { rows, example: Some(example), finding }))
 }
 
-/// The id of each row in the sample whose id repeats.
+/// Returns the id of each sampled row that shares its id with another row.
 async fn repeated(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,

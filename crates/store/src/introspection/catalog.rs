@@ -1,4 +1,4 @@
-//! Looking at what a table really has, whichever database it is in.
+//! Reads table definitions from the database's catalog, for any dialect.
 
 use consign_core::ports::StoreError;
 
@@ -13,20 +13,19 @@ use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
 use crate::sqlite;
 use crate::unit::UnitError;
 
-/// The columns of the table the contract calls `contract_table`, under their contract names; `None` when there is no
-/// such table.
+/// Reads the columns of the table whose standard name is `standard_table`; `None` if it does not exist.
 pub(crate) async fn shape(
     session: &mut Session<'_>,
-    contract_table: &'static str,
+    standard_table: &'static str,
     names: &Names,
 ) -> Result<Option<TableShape>, UnitError> {
-    let table = &names[contract_table];
+    let table = &names[standard_table];
     let columns = match session {
         #[cfg(feature = "mysql")]
         Session::MySql(connection) => mysql::introspection::columns(connection, table).await?,
         #[cfg(feature = "sqlite")]
         Session::Sqlite(connection) => {
-            refuse_attached(table)?;
+            reject_attached(table)?;
             sqlite::introspection::columns(connection, table).await?
         }
     };
@@ -35,21 +34,21 @@ pub(crate) async fn shape(
     }
     let mut shape = TableShape::default();
     for column in columns {
-        // No database tells columns apart by the case of ASCII letters.
-        let contract = names.iter().find(|(contract, actual)| {
-            *contract != contract_table && actual.as_str().eq_ignore_ascii_case(&column.name)
+        // Column names are case-insensitive (for ASCII) in every supported database.
+        let standard = names.iter().find(|(standard, actual)| {
+            *standard != standard_table && actual.as_str().eq_ignore_ascii_case(&column.name)
         });
-        match contract {
-            Some((contract, _)) => shape.columns.insert(contract.into(), column),
+        match standard {
+            Some((standard, _)) => shape.columns.insert(standard.into(), column),
             None => shape.others.insert(column.name.to_ascii_lowercase(), column),
         };
     }
     Ok(Some(shape))
 }
 
-/// A table of an attached database is known only to the connection that attached it.
+/// Rejects `schema.table`, because an attached database is visible only to the connection that attached it.
 #[cfg(feature = "sqlite")]
-fn refuse_attached(table: &Identifier) -> Result<(), StoreError> {
+fn reject_attached(table: &Identifier) -> Result<(), StoreError> {
     match table.schema() {
         None => Ok(()),
         Some(schema) => Err(StoreError::Schema(format!(
@@ -60,8 +59,8 @@ fn refuse_attached(table: &Identifier) -> Result<(), StoreError> {
     }
 }
 
-/// The columns of a table of consign's own among those named, or `None` when there is no such table. A payload column
-/// that takes everything is named `longblob`.
+/// Returns which of `columns` exist in one of consign's own tables; `None` if the table does not exist. The
+/// set also contains `longblob` if the payload column has no practical size limit.
 pub(crate) async fn own_columns(
     session: &mut Session<'_>,
     table: &'static str,
@@ -78,7 +77,6 @@ pub(crate) async fn own_columns(
     }))
 }
 
-/// Whether there is such a table.
 pub(crate) async fn exists(session: &mut Session<'_>, table: &Identifier) -> Result<bool, UnitError> {
     Ok(match session {
         #[cfg(feature = "mysql")]
@@ -88,7 +86,6 @@ pub(crate) async fn exists(session: &mut Session<'_>, table: &Identifier) -> Res
     })
 }
 
-/// Whether `table` is a view.
 pub(crate) async fn is_view(session: &mut Session<'_>, table: &Identifier) -> Result<bool, UnitError> {
     Ok(match session {
         // Only a view has no engine.
@@ -103,7 +100,7 @@ pub(crate) async fn is_view(session: &mut Session<'_>, table: &Identifier) -> Re
     })
 }
 
-/// Every index of `table`, those of its keys among them.
+/// Returns every index of `table`, including primary and unique keys.
 pub(crate) async fn indexes(session: &mut Session<'_>, table: &Identifier) -> Result<Vec<Index>, UnitError> {
     Ok(match session {
         #[cfg(feature = "mysql")]
@@ -113,8 +110,8 @@ pub(crate) async fn indexes(session: &mut Session<'_>, table: &Identifier) -> Re
     })
 }
 
-/// The name of an index of the outbox that begins with these columns of the contract. InnoDB appends the primary key to
-/// every index, so the id may be left out at the end where it is that key.
+/// Returns the name of an outbox index that begins with these standard columns. InnoDB appends the primary
+/// key to every index, so a trailing `event_id` is optional if it is the primary key.
 pub(crate) async fn index_on(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -138,15 +135,15 @@ pub(crate) async fn index_on(
     Ok(fitting.next().map(|index| index.name))
 }
 
-/// Whether a key keeps two rows from having the same id. A unique key on a prefix of the id does; one with further columns
-/// does not. A view shows no keys.
+/// Returns whether a key prevents duplicate ids. A unique key on a prefix of the id does; one with additional
+/// columns does not. A view has no visible keys.
 pub(crate) async fn has_unique_id(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<bool, UnitError> {
     let id = &shape.columns["event_id"];
-    // The key by which SQLite numbers rows has no index: it is the table.
+    // SQLite's rowid is unique without an index.
     if session.dialect() == Dialect::Sqlite && id.numbered {
         return Ok(true);
     }
@@ -155,7 +152,7 @@ pub(crate) async fn has_unique_id(
     Ok(indexes.iter().any(|index| index.unique && !index.partial && index.columns() == only_id))
 }
 
-/// The rows that an introspection statement gives about `table`.
+/// Runs an introspection query for `table`.
 pub(crate) async fn about(
     session: &mut Session<'_>,
     file: File,
@@ -164,7 +161,7 @@ pub(crate) async fn about(
     query(&session.own(file)).bind(table.schema()).bind(table.local()).fetch_all(session).await
 }
 
-/// A table's name as MySQL spells it, with its schema only if that is not the session's database.
+/// Returns a table's name as MySQL spells it, with the schema only if that is not the session's database.
 pub(crate) async fn server_name(
     session: &mut Session<'_>,
     table: &Identifier,
@@ -174,10 +171,10 @@ pub(crate) async fn server_name(
     Ok(Identifier::joined(schema.as_deref(), &row.get::<String>("name")?))
 }
 
-/// The columns of a table whose values the server sets, by their names in lower case.
+/// The lower-case names of the columns whose values the server sets.
 #[derive(Debug, Default)]
 pub(crate) struct Automatic {
-    /// Dates with `ON UPDATE`.
+    /// Timestamp columns with `ON UPDATE`.
     pub(crate) on_update: Vec<String>,
     /// Generated columns, with their expressions.
     pub(crate) generated: Vec<(String, String)>,
@@ -185,7 +182,7 @@ pub(crate) struct Automatic {
     pub(crate) unstored: Vec<String>,
 }
 
-/// Empty for SQLite: it has no `ON UPDATE` for columns, and its generated columns cannot be mapped.
+/// Empty for SQLite, which has no `ON UPDATE` and whose generated columns cannot be mapped.
 pub(crate) async fn automatic(session: &mut Session<'_>, table: &Identifier) -> Result<Automatic, UnitError> {
     let mut automatic = Automatic::default();
     if session.dialect() == Dialect::Sqlite {
@@ -206,8 +203,8 @@ pub(crate) async fn automatic(session: &mut Session<'_>, table: &Identifier) -> 
     Ok(automatic)
 }
 
-/// The largest packet the server takes, in bytes; `None` where there are no packets.
-#[cfg_attr(not(feature = "mysql"), expect(clippy::unused_async, reason = "a server is asked"))]
+/// Returns the server's packet limit in bytes; `None` for SQLite.
+#[cfg_attr(not(feature = "mysql"), expect(clippy::unused_async, reason = "only MySQL needs a query"))]
 pub(crate) async fn packet_bytes_max(session: &mut Session<'_>) -> Result<Option<usize>, UnitError> {
     Ok(match session {
         #[cfg(feature = "mysql")]

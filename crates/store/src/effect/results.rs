@@ -1,4 +1,4 @@
-//! What settles write of effects, in their own transaction: results, follow-up events, and what a provider did twice.
+//! Records HTTP call results, follow-up events and duplicate executions in the settle's transaction.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::settling::micros;
 use crate::sql::{DOUBT_HEAR, EFFECT_DOUBLE, RESULT_INSERT};
 use crate::unit::UnitError;
 
-/// The answers in a batch: the place of each, and whether its settlement ends the row as it says.
+/// The provider responses in a batch, each with its index and whether it finishes its event.
 #[derive(Debug)]
 pub(crate) struct Endings(Vec<(usize, Arc<Ending>, bool)>, Detail);
 
@@ -36,7 +36,8 @@ impl Endings {
         Self(answered.collect(), detail)
     }
 
-    /// After the rows were changed. A fenced relay writes neither result nor event; it only leaves word of what it heard.
+    /// Records the responses after the outbox rows were updated. A fenced relay writes no result and no
+    /// follow-up event; it only saves the response in the in-doubt record.
     pub(crate) async fn settled(
         &self,
         session: &mut Session<'_>,
@@ -51,7 +52,7 @@ impl Endings {
             if *ends && answers[*place] == Settled::Applied {
                 ended.push(&**ending);
             } else {
-                hear(session, tables, ending).await?;
+                save_response(session, tables, ending).await?;
             }
         }
         ended.sort_by_key(|ending| &ending.event.id);
@@ -59,8 +60,8 @@ impl Endings {
     }
 }
 
-/// Keeps an answer for whoever holds the event next, and compares it with what is known.
-pub(super) async fn hear(
+/// Saves a response for the relay that claims the event next, and checks it for a duplicate execution.
+pub(super) async fn save_response(
     session: &mut Session<'_>,
     tables: Tables<'_>,
     ending: &Ending,
@@ -79,12 +80,11 @@ pub(super) async fn hear(
     Ok(())
 }
 
-/// The digest of the request, where the tables have a column for it.
 fn digest(tables: Tables<'_>, ending: &Ending) -> Option<String> {
     tables.migrated.then(|| Fingerprint::new(&ending.event, ending.harmless).digest)
 }
 
-/// Notes a reference that is not the recorded one.
+/// Flags a duplicate execution if `reference` differs from the recorded reference.
 async fn compare(
     session: &mut Session<'_>,
     tables: Tables<'_>,
@@ -100,12 +100,12 @@ async fn compare(
         .bind(tables.outbox)
         .bind(reference);
     if update.execute(session).await? > 0 {
-        tracing::error!(event_id = %event.id, %destination, reference, "the provider did an effect twice: see `consign effects list`");
+        tracing::error!(event_id = %event.id, %destination, reference, "the provider executed the same HTTP call twice: run `consign effects list`");
     }
     Ok(())
 }
 
-/// Records the answers to events that this transaction has ended.
+/// Records the results of the events that this transaction finished.
 pub(super) async fn record(
     session: &mut Session<'_>,
     tables: Tables<'_>,
@@ -189,9 +189,7 @@ async fn append(
         Err(AppendError::Store(error @ (StoreError::Unavailable(_) | StoreError::Contended(_)))) => {
             Err(error.into())
         }
-        // As a fault of this row, so that the relay settles the others and keeps its answer.
-        Err(error) => {
-            Err(StoreError::Data(format!("the follow-up event cannot be appended: {error}")).into())
-        }
+        // Report a data error, so that the relay settles the other events and keeps this response.
+        Err(error) => Err(StoreError::Data(format!("cannot append the follow-up event: {error}")).into()),
     }
 }

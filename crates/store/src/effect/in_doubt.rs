@@ -1,4 +1,4 @@
-//! What attempts write: a doubt before each call. Calls that arrive while one COMMIT is under way share the next.
+//! Writes the in-doubt record before each HTTP call. Calls that arrive during a COMMIT share the next one.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 
-use super::departure::{Call, Departed, depart};
-use super::ending;
+use super::before_call::{Call, Departed, depart};
+use super::results;
 use super::tables::Tables;
 use crate::database::{Backend, Purpose};
 use crate::failure::migrated;
@@ -19,12 +19,12 @@ use crate::settling::micros;
 use crate::sql::{DOUBT_AGAIN, DOUBT_LAND};
 use crate::text::Text;
 
-/// Departures of one statement, which is to stay one packet.
-const TOGETHER_MAX: usize = 64;
+/// Maximum number of calls per INSERT, so that the statement fits one packet.
+const BATCH_MAX: usize = 64;
 
 type Waiting = (Call, oneshot::Sender<Result<Departed, StoreError>>);
 
-/// The doubts about the effects of one outbox. Cloning it shares everything.
+/// The log of in-doubt HTTP calls for one outbox. Clones share the same writer.
 #[derive(Clone, Debug)]
 pub struct InDoubtTable {
     outbox: Outbox,
@@ -32,9 +32,9 @@ pub struct InDoubtTable {
 }
 
 impl<D: Backend> Outbox<D> {
-    /// Where attempts keep their doubts. Needs a tokio runtime.
+    /// Returns the log of in-doubt HTTP calls for this outbox. Requires a tokio runtime.
     pub fn doubts(&self) -> InDoubtTable {
-        let (departures, waiting) = mpsc::channel(TOGETHER_MAX);
+        let (departures, waiting) = mpsc::channel(BATCH_MAX);
         tokio::spawn(write(self.erased(), waiting));
         InDoubtTable { outbox: self.erased(), departures }
     }
@@ -42,20 +42,20 @@ impl<D: Backend> Outbox<D> {
 
 async fn write(outbox: Outbox, mut waiting: mpsc::Receiver<Waiting>) {
     let mut batch = Vec::new();
-    while waiting.recv_many(&mut batch, TOGETHER_MAX).await > 0 {
-        // Rows are changed in key order, as everywhere.
+    while waiting.recv_many(&mut batch, BATCH_MAX).await > 0 {
+        // Change rows in key order to avoid deadlocks.
         batch.sort_by(|one, other| one.0.copy.id.cmp(&other.0.copy.id));
-        let (calls, askers): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
+        let (calls, replies): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
         let calls = Arc::from(calls);
         let mut departed = commit(&outbox, Arc::clone(&calls)).await;
-        // Two outboxes that use one id at the same moment deadlock, and the second try sees the other's row.
+        // Two outboxes that use the same id concurrently deadlock. The retry sees the other outbox's row.
         if matches!(departed, Err(StoreError::Contended(_))) {
             departed = commit(&outbox, calls).await;
         }
         failpoint::pass("effect.after_doubt");
-        for (place, asker) in askers.into_iter().enumerate() {
-            // An attempt that has stopped waiting sends no request.
-            let _ = asker.send(departed.as_ref().map(|all| all[place].clone()).map_err(Clone::clone));
+        for (place, reply) in replies.into_iter().enumerate() {
+            // A caller that has stopped waiting sends no request, so a failed send is harmless.
+            let _ = reply.send(departed.as_ref().map(|all| all[place].clone()).map_err(Clone::clone));
         }
     }
 }
@@ -65,17 +65,17 @@ async fn commit(outbox: &Outbox, calls: Arc<[Call]>) -> Result<Vec<Departed>, St
     let unit = outbox.store().transact(Purpose::Claim, move |session| {
         async move { depart(session, &prepared, &calls).await.map_err(migrated) }.boxed()
     });
-    outbox.noting(unit.await)
+    outbox.reset_if_stale(unit.await)
 }
 
 impl InDoubtTable {
-    /// Keeps an answer that no settle will bring.
+    /// Records a provider's response that will not be part of any settle.
     pub async fn hear(&self, ending: Arc<Ending>) -> Result<(), StoreError> {
         let prepared = self.outbox.prepared().await?;
         let unit = self.outbox.store().transact(Purpose::Settle, |session| {
             async move {
                 let tables = Tables::of(session, &prepared).await?;
-                Ok(ending::hear(session, tables, &ending).await?)
+                Ok(results::save_response(session, tables, &ending).await?)
             }
             .boxed()
         });
@@ -83,13 +83,13 @@ impl InDoubtTable {
     }
 
     async fn enqueue(&self, copy: &Departure, request: Option<Fingerprint>) -> Result<Departed, StoreError> {
-        let (asker, answer) = oneshot::channel();
-        // Without a writer the asker is dropped.
-        drop(self.departures.send((Call { copy: copy.clone(), request }, asker)).await);
-        answer.await.unwrap_or_else(|_| Err(StoreError::CommitUnknown("the runtime ended".into())))
+        let (reply, answer) = oneshot::channel();
+        // If the writer task has ended, the reply channel is dropped and the wait below fails.
+        drop(self.departures.send((Call { copy: copy.clone(), request }, reply)).await);
+        answer.await.unwrap_or_else(|_| Err(StoreError::CommitUnknown("the async runtime shut down".into())))
     }
 
-    /// Completes `update` with the key and the token of a doubt, and runs it.
+    /// Runs `update` on the in-doubt record that has `token`, and returns whether it matched.
     async fn change(&self, update: Query, copy: &Departure, token: &str) -> Result<bool, StoreError> {
         let update = update.bind(&copy.id).bind(self.outbox.mapping().table().as_str()).bind(token);
         let store = self.outbox.store();

@@ -1,4 +1,4 @@
-//! Trouble that processes tell each other about, in a table of consign's own.
+//! Shares systemic failures through `consign_trouble`, so that all processes open their circuits together.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use crate::database::{Database, Purpose};
 use crate::diagnostic::cut;
 use crate::failure::migrated;
-use crate::introspection::{TableShape, look};
+use crate::introspection::{TableShape, catalog};
 use crate::mapping::{Identifier, OutboxMapping};
 use crate::outbox::status::{waiting_for, waiting_types};
 use crate::session::{Bind, Row, Session, query};
@@ -22,10 +22,10 @@ use crate::status::route_name;
 use crate::text::Text;
 use crate::unit::UnitError;
 
-/// What a column of type TEXT takes whatever the characters, and more than anybody reads.
+/// Maximum stored length of an error text. It fits a TEXT column with any characters.
 const REASON_BYTES_MAX: usize = 4096;
 
-/// Writes the notes of one process and reads what all of them know. `owner` is the outbox or the consumer.
+/// Writes this process's notes and returns the shared state. `owner` names the outbox or consumer.
 pub(crate) async fn share(
     database: &Database,
     purpose: Purpose,
@@ -35,19 +35,19 @@ pub(crate) async fn share(
     if notes.is_empty() {
         return database.read(move |session| async move { known(session, &owner).await }.boxed()).await;
     }
-    let (notes, asked) = (notes.to_vec(), Instant::now());
+    let (notes, started) = (notes.to_vec(), Instant::now());
     let unit = database.transact(purpose, move |session| {
         async move {
             let mut probes = Vec::new();
             query(&session.own(TROUBLE_FORGET)).bind(&owner).execute(session).await.map_err(migrated)?;
             for note in &notes {
-                if write(session, &owner, note, asked).await.map_err(migrated)? {
+                if write(session, &owner, note, started).await.map_err(migrated)? {
                     probes.push(note.scope());
                 }
             }
             let mut known = known(session, &owner).await?;
-            for trouble in &mut known {
-                trouble.probe = probes.contains(&trouble.scope.as_str());
+            for failure in &mut known {
+                failure.probe = probes.contains(&failure.scope.as_str());
             }
             Ok(known)
         }
@@ -56,15 +56,15 @@ pub(crate) async fn share(
     unit.await
 }
 
-/// Writes one note; true when it was the wish to probe, and granted.
+/// Writes one note. Returns true if it requested a probe and the request was granted.
 async fn write(
     session: &mut Session<'_>,
     owner: &str,
     note: &SystemicFailureNote,
-    asked: Instant,
+    started: Instant,
 ) -> Result<bool, UnitError> {
-    // A note that waited for a connection is older by that.
-    let since = |ago: Duration| Bind::Before(micros(ago + asked.elapsed()));
+    // Add the time that the note spent waiting for a connection.
+    let since = |ago: Duration| Bind::Before(micros(ago + started.elapsed()));
     match note {
         SystemicFailureNote::Failed { scope, ago, reason, pause } => {
             let pause = pause.map_or(Bind::Null, |pause| Bind::After(micros(pause)));
@@ -86,21 +86,22 @@ async fn write(
     }
 }
 
-/// The owner's name for the relays of an outbox.
 pub(crate) fn of_outbox(mapping: &OutboxMapping) -> String {
     format!("outbox {}", mapping.table())
 }
 
-/// Checks that relays can tell each other about trouble, and whether there is any.
+/// Checks that `consign_trouble` exists, and reports the routes that are failing.
 pub(crate) async fn findings(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Vec<Finding>, UnitError> {
     const TABLE: &str = "consign_trouble";
-    if !look::exists(session, &Identifier::table(TABLE).expect("a constant name")).await? {
-        let text =
-            "there is no such table: when events of many aggregates fail alike, each relay pauses by itself";
+    if !catalog::exists(session, &Identifier::table(TABLE).expect("the constant is a valid table name"))
+        .await?
+    {
+        let text = "the table does not exist, so relays cannot share their circuit breakers: each relay detects a \
+             failing route by itself";
         return Ok(vec![Finding::warning("trouble-table-missing", TABLE, text, "run `consign migrate`")]);
     }
     let mut known = known(session, &of_outbox(mapping)).await?;
@@ -108,19 +109,19 @@ pub(crate) async fn findings(
     if !known.is_empty()
         && let Some(types) = all_waiting(session, mapping, shape).await?
     {
-        known.retain(|trouble| waiting_for(&trouble.scope, &types) > 0);
+        known.retain(|failure| waiting_for(&failure.scope, &types) > 0);
     }
     Ok(known.iter().map(finding).collect())
 }
 
-/// How many events of each type wait or are on their way; `None` when they are too many, or take too long. Trouble is over when its events
-/// were put aside.
+/// Counts the NEW and SENDING events of each type; `None` if there are too many or the query times out. A
+/// failure is no longer reported once its route has no such events.
 async fn all_waiting(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Option<Vec<(String, u64)>>, UnitError> {
-    /// As in the file.
+    /// The LIMIT in `outbox_waiting.sql`.
     const LIMIT: u64 = 10_000;
     let words = [("sending", true)];
     let text = Text::with_words(session.dialect(), OUTBOX_WAITING, mapping.names(), shape, words);
@@ -131,15 +132,15 @@ async fn all_waiting(
     }
 }
 
-fn finding(trouble: &SystemicFailure) -> Finding {
-    let SystemicFailure { scope, since, reason, .. } = trouble;
+fn finding(failure: &SystemicFailure) -> Finding {
+    let SystemicFailure { scope, since, reason, .. } = failure;
     let (route, seconds) = (format!("route {}", route_name(scope)), since.as_secs());
-    if trouble.paused.is_some() {
+    if failure.paused.is_some() {
         return Finding::error(
             "way-paused",
             route,
             format!(
-                "its circuit breaker is open, because events of several aggregates have failed for {seconds} s: {reason}"
+                "the circuit breaker is open, because events of several aggregates have failed for {seconds} s: {reason}"
             ),
             "fix the cause that the error names, such as a missing binding; the events are then sent without a restart, \
              and none is lost",
@@ -159,17 +160,17 @@ fn finding(trouble: &SystemicFailure) -> Finding {
 async fn known(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
     let select = query(&session.own(TROUBLE_SELECT)).bind(owner);
     let rows = select.fetch_all(session).await.map_err(migrated)?;
-    Ok(rows.iter().map(trouble).collect::<Result<_, _>>()?)
+    Ok(rows.iter().map(failure).collect::<Result<_, _>>()?)
 }
 
-fn trouble(row: &Row) -> Result<SystemicFailure, sqlx::Error> {
-    let span = |micros: i64| Duration::from_micros(count(micros));
+fn failure(row: &Row) -> Result<SystemicFailure, sqlx::Error> {
+    let duration = |micros: i64| Duration::from_micros(count(micros));
     Ok(SystemicFailure {
         scope: row.get("scope")?,
         reason: row.get("reason")?,
-        since: span(row.get("since_micros")?),
-        paused: row.get::<Option<i64>>("paused_micros")?.map(span),
-        succeeded: row.get::<Option<i64>>("succeeded_micros")?.map(span),
+        since: duration(row.get("since_micros")?),
+        paused: row.get::<Option<i64>>("paused_micros")?.map(duration),
+        succeeded: row.get::<Option<i64>>("succeeded_micros")?.map(duration),
         probe: false,
     })
 }
