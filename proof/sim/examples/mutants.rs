@@ -1,4 +1,4 @@
-//! Takes every guard away, one at a time, and tells after how many seeds the simulator noticed.
+//! Disables each guard in turn and reports how many seeds the simulator needs to detect the bug.
 //!
 //! `cargo run -p consign-sim --profile sim --features mutants --example mutants -- [--json]`
 

@@ -1,5 +1,4 @@
-//! The broker: destinations that take messages in the order they were sent on a connection, keep them for consumers,
-//! and say what they made of them, or do not.
+//! The simulated broker: destinations that store accepted messages, and the publish outcomes they can return.
 
 use std::sync::Arc;
 
@@ -9,38 +8,35 @@ use consign_core::time::Monotonic;
 
 use std::num::NonZeroU64;
 
-/// A message that a destination took: what its consumers get.
+/// A message that a destination accepted and will deliver to its consumers.
 #[derive(Clone, Debug)]
 pub struct Copy {
-    /// The message as it was published.
     pub event: Arc<Event>,
-    /// The row it is a copy of.
+    /// The number of the outbox row that was published.
     pub row: usize,
-    /// When it was taken.
+    /// The time at which the destination accepted the message.
     pub at: Monotonic,
 }
 
 #[derive(Debug, Default)]
 pub struct SimDestination {
-    /// Nobody can connect.
+    /// The destination rejects all connections.
     pub down: bool,
-    /// It takes bytes and answers nothing.
+    /// The destination keeps connections open but does not answer.
     pub blocked: bool,
-    /// No queue is bound: messages come back.
+    /// No queue is bound, so messages are returned as unroutable.
     pub unbound: bool,
-    /// Every message it took, in its order. A consumer's queue is a place in this list.
+    /// Every accepted message, in order of arrival.
     pub taken: Vec<Copy>,
 }
 
-/// All destinations.
 #[derive(Debug)]
 pub struct SimBroker {
-    /// By number.
     pub destinations: Vec<SimDestination>,
 }
 
 impl SimBroker {
-    /// So many healthy, empty destinations.
+    /// Creates the given number of healthy, empty destinations.
     pub fn new(destinations: usize) -> Self {
         Self { destinations: (0..destinations).map(|_| SimDestination::default()).collect() }
     }
@@ -49,7 +45,7 @@ impl SimBroker {
         self.destinations[destination].taken.push(copy);
     }
 
-    /// Everything works again.
+    /// Ends all faults of all destinations.
     pub fn heal(&mut self) {
         for destination in &mut self.destinations {
             (destination.down, destination.blocked, destination.unbound) = (false, false, false);
@@ -57,43 +53,40 @@ impl SimBroker {
     }
 }
 
-/// The broker confirmed a message.
 pub fn confirmed() -> Outcome {
     let channel = ChannelId { incarnation: 1, number: 1 };
     Outcome::Confirmed(Proof::PublisherConfirm { channel, tag: DeliveryTag(NonZeroU64::MIN) })
 }
 
-/// No confirm came in time.
 pub fn timed_out() -> Outcome {
     Outcome::Unknown(UnknownReason::ConfirmTimedOut)
 }
 
-/// The channel died of one of its messages.
+/// Returns the outcome for a publish whose channel the broker closed because of a message on it.
 pub fn channel_closed() -> Outcome {
     Outcome::Unknown(UnknownReason::ChannelClosed("406 precondition failed".into()))
 }
 
-/// The connection broke.
 pub fn connection_lost() -> Outcome {
     Outcome::Unknown(UnknownReason::ConnectionLost("reset by peer".into()))
 }
 
-/// The broker said no.
+/// Returns the outcome for a nack.
 pub fn refused(retry_after: Option<std::time::Duration>) -> Outcome {
     Outcome::Refused { reason: "nack".into(), retry_after }
 }
 
-/// Nothing left: there is no connection.
+/// Returns the outcome for a message that was not sent because there is no connection.
 pub fn not_connected() -> Outcome {
     Outcome::Refused { reason: "not connected".into(), retry_after: None }
 }
 
-/// The message is at fault.
+/// Returns the outcome for a message that the broker considers invalid.
 pub fn rejected(reason: &str) -> Outcome {
     Outcome::Rejected { reason: reason.into() }
 }
 
-/// No queue took it.
+/// Returns the outcome for a message that matches no queue.
 pub fn returned() -> Outcome {
     Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }
 }

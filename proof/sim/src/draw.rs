@@ -2,17 +2,15 @@
 
 use consign_core::time::Draw;
 
-/// A splitmix64 generator: small, seeded, and good enough to pick schedules.
+/// A splitmix64 random number generator, which is small and good enough to choose schedules.
 #[derive(Clone, Debug)]
 pub struct Seeded(u64);
 
 impl Seeded {
-    /// A generator that gives the same numbers for the same seed.
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// The next number.
     pub fn number(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -21,26 +19,25 @@ impl Seeded {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`.
+    /// Returns a number in `0..bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.number() % bound
     }
 
-    /// A small number below `bound`.
     pub fn below_u32(&mut self, bound: u32) -> u32 {
-        u32::try_from(self.below(u64::from(bound))).expect("it is below a number of 32 bits")
+        u32::try_from(self.below(u64::from(bound))).expect("the value is below a u32 bound")
     }
 
-    /// An index into something of this length.
+    /// Returns an index in `0..length`.
     pub fn index(&mut self, length: usize) -> usize {
-        usize::try_from(self.below(length as u64)).expect("it is below a length")
+        usize::try_from(self.below(length as u64)).expect("the value is below a usize bound")
     }
 
     pub fn pick<T: Copy>(&mut self, of: &[T]) -> T {
         of[self.index(of.len())]
     }
 
-    /// True in `percent` of a hundred draws.
+    /// Returns true with a probability of `percent` percent.
     pub fn chance(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

@@ -1,5 +1,5 @@
-//! One effect: the shipped attempts, several at a time and killed anywhere, at a provider that works late and forgets keys.
-//! The provider keeps its promises and no more.
+//! Simulates one HTTP call to a provider (I27). Several attempts run concurrently and can be killed at any
+//! step. The provider applies requests late and lets idempotency keys expire, as far as its contract allows.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -16,20 +16,20 @@ use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 
-use crate::book::Book;
 use crate::draw::Seeded;
+use crate::log::RunLog;
 use crate::trace::Actor;
 
 const STEPS: u128 = 60;
-/// In seconds, like all times here: an attempt's deadline, the provider's longest work, and the life of a key.
+/// In seconds: an attempt's deadline, the provider's longest processing time, and the lifetime of a key.
 const DEADLINE: u64 = 20;
 const SETTLED: u64 = 30;
 const KEY_KEPT: u64 = 100;
 
 const DONE: Answer = Answer::bare(Verdict::Confirmed, LearntBy::Answer);
 
-/// Runs one effect; what must not have happened is written into the book, with the steps before it.
-pub fn run(seed: u64, book: &mut Book) {
+/// Runs the scenario. If I27 is violated, records the violation and the steps that led to it.
+pub fn run(seed: u64, log: &mut RunLog) {
     const OF_EFFECTS: u64 = 0x6566_6665_6374;
     let mut draw = Seeded::new(seed ^ OF_EFFECTS);
     let second_copy =
@@ -40,7 +40,7 @@ pub fn run(seed: u64, book: &mut Book) {
     let mut attempts: Vec<Pin<Box<dyn Future<Output = Outcome>>>> = Vec::new();
     for token in 0..STEPS {
         let mut confirmed = false;
-        world.state().luck = draw.below(100);
+        world.state().roll = draw.below(100);
         match draw.below(10) {
             0 => world.state().now += draw.pick(&[1, 5, DEADLINE, SETTLED, KEY_KEPT - DEADLINE - 1]),
             choice if choice == 1 || attempts.is_empty() => {
@@ -50,7 +50,7 @@ pub fn run(seed: u64, book: &mut Book) {
                     terms,
                     token,
                 };
-                let mut talk = Talk { world, deadline: world.state().now + DEADLINE };
+                let mut talk = SimConversation { world, deadline: world.state().now + DEADLINE };
                 attempts.push(Box::pin(async move { attempt.run(&mut talk, world).await }));
             }
             choice => {
@@ -64,16 +64,16 @@ pub fn run(seed: u64, book: &mut Book) {
         }
         let mut state = world.state();
         if confirmed && draw.chance(30) {
-            // Its settle is not fenced. Later attempts are replays.
-            state.settled = state.settled.or(state.doubt.take().map(|row| row.since));
+            // Simulate a successful settle. Any later attempt is a replay.
+            state.settled = state.settled.or(state.in_doubt.take().map(|row| row.since));
         }
         let broken = match state.effects.len() {
-            0 if confirmed => "an effect was confirmed that was not done",
+            0 if confirmed => "a call was confirmed although the provider did not apply it",
             0 | 1 => continue,
-            _ => "the provider did an effect twice",
+            _ => "the provider applied a call twice",
         };
-        state.steps.iter().for_each(|step| book.note(Actor::Relay(0), step, None, 0));
-        return book.violate("I27", None, broken.into());
+        state.steps.iter().for_each(|step| log.note(Actor::Relay(0), step, None, 0));
+        return log.violate("I27", None, broken.into());
     }
 }
 
@@ -94,18 +94,18 @@ fn event() -> Event {
 #[derive(Default)]
 struct State {
     now: u64,
-    /// Decides how the next step goes; below 100.
-    luck: u64,
-    doubt: Option<DoubtRow>,
-    /// There is a result, of an effect that first left at this time.
+    /// A random number below 100 that decides the result of the next step.
+    roll: u64,
+    in_doubt: Option<InDoubtRow>,
+    /// Once a result is stored, the time at which the call was first sent.
     settled: Option<u64>,
     honours_keys: bool,
-    /// When the request of each effect came, and from when on a look-up shows it.
+    /// For each applied request, its arrival time and the time from which a lookup finds it.
     effects: Vec<(u64, u64)>,
     steps: Vec<&'static str>,
 }
 
-struct DoubtRow {
+struct InDoubtRow {
     token: String,
     since: u64,
     quiet_since: u64,
@@ -118,7 +118,7 @@ impl World {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Anything may happen before a step.
+    /// Yields once, so that other attempts can run, and then records the step.
     async fn step(&self, what: &'static str) -> MutexGuard<'_, State> {
         let mut waited = false;
         poll_fn(|_| if std::mem::replace(&mut waited, true) { Poll::Ready(()) } else { Poll::Pending }).await;
@@ -130,16 +130,16 @@ impl World {
 
 impl State {
     fn committed<T>(&self, value: T) -> Result<T, StoreError> {
-        if self.luck < 10 { Err(StoreError::CommitUnknown(String::new())) } else { Ok(value) }
+        if self.roll < 10 { Err(StoreError::CommitUnknown(String::new())) } else { Ok(value) }
     }
 }
 
 impl InDoubtLog for World {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
-        let mut state = self.step("commits its doubt").await;
+        let mut state = self.step("records an in-doubt call").await;
         let (now, settled) = (state.now, state.settled);
         let ago = |then| Duration::from_secs(now.saturating_sub(then));
-        let row = state.doubt.get_or_insert(DoubtRow {
+        let row = state.in_doubt.get_or_insert(InDoubtRow {
             token: copy.token.clone(),
             since: now,
             quiet_since: now + copy.within.as_secs(),
@@ -160,28 +160,30 @@ impl InDoubtLog for World {
     }
 
     async fn depart_again(&self, copy: &Departure, last: &str) -> Result<bool, StoreError> {
-        let mut state = self.step("commits a further copy").await;
+        let mut state = self.step("records a resend").await;
         let quiet_since = state.now + copy.within.as_secs();
-        let Some(row) = state.doubt.as_mut().filter(|row| row.token == last) else { return Ok(false) };
-        *row = DoubtRow { token: copy.token.clone(), since: row.since, quiet_since };
+        let Some(row) = state.in_doubt.as_mut().filter(|row| row.token == last) else { return Ok(false) };
+        *row = InDoubtRow { token: copy.token.clone(), since: row.since, quiet_since };
         state.committed(true)
     }
 
     async fn land(&self, copy: &Departure, cleared: bool) -> Result<(), StoreError> {
-        let mut state = self.step(if cleared { "takes its doubt back" } else { "leaves its doubt" }).await;
-        if let Some(row) = state.doubt.take_if(|row| row.token == copy.token) {
-            state.doubt = (!cleared).then(|| DoubtRow { quiet_since: row.quiet_since.min(state.now), ..row });
+        let mut state =
+            self.step(if cleared { "clears the in-doubt call" } else { "keeps the in-doubt call" }).await;
+        if let Some(row) = state.in_doubt.take_if(|row| row.token == copy.token) {
+            state.in_doubt =
+                (!cleared).then(|| InDoubtRow { quiet_since: row.quiet_since.min(state.now), ..row });
         }
         Ok(())
     }
 }
 
-struct Talk<'w> {
+struct SimConversation<'w> {
     world: &'w World,
     deadline: u64,
 }
 
-impl Conversation for Talk<'_> {
+impl Conversation for SimConversation<'_> {
     fn left(&self) -> Duration {
         Duration::from_secs(self.deadline.saturating_sub(self.world.state().now))
     }
@@ -191,12 +193,12 @@ impl Conversation for Talk<'_> {
     }
 
     async fn send(&mut self, _: &str) -> Reply {
-        let mut state = self.world.step("sends a copy").await;
-        let (now, luck) = (state.now, state.luck);
-        if now >= self.deadline || luck < 25 {
+        let mut state = self.world.step("sends the request").await;
+        let (now, roll) = (state.now, state.roll);
+        if now >= self.deadline || roll < 25 {
             return Reply::Undone(Outcome::Refused { reason: String::new(), retry_after: None });
         }
-        let (arrives, answers) = (luck >= 45, luck >= 80);
+        let (arrives, answers) = (roll >= 45, roll >= 80);
         let known = state.honours_keys && state.effects.iter().any(|(came, _)| now - came < KEY_KEPT);
         if arrives && !known {
             state.effects.push((now, now + SETTLED));
@@ -209,7 +211,7 @@ impl Conversation for Talk<'_> {
     }
 
     async fn look_up(&mut self, _: &str) -> Result<Option<Answer>, Outcome> {
-        let state = self.world.step("looks it up").await;
+        let state = self.world.step("looks up the call").await;
         Ok(state.effects.iter().any(|(_, shown)| *shown <= state.now).then_some(DONE))
     }
 }

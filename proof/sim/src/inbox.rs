@@ -1,16 +1,17 @@
-//! The consumers' half of the world: their processes run the shipped worker and inbox over a queue and a database in
-//! memory. Their futures are polled by hand, one await at a time, so that anything can happen between two of them.
+//! The consumer side of the simulation. Each process runs the production worker and inbox against an
+//! in-memory queue and database. Futures are polled one await at a time, so a fault can occur between any two
+//! awaits.
 //!
-//! - [`options`]: what a seed decides. [`facts`]: what messages say, and the consumer that reads them.
-//! - [`deliveries`]: the queue and the dead letters. [`store`], [`transaction`], [`tables`], [`locks`]: the database.
-//! - [`around`]: what a process gives its worker. [`shared`]: the schedule.
-//! - [`purge`]: purges of markers. [`rejections`]: statements that fail like an outage.
-//! - [`check`]: invariants. [`situations`]: what is worth meeting.
+//! - Setup: [`options`], [`facts`] (message contents and the consumer), `feed` (other producers).
+//! - Broker: [`deliveries`]. Database: [`store`], [`transaction`], [`tables`], [`locks`].
+//! - Processes: `process`, `environment` (what a worker needs), [`shared`] (state and scheduler).
+//! - Faults: `chaos`, [`purge`] (marker purges), [`rejections`] (errors that look like an outage).
+//! - Checks: [`check`] (invariants), [`situations`] (rare situations to cover).
 
-mod around;
 mod chaos;
 pub mod check;
 pub mod deliveries;
+mod environment;
 pub mod facts;
 mod feed;
 pub mod locks;
@@ -31,15 +32,15 @@ use std::task::{Context, Poll, Waker};
 use consign_core::declared::DeclaredConsumer;
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
 use crate::guard::StoreGuard;
-use crate::options::{Cut, Faults, Strikes};
+use crate::log::RunLog;
+use crate::options::{Cut, Faults, Injections};
 
 use options::ConsumerOptions;
 use process::{Done, Process, Task};
 use shared::{Alarm, Shared, State, Wake};
 
-/// All consumers of one seed, with their queue and their database.
+/// All consumer processes of one seed, with their queue and database.
 #[derive(Debug)]
 pub struct Consumers {
     shared: Shared,
@@ -49,21 +50,20 @@ pub struct Consumers {
     tasks: Vec<Option<Task>>,
 }
 
-/// A task that came to its end.
 struct Ended {
     process: usize,
     done: Done,
 }
 
 impl Consumers {
-    /// The consumers of these options; the facts of the outbox come first.
+    /// Creates the consumers. The facts in `outbox` get the lowest numbers, so they match the row numbers.
     pub fn new(
         options: ConsumerOptions,
         faults: Faults,
         cut: &Cut,
         missing: Option<StoreGuard>,
         outbox: Vec<facts::Fact>,
-        book: &mut Book,
+        log: &mut RunLog,
     ) -> Self {
         let mut state = State::new(options.seed, faults, options.rule, options.processes);
         (state.deliveries.prefetch, state.deliveries.counts) = (options.prefetch, options.counts);
@@ -81,65 +81,65 @@ impl Consumers {
             tasks: Vec::new(),
             options,
         };
-        consumers.with_book(book, Self::feed);
+        consumers.with_log(log, Self::feed);
         consumers
     }
 
-    /// Runs something that writes into the world's book.
-    fn with_book<T>(&mut self, book: &mut Book, run: impl FnOnce(&mut Self) -> T) -> T {
-        swap(&mut self.shared.state().book, book);
+    /// Lends the run log to the shared state while `run` executes.
+    fn with_log<T>(&mut self, log: &mut RunLog, run: impl FnOnce(&mut Self) -> T) -> T {
+        swap(&mut self.shared.state().log, log);
         let result = run(self);
-        swap(&mut self.shared.state().book, book);
+        swap(&mut self.shared.state().log, log);
         result
     }
 
-    /// Gives the book back that a panic left in here.
-    pub fn give_back(&mut self, book: &mut Book) {
+    /// Recovers the run log if a panic left it in the shared state.
+    pub fn recover_log(&mut self, log: &mut RunLog) {
         let mut state = self.shared.state();
-        // Between two steps the book in here is an empty one, whose time has not begun.
-        if state.book.now > book.now {
-            swap(&mut state.book, book);
+        // Between steps the shared state holds an empty placeholder log whose time is zero.
+        if state.log.now > log.now {
+            swap(&mut state.log, log);
         }
     }
 
-    /// When the next thing happens.
+    /// Returns the time of the next scheduled step.
     pub fn next_at(&self) -> Option<Monotonic> {
         self.shared.state().alarms.next_at()
     }
 
-    /// The next thing happens; the book's time is that moment.
-    pub fn step(&mut self, book: &mut Book) {
+    /// Runs the next scheduled step. The caller has already advanced the log's time to that step.
+    pub fn step(&mut self, log: &mut RunLog) {
         let Some((_, alarm)) = self.shared.state().alarms.pop() else { return };
-        self.with_book(book, |consumers| consumers.happen(alarm));
+        self.with_log(log, |consumers| consumers.happen(alarm));
     }
 
-    /// A copy of a fact of the outbox was published.
-    pub fn publish(&mut self, book: &mut Book, fact: usize) {
-        self.with_book(book, |consumers| consumers.shared.state().arrive(fact));
+    /// Adds a message that a relay published to the queue.
+    pub fn publish(&mut self, log: &mut RunLog, fact: usize) {
+        self.with_log(log, |consumers| consumers.shared.state().arrive(fact));
     }
 
-    /// True when nothing waits, in the queue or in the database.
+    /// Returns true if no work is left in the queue or the database.
     pub fn drained(&self) -> bool {
         self.shared.state().drained()
     }
 
-    /// The last account: everything came to something, and nothing is left.
-    pub fn check_at_the_end(&mut self, book: &mut Book) {
-        self.with_book(book, |consumers| consumers.shared.state().check_at_the_end());
+    /// Checks that every message has a committed result.
+    pub fn check_at_the_end(&mut self, log: &mut RunLog) {
+        self.with_log(log, |consumers| consumers.shared.state().check_at_the_end());
     }
 
-    /// Long after the faults, at `since`, something still waits.
-    pub fn check_liveness(&mut self, book: &mut Book, since: Monotonic) {
-        self.with_book(book, |consumers| consumers.shared.state().check_liveness(since));
+    /// Reports that work is still left long after the faults stopped at `since`.
+    pub fn check_liveness(&mut self, log: &mut RunLog, since: Monotonic) {
+        self.with_log(log, |consumers| consumers.shared.state().check_liveness(since));
     }
 
-    pub fn strikes(&self) -> Strikes {
-        self.shared.state().strikes
+    pub fn injections(&self) -> Injections {
+        self.shared.state().injections
     }
 
-    /// How many strikes were drawn, which is what [`Cut::consumers_strikes`] counts.
-    pub fn struck(&self) -> u32 {
-        self.shared.state().struck
+    /// Returns the number of faults drawn so far, which [`Cut::consumer_injections`] indexes.
+    pub fn injected(&self) -> u32 {
+        self.shared.state().injected
     }
 
     fn happen(&mut self, alarm: Alarm) {
@@ -147,7 +147,7 @@ impl Consumers {
             Alarm::Wake { task, ticket, wake } => self.wake(task, ticket, wake),
             Alarm::Turn(process) => {
                 let mut state = self.shared.state();
-                let (now, at) = (state.book.now, state.processes[process].turn_at);
+                let (now, at) = (state.log.now, state.processes[process].turn_at);
                 if !state.processes[process].alive || at.is_none_or(|at| at > now) {
                     return;
                 }
@@ -185,7 +185,7 @@ impl Consumers {
             if !state.at_await(task, ticket) {
                 return;
             }
-            let (now, stalled) = (state.book.now, state.processes[process].stalled_until);
+            let (now, stalled) = (state.log.now, state.processes[process].stalled_until);
             if stalled > now {
                 return state.schedule(stalled.since(now), Alarm::Wake { task, ticket, wake });
             }
@@ -193,7 +193,7 @@ impl Consumers {
         self.poll(task, Some((ticket, wake)));
     }
 
-    /// Polls a task, and the tasks that follow from its end.
+    /// Polls a task and, if it completes, handles its result.
     fn poll(&mut self, number: usize, woken: Option<(u64, Wake)>) {
         let Some(task) = &mut self.tasks[number] else { return };
         self.shared.state().wake(task.process, number, woken);
@@ -201,7 +201,7 @@ impl Consumers {
         let Poll::Ready(done) = task.future.as_mut().poll(&mut context) else { return };
         let process = task.process;
         self.tasks[number] = None;
-        self.shared.state().forget_task(number);
+        self.shared.state().cancel_task(number);
         self.ended(Ended { process, done });
     }
 }

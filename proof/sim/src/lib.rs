@@ -1,24 +1,24 @@
-//! A deterministic simulator: the shipped engines of consign over a store, a broker and a clock in memory.
+//! A deterministic simulator that runs consign's production engines against an in-memory store, broker and
+//! clock.
 //!
-//! A seed decides everything: the size of the world, which kinds of faults happen in it, and when. Invariants are
-//! checked at every step; once the faults have stopped, everything must drain. The same seed always runs the same way.
+//! A seed determines the size of the system, which faults occur and when. Invariants are checked at every
+//! step, and all work must finish after the faults stop. The same seed always gives the same run.
 //!
-//! - [`options`]: what a seed decides before it runs. [`world`]: what then happens.
-//! - [`inbox`]: the consumers. [`store`], [`broker`]: the outbox's database and the broker. [`queue`], [`draw`]: the schedule and its randomness.
-//! - [`transactions`]: the check-back of transaction messages. [`panics`]: engines that panic.
-//! - [`effects`]: one effect at a provider. [`provider`]: many events at a provider that fails for some or all.
-//! - [`handover`]: relays with different routes.
-//! - [`book`], [`trace`], [`situation`]: what is written down.
-//! - [`run`]: many seeds. [`report`]: what they came to. [`shrink`], [`render`]: a failure made small, as a table.
-//! - [`guard`]: the store's guards, for the mutants of the feature `mutants`.
+//! - Setup and scheduling: [`options`], [`draw`] (randomness), [`queue`].
+//! - Main simulation: [`world`] (relays), [`store`] (the outbox), [`broker`], [`inbox`] (consumers).
+//! - Smaller scenarios: [`transactions`] (check-backs), [`effects`] (one in-doubt HTTP call), [`provider`] (a
+//!   failing HTTP provider), [`handover`] (relays with different routes).
+//! - Recording: [`log`], [`trace`], [`situation`] (coverage of rare situations), [`panics`].
+//! - Results: [`run`], [`report`], [`shrink`] (minimises a failure), [`render`] (prints a trace).
+//! - Mutation testing: [`guard`], and `mutants` behind the feature of the same name.
 
-pub mod book;
 pub mod broker;
 pub mod draw;
 pub mod effects;
 pub mod guard;
 pub mod handover;
 pub mod inbox;
+pub mod log;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 pub mod options;

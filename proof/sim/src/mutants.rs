@@ -1,4 +1,4 @@
-//! Guards taken away one at a time: the simulator must notice each of them, or its checks prove nothing.
+//! Mutation testing: disables one guard at a time and checks that the simulator then finds a violation.
 
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,15 +11,15 @@ use crate::options::{Cut, Options};
 use crate::report::{joined, quoted};
 use crate::run::run_options;
 
-/// A mutant that lives longer than this many seeds is not caught.
+/// Number of seeds within which a mutant must be caught.
 pub const SEEDS_MAX: u64 = 10_000;
 
-/// A guard that can be taken away.
+/// A guard that can be disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// In the engines of the product.
+    /// A guard in the production engines.
     Engine(Safeguard),
-    /// In the SQL of the stores; here, in the simulated store.
+    /// A guard in the SQL of the real stores, which is disabled in the simulated store.
     Store(StoreGuard),
 }
 
@@ -29,7 +29,7 @@ impl Mutant {
         engine.chain(StoreGuard::ALL.iter().copied().map(Self::Store)).collect()
     }
 
-    /// For instance `lease-budget`.
+    /// Returns the id of the guard, for example `lease-budget`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Engine(safeguard) => safeguard.name(),
@@ -37,7 +37,7 @@ impl Mutant {
         }
     }
 
-    /// What the guard keeps from happening.
+    /// Returns a sentence that states the rule the guard enforces.
     pub const fn meaning(self) -> &'static str {
         match self {
             Self::Engine(safeguard) => safeguard.meaning(),
@@ -45,7 +45,7 @@ impl Mutant {
         }
     }
 
-    /// Where the guard lives.
+    /// Returns where the guard is implemented: `engine` or `sql`.
     pub const fn place(self) -> &'static str {
         match self {
             Self::Engine(_) => "engine",
@@ -54,16 +54,15 @@ impl Mutant {
     }
 }
 
-/// What became of one mutant.
+/// The result for one mutant.
 #[derive(Clone, Copy, Debug)]
 pub struct Verdict {
-    /// The guard that was missing.
     pub mutant: Mutant,
-    /// After how many seeds an invariant broke, and which one; `None` when none did.
+    /// The number of seeds run and the violated invariant, or `None` if the mutant survived.
     pub caught: Option<(u64, &'static str)>,
 }
 
-/// Runs every mutant until an invariant breaks, at most so many seeds.
+/// Runs each mutant until an invariant is violated, for at most `seeds` seeds.
 pub fn run_mutants(seeds: u64, threads: usize) -> Vec<Verdict> {
     let mutants = Mutant::all();
     let next = AtomicUsize::new(0);
@@ -76,7 +75,8 @@ pub fn run_mutants(seeds: u64, threads: usize) -> Vec<Verdict> {
     };
     let mut verdicts: Vec<Verdict> = thread::scope(|scope| {
         let workers: Vec<_> = (0..threads.max(1)).map(|_| scope.spawn(worker)).collect();
-        let verdicts = workers.into_iter().map(|worker| worker.join().expect("a panic of a seed is caught"));
+        let verdicts =
+            workers.into_iter().map(|worker| worker.join().expect("each seed catches its own panics"));
         verdicts.flatten().collect()
     });
     verdicts.sort_by_key(|verdict| mutants.iter().position(|mutant| *mutant == verdict.mutant));
@@ -100,7 +100,7 @@ fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
     Verdict { mutant, caught }
 }
 
-/// The verdicts as one JSON document.
+/// Formats the results as JSON.
 pub fn json(verdicts: &[Verdict]) -> String {
     let caught = verdicts.iter().filter(|verdict| verdict.caught.is_some()).count();
     let mutants = verdicts.iter().map(|verdict| {
@@ -116,9 +116,9 @@ pub fn json(verdicts: &[Verdict]) -> String {
     format!(r#"{{"caught":{caught},"of":{},"mutants":[{}]}}"#, verdicts.len(), joined(mutants))
 }
 
-/// The same as a text for the terminal.
+/// Formats the results as a table.
 pub fn text(verdicts: &[Verdict]) -> String {
-    let mut text = format!("{:<28}  {:<6}  {:<12}  violated\n", "without", "place", "caught after");
+    let mut text = format!("{:<28}  {:<6}  {:<12}  violated\n", "disabled guard", "place", "caught after");
     for verdict in verdicts {
         let (seeds, invariant) = match verdict.caught {
             Some((1, invariant)) => ("1 seed".into(), invariant),

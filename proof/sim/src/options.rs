@@ -1,5 +1,5 @@
-//! What a seed decides before it runs. Each seed enables a random subset of the faults (swarm testing), which meets
-//! more rare situations than all of them at once.
+//! The configuration that is derived from a seed. Each seed enables a random subset of the faults (swarm
+//! testing), which reaches more rare situations than enabling all faults together.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,22 +14,20 @@ use crate::inbox::options::ConsumerOptions;
 
 macro_rules! faults {
     ($($fault:ident $name:literal $meaning:literal,)+) => {
-        /// A kind of fault.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Fault {
             $(#[doc = $meaning] $fault,)+
         }
 
         impl Fault {
-            /// Every kind.
             pub const ALL: &[Self] = &[$(Self::$fault,)+];
 
-            /// For instance `deadlocks`.
+            /// Returns the id of the fault, for example `deadlocks`.
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$fault => $name,)+ }
             }
 
-            /// What it is, as a sentence.
+            /// Returns a sentence that describes the fault.
             pub const fn meaning(self) -> &'static str {
                 match self { $(Self::$fault => $meaning,)+ }
             }
@@ -40,69 +38,69 @@ macro_rules! faults {
 }
 
 faults! {
-    Deadlocks "deadlocks" "A unit of work is a deadlock's victim: rolled back whole, at once.",
-    LockWaits "lock-waits" "A unit of work waits for a lock until its time is over, and is rolled back.",
-    StoreFailures "store-failures" "A unit of work finds the database unavailable or read-only.",
-    LostCommits "lost-commits" "COMMIT gets no answer, whether or not it was applied.",
-    SlowStore "slow-store" "A unit of work takes seconds, there or back.",
+    Deadlocks "deadlocks" "A relay's transaction is rolled back as a deadlock victim.",
+    LockWaits "lock-waits" "A relay's transaction is rolled back after a lock wait timeout.",
+    StoreFailures "store-failures" "A relay's transaction fails because the database is unavailable or read-only.",
+    LostCommits "lost-commits" "The reply to a COMMIT is lost, whether or not the COMMIT was applied.",
+    SlowStore "slow-store" "A request to the store, or its reply, is delayed by seconds.",
     LockedRows "locked-rows" "Another session keeps rows locked for a while.",
     ClockJumps "clock-jumps" "The database's clock jumps, forwards or backwards.",
     Rollbacks "rollbacks" "A producer's transaction rolls back after it inserted its event.",
     Crashes "crashes" "A relay process is killed at any moment.",
     CrashPoints "crash-points" "A relay process is killed between two steps of its work.",
-    Pauses "pauses" "A relay process stands still, as under SIGSTOP.",
-    Drains "drains" "A relay is told to stop, and another one takes its place.",
-    Reconfigurations "reconfigurations" "A running relay gets other settings.",
-    Wakeups "wakeups" "Relays are woken up for nothing.",
-    Refusals "refusals" "The broker refuses a message that it could take.",
-    LostConfirms "lost-confirms" "A confirm never comes, whether or not the message arrived.",
-    SlowConfirms "slow-confirms" "A confirm takes nearly as long as the deadline allows.",
-    Poison "poison" "Messages that kill the channel they are published on.",
-    LostConnections "lost-connections" "The connection of a relay breaks: some of what it had sent was taken.",
-    Outages "outages" "A destination is unavailable to everybody for a while.",
-    BlockedBroker "blocked-broker" "A destination blocks its publishers: it answers nothing for a while.",
+    Pauses "pauses" "A relay process is suspended, as by SIGSTOP.",
+    Drains "drains" "A relay is shut down gracefully and replaced.",
+    Reconfigurations "reconfigurations" "The settings of a running relay change.",
+    Wakeups "wakeups" "A relay is woken up although there is no new work.",
+    Refusals "refusals" "The broker nacks a valid message.",
+    LostConfirms "lost-confirms" "A confirm is lost, whether or not the message arrived.",
+    SlowConfirms "slow-confirms" "A confirm arrives shortly before the deadline.",
+    Poison "poison" "Some messages cause the broker to close their channel.",
+    LostConnections "lost-connections" "A relay's connection breaks after the broker accepted some of its messages.",
+    Outages "outages" "A destination is unavailable to all relays for a while.",
+    BlockedBroker "blocked-broker" "A destination blocks its publishers and does not answer for a while.",
     TopologyChanges "topology-changes" "A destination has no queue bound for a while.",
-    OddRows "odd-rows" "Events that can never be delivered, each in its way.",
-    Operators "operators" "People requeue, discard and replay events.",
-    Purges "purges" "Sent events are deleted while everything goes on.",
+    OddRows "odd-rows" "Some events are invalid, unroutable, malformed or have no route.",
+    Operators "operators" "Operators requeue, discard and replay events.",
+    Purges "purges" "Sent events are deleted while the relays run.",
     HotAggregate "hot-aggregate" "Most events belong to one aggregate.",
-    DeadRelays "dead-relays" "Relays stay dead once the faults have stopped, though never all of them.",
-    SlowInbox "slow-inbox" "The consumers' database takes seconds, there or back.",
-    LostSessions "lost-sessions" "A consumer's connection to its database breaks at a statement.",
-    InboxDeadlocks "inbox-deadlocks" "A consumer's transaction is a deadlock's victim: rolled back whole.",
-    InboxLockWaits "inbox-lock-waits" "A consumer's wait for a lock ends soon, and its statement fails.",
-    LostInboxCommits "lost-inbox-commits" "A consumer's COMMIT gets no answer: applied, not applied, or applied later.",
-    RolledBackCommits "rolled-back-commits" "A consumer's COMMIT is answered by a rollback.",
+    DeadRelays "dead-relays" "Some relays, but never all, stay down after the faults stop.",
+    SlowInbox "slow-inbox" "A request to the consumers' database, or its reply, is delayed by seconds.",
+    LostSessions "lost-sessions" "A consumer's database connection breaks during a statement.",
+    InboxDeadlocks "inbox-deadlocks" "A consumer's transaction is rolled back as a deadlock victim.",
+    InboxLockWaits "inbox-lock-waits" "A consumer's statement fails with an early lock wait timeout.",
+    LostInboxCommits "lost-inbox-commits" "The reply to a consumer's COMMIT is lost. The COMMIT is applied now, later or never.",
+    RolledBackCommits "rolled-back-commits" "The server answers a consumer's COMMIT with a rollback.",
     ReadOnlyInbox "read-only-inbox" "The consumers' database is read-only for a while.",
-    SlowFarewells "slow-farewells" "The server notices late that the client of a transaction is gone.",
+    SlowDisconnects "slow-farewells" "The server is slow to detect that a transaction's client has disconnected.",
     ForeignLocks "foreign-locks" "Another session keeps accounts locked for a while.",
     ConsumerCrashes "consumer-crashes" "A consumer process is killed at any moment.",
-    ConsumerStalls "consumer-stalls" "A consumer process stands still, as under SIGSTOP.",
-    ConsumerDrains "consumer-drains" "A consumer is told to stop, and another one takes its place.",
-    LostChannels "lost-channels" "A consumer's channel is replaced: what it holds comes again.",
-    LostAcks "lost-acks" "An acknowledgement is lost together with its channel.",
-    Reordering "reordering" "Messages come in any order, and come back anywhere in the queue.",
-    Duplicates "duplicates" "Copies of a message arrive that nobody can tell from redeliveries.",
-    Conflicts "conflicts" "The same business key arrives with other content.",
+    ConsumerStalls "consumer-stalls" "A consumer process is suspended, as by SIGSTOP.",
+    ConsumerDrains "consumer-drains" "A consumer is shut down gracefully and replaced.",
+    LostChannels "lost-channels" "A consumer's channel is replaced, and its unacknowledged messages are redelivered.",
+    LostAcks "lost-acks" "An acknowledgement is lost because its channel closes.",
+    Reordering "reordering" "Messages arrive in any order and are requeued at any position.",
+    Duplicates "duplicates" "Identical duplicates of a message arrive.",
+    Conflicts "conflicts" "The same business key arrives with different content.",
     Rewraps "rewraps" "The same fact arrives under another event id.",
-    OddMessages "odd-messages" "Messages that can never be applied, each in its way.",
-    LateAccounts "late-accounts" "What a message needs is there only later: it is refused until then.",
-    LyingFilter "lying-filter" "The filter of repeats answers anything.",
-    DeadLetterFailures "dead-letter-failures" "A dead letter is not taken, or its proof is lost.",
-    GoneDestinations "gone-destinations" "One of two destinations never comes back, while the other one works.",
-    RefusedStatuses "refused-statuses" "The store refuses to mark some events SENT or DEAD, until somebody mends the table.",
-    BrokenHandlers "broken-handlers" "What every handler needs is missing for a while, such as a column: all deliveries are refused alike.",
-    MisleadingErrors "misleading-errors" "The statement of some messages always fails with the code of an outage, a schema error or a deadlock.",
-    FullTables "full-tables" "Every handler's statement fails for a while with the code of an outage, and the connection works.",
+    OddMessages "odd-messages" "Some messages are undecodable or always fail in the handler.",
+    LateAccounts "late-accounts" "A message fails until the account that it needs is opened.",
+    LyingFilter "lying-filter" "The duplicate filter gives random answers.",
+    DeadLetterFailures "dead-letter-failures" "The broker does not accept a dead letter, or its confirm is lost.",
+    GoneDestinations "gone-destinations" "One of two destinations stays down permanently.",
+    RefusedStatuses "refused-statuses" "The store rejects the status SENT or DEAD for some events until the table is fixed.",
+    BrokenHandlers "broken-handlers" "A column is missing for a while, so every delivery fails.",
+    MisleadingErrors "misleading-errors" "The statement for some messages always fails with the code of an outage, a schema error or a deadlock.",
+    FullTables "full-tables" "Every handler statement fails for a while with an outage error code, although the connection works.",
     MarkerPurges "marker-purges" "An operator purges markers, and old events arrive again.",
-    OldRelays "old-relays" "Beside owners run relays of a release that knows no lease on an outbox.",
+    OldRelays "old-relays" "Relays of a release without exclusive mode run alongside a leader.",
     FailingPayloads "failing-payloads" "An HTTP provider always fails for some events: an error status, a hang or a reset.",
     Declines "declines" "An HTTP provider declines an event with 400, 402 or 422.",
     ProviderOutages "provider-outages" "An HTTP provider fails for all events, up to three times in a row.",
-    EarlySweeps "early-sweeps" "In ordered mode the database's clock jumps by a lease right before a sweep, which takes rows from living relays.",
+    EarlySweeps "early-sweeps" "In ordered mode, the database clock jumps ahead by one lease just before a sweep, so running relays lose their rows.",
 }
 
-/// Which faults may happen.
+/// The set of enabled faults.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Faults([bool; FAULTS]);
 
@@ -110,7 +108,7 @@ impl Faults {
     pub const NONE: Self = Self([false; FAULTS]);
 
     fn draw(seed: u64, draw: &mut Seeded) -> Self {
-        /// Drawn apart, like the stage: the other faults of a seed stay what they were.
+        /// These faults have their own generators, so that adding one does not change a seed's other faults.
         const OF_ENDINGS: u64 = 0x656e_6469_6e67;
         const OF_TABLES: u64 = 0x7461_626c_6573;
         const OF_HANDLERS: u64 = 0x6861_6e64_6c65;
@@ -144,19 +142,18 @@ impl Faults {
         faults
     }
 
-    /// True when this kind may happen.
+    /// Returns true if the fault is enabled.
     pub const fn may(&self, fault: Fault) -> bool {
         self.0[fault as usize]
     }
 
-    /// The same without this kind.
     #[must_use]
     pub fn without(mut self, fault: Fault) -> Self {
         self.0[fault as usize] = false;
         self
     }
 
-    /// Those that may happen.
+    /// Returns the enabled faults.
     pub fn kinds(&self) -> impl Iterator<Item = Fault> {
         Fault::ALL.iter().copied().filter(|fault| self.may(*fault))
     }
@@ -168,22 +165,22 @@ impl fmt::Debug for Faults {
     }
 }
 
-/// How often each kind of fault struck.
+/// The number of injections of each kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Strikes([u64; FAULTS]);
+pub struct Injections([u64; FAULTS]);
 
-impl Default for Strikes {
+impl Default for Injections {
     fn default() -> Self {
         Self([0; FAULTS])
     }
 }
 
-impl Strikes {
+impl Injections {
     pub const fn count(&mut self, fault: Fault) {
         self.0[fault as usize] += 1;
     }
 
-    /// Adds those of another seed.
+    /// Adds the counts of another run.
     pub fn merge(&mut self, other: &Self) {
         for (sum, count) in self.0.iter_mut().zip(other.0) {
             *sum += count;
@@ -195,38 +192,36 @@ impl Strikes {
     }
 }
 
-/// What a seed decides before it runs.
+/// The configuration of one run.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub seed: u64,
-    /// Relay processes.
+    /// Number of relay processes.
     pub relays: usize,
-    /// Events that producers insert.
+    /// Number of events that producers insert.
     pub rows: usize,
-    /// Destinations, at most two.
+    /// Number of destinations, at most two.
     pub destinations: usize,
-    /// Aggregates that events belong to.
+    /// Number of aggregates.
     pub aggregates: usize,
-    /// When the faults stop.
+    /// Time from the start of the run until the faults stop.
     pub faults_end: Duration,
-    /// Faults that may happen.
     pub faults: Faults,
-    /// How the relays work.
     pub settings: RelaySettings,
-    /// How relays own the outbox, if any do.
-    pub owners: Option<OwnerOptions>,
-    /// A guard of the store that is missing; none, unless a mutant runs.
+    /// Set if the relays run in exclusive mode.
+    pub owners: Option<ExclusiveOptions>,
+    /// The store guard that mutation testing has disabled.
     pub missing: Option<StoreGuard>,
-    /// What consumers there are, if any.
+    /// Set if the run includes consumers.
     pub consumers: Option<ConsumerOptions>,
 }
 
 impl Options {
-    /// What this seed decides.
+    /// Derives the configuration from a seed.
     pub fn draw(seed: u64) -> Self {
         let mut draw = Seeded::new(seed);
         let faults = Faults::draw(seed, &mut draw);
-        // Mostly small worlds, so that many of them fit into a minute.
+        // Most runs are small, so that many seeds can run per minute.
         let (rows, aggregates) = match draw.below(200) {
             0 => (60 + draw.index(140), 1 + draw.index(50)),
             1..8 => (12 + draw.index(40), 1 + draw.index(12)),
@@ -245,7 +240,7 @@ impl Options {
             aggregates,
             faults_end,
             faults,
-            owners: OwnerOptions::draw(seed).filter(|_| settings.order == Order::Competing),
+            owners: ExclusiveOptions::draw(seed).filter(|_| settings.order == Order::Competing),
             settings,
             missing: None,
             consumers: (stage != Stage::Relays).then(|| ConsumerOptions::draw(seed)),
@@ -253,16 +248,16 @@ impl Options {
     }
 }
 
-/// Exclusive mode.
+/// The configuration of exclusive mode.
 #[derive(Clone, Copy, Debug)]
-pub struct OwnerOptions {
-    /// The lease on the outbox.
+pub struct ExclusiveOptions {
+    /// The length of the leader's lease on the outbox.
     pub lease: Duration,
-    /// Some processes are competing ones, as during a change of the mode.
+    /// Whether some relays run in competing mode, as they do while the mode is being changed.
     pub mixed: bool,
 }
 
-impl OwnerOptions {
+impl ExclusiveOptions {
     fn draw(seed: u64) -> Option<Self> {
         const OF_OWNERS: u64 = 0x6f77_6e65_7273;
         let mut draw = Seeded::new(seed ^ OF_OWNERS);
@@ -271,19 +266,19 @@ impl OwnerOptions {
     }
 }
 
-/// Which half of the story a seed plays.
+/// The part of the system that a seed simulates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// From the outbox to the broker.
     Relays,
-    /// From the queue to the effect.
+    /// From the queue to the consumer's database.
     Consumers,
-    /// From the outbox to the effect.
+    /// From the outbox to the consumer's database.
     Both,
 }
 
 impl Stage {
-    /// Half of the seeds play the relays' half alone, and each of the others a quarter.
+    /// Chooses `Relays` for half of the seeds and each other stage for a quarter.
     fn draw(seed: u64) -> Self {
         const OF_STAGES: u64 = 0x7374_6167_6573;
         match Seeded::new(seed ^ OF_STAGES).below(4) {
@@ -316,7 +311,7 @@ fn settings(draw: &mut Seeded, large: bool) -> RelaySettings {
         retry: RetryPolicy {
             base: millis(200),
             cap: Duration::from_secs(2),
-            // Few are needed for a row to die of its second sweep in a row.
+            // Keep this low, so that runs reach the case where a second sweep marks a row DEAD.
             attempts_max: 2 + draw.below_u32(5),
             min_age_before_dead: Duration::from_secs(10),
             jitter: 1.0,
@@ -332,26 +327,25 @@ fn settings(draw: &mut Seeded, large: bool) -> RelaySettings {
     }
 }
 
-/// So many milliseconds.
 pub const fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// What is left out of a seed to find out what its failure needs. Nothing, unless a failure is being shrunk.
+/// The parts of a run that the shrinker has removed. Empty in a normal run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
-    /// Kinds of faults that do not happen.
+    /// Kinds of faults that are disabled.
     pub faults: Vec<Fault>,
-    /// Single strikes that do not happen, by their number in the order they are drawn.
-    pub strikes: Vec<u32>,
+    /// Individual relay-side fault injections to skip, numbered in the order they are drawn.
+    pub injections: Vec<u32>,
     /// Events that are not inserted.
     pub rows: Vec<usize>,
     /// Relays that never start.
     pub relays: Vec<usize>,
-    /// Single strikes that only consumers feel, by their number among those.
-    pub consumers_strikes: Vec<u32>,
+    /// Individual consumer-side fault injections to skip, numbered separately.
+    pub consumer_injections: Vec<u32>,
     /// Consumers that never start.
     pub consumers: Vec<usize>,
-    /// Messages of other producers that are not sent, by their number.
+    /// Messages from other producers that are not sent.
     pub messages: Vec<usize>,
 }

@@ -1,4 +1,4 @@
-//! Panics of engines: each is a failure of its seed, told with its place and not printed.
+//! Catches engine panics, so that each is reported as a failure of its seed instead of being printed.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -7,29 +7,29 @@ use std::sync::Once;
 
 thread_local! {
     static CATCHING: Cell<bool> = const { Cell::new(false) };
-    static PLACE: RefCell<Option<String>> = const { RefCell::new(None) };
+    static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Runs something; gives what it said when it panicked, and where. What it was working on is left as it was at that moment.
+/// Calls `run` and, if it panics, returns the message and source location. No state is rolled back.
 pub fn caught(run: impl FnOnce()) -> Option<String> {
-    static LISTENING: Once = Once::new();
-    LISTENING.call_once(|| {
-        let others = take_hook();
+    static INSTALL_HOOK: Once = Once::new();
+    INSTALL_HOOK.call_once(|| {
+        let previous_hook = take_hook();
         set_hook(Box::new(move |panic| {
             if CATCHING.get() {
-                PLACE.set(panic.location().map(ToString::to_string));
+                LOCATION.set(panic.location().map(ToString::to_string));
             } else {
-                others(panic);
+                previous_hook(panic);
             }
         }));
     });
     CATCHING.set(true);
     let ended = catch_unwind(AssertUnwindSafe(run));
     CATCHING.set(false);
-    let said = text(&*ended.err()?);
-    Some(match PLACE.take() {
-        Some(place) => format!("{said}, at {place}"),
-        None => said,
+    let message = text(&*ended.err()?);
+    Some(match LOCATION.take() {
+        Some(location) => format!("{message}, at {location}"),
+        None => message,
     })
 }
 
@@ -43,11 +43,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_is_told_with_its_place() {
-        let said = caught(|| panic!("number {} is missing", 7)).expect("it panicked");
+    fn a_panic_is_reported_with_its_location() {
+        let message = caught(|| panic!("number {} is missing", 7)).expect("the closure panicked");
 
-        assert!(said.starts_with("number 7 is missing, at "), "{said}");
-        assert!(said.contains("panics.rs:"), "{said}");
+        assert!(message.starts_with("number 7 is missing, at "), "{message}");
+        assert!(message.contains("panics.rs:"), "{message}");
         assert_eq!(caught(|| ()), None);
     }
 }

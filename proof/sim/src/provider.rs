@@ -1,7 +1,8 @@
-//! Relays that call an HTTP provider which fails for single payloads, declines others, and has outages.
+//! Simulates relays that call an HTTP provider which fails for some payloads, declines others and has
+//! outages.
 //!
-//! The database and the processes work here; `world` breaks those, and `effects` checks calls in doubt. This part checks
-//! that each failure is attributed to its real cause (invariants P1 to P4 of `docs/internals/proof/simulator.md`).
+//! The database and the processes do not fail here; `world` and `effects` cover that. This scenario checks
+//! that each failure is attributed to its real cause (P1 to P4 in `docs/internals/proof/simulator.md`).
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,30 +18,29 @@ use consign_core::route::{DestinationName, Limits};
 use consign_core::settle::Transition;
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
 use crate::draw::Seeded;
-use crate::options::{Fault, Faults, Strikes, millis};
+use crate::log::RunLog;
+use crate::options::{Fault, Faults, Injections, millis};
 use crate::queue::Queue;
-use crate::store::{Nature, Row, SimStore, Status, number};
+use crate::store::{Row, RowKind, SimStore, Status, number};
 use crate::trace::Actor;
 use crate::world::situations::Met;
 use crate::world::{DESTINATIONS, routes};
 use crate::{broker, require};
 
-/// The deadline of a call, and the pause that the provider asks for.
+/// The deadline of one HTTP call.
 pub const DEADLINE: Duration = Duration::from_secs(3);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// No healthy event becomes a dead letter in so many outages, whatever their timing (P1).
+/// Number of outages that must never dead-letter a healthy event, whatever their timing (P1).
 const OUTAGES_MAX: u64 = 3;
-/// How long failing events may delay a healthy one (P2). A batch of them looks like an outage until the first success.
+/// Maximum delay of a healthy event behind failing ones, which look like an outage until a success (P2).
 const DELAY_MAX: Duration = Duration::from_secs(20);
-/// Every event that can end has ended this long after the last outage (P3).
+/// Time after the last outage by which every event that can finish must have finished (P3).
 const LIVENESS_BOUND: Duration = Duration::from_mins(20);
 
-/// How a call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Symptom {
-    /// The provider answers with this status: 401, 403, 404, 429 or one of 5xx.
+    /// The provider answers with this status: 401, 403, 404, 429 or 5xx.
     Status(u16),
     /// 429 with `Retry-After`.
     Throttled,
@@ -74,66 +74,67 @@ impl Symptom {
     }
 }
 
-/// What a working provider does with an event.
+/// How the provider treats an event when there is no outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payload {
     Healthy,
-    /// It fails with the scenario's symptom.
+    /// The call always fails with the scenario's symptom.
     Failing,
-    /// It is declined with this status.
+    /// The provider declines the event with this status.
     Declined(u16),
 }
 
-/// One run. Times count from its start.
+/// The configuration of one run. Times are relative to its start.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub seed: u64,
     pub relays: usize,
     pub settings: RelaySettings,
-    /// Calls at once for each relay.
+    /// Maximum number of concurrent calls per relay.
     pub window: usize,
     /// Events that are inserted at the start, in this order.
     pub batch: Vec<Payload>,
-    /// A further healthy event is inserted this often, until the batch has ended and the last outage is over.
+    /// Interval at which healthy events are added until the batch has finished and the last outage is over.
     pub healthy_every: Option<Duration>,
-    /// While every call fails.
+    /// Periods during which every call fails.
     pub outages: Vec<Range<Duration>>,
     pub symptom: Symptom,
 }
 
-/// What became of an event.
+/// The result for one event.
 #[derive(Clone, Debug)]
-pub struct Fate {
+pub struct EventResult {
     pub payload: Payload,
     pub status: Status,
     pub attempts: u32,
     pub calls: u32,
-    /// From its insert to its last settle.
+    /// Time from the insert to the last settle.
     pub took: Duration,
-    /// Every `last_error` that was stored for it.
+    /// Every `last_error` that was stored for the event.
     pub errors: Vec<String>,
     inserted_at: Monotonic,
     declines: u32,
 }
 
-/// Runs a scenario if the seed has one of the provider's faults.
-pub fn run(seed: u64, faults: Faults, strikes: &mut Strikes, book: &mut Book) {
+/// Runs a scenario if the seed enables a provider fault.
+pub fn run(seed: u64, faults: Faults, injections: &mut Injections, log: &mut RunLog) {
     let kinds = [Fault::FailingPayloads, Fault::Declines, Fault::ProviderOutages];
     if !kinds.into_iter().any(|fault| faults.may(fault)) {
         return;
     }
-    kinds.into_iter().filter(|fault| faults.may(*fault)).for_each(|fault| strikes.count(fault));
-    // Its steps and situations go into the seed's book only if it fails: they would be mistaken for those of `world`.
-    let (scenario, mut own) = (Scenario::draw(seed, faults), Book::new(book.now, false));
-    let fates = scenario.run(&mut own);
+    kinds.into_iter().filter(|fault| faults.may(*fault)).for_each(|fault| injections.count(fault));
+    // Record steps in the seed's log only on failure, so that they are not confused with those of `world`.
+    let (scenario, mut own) = (Scenario::draw(seed, faults), RunLog::new(log.now, false));
+    let results = scenario.run(&mut own);
     if own.violation.is_some() {
-        scenario.run(book);
+        scenario.run(log);
     }
-    let any = |payload, status| fates.iter().any(|fate| (fate.payload, fate.status) == (payload, status));
-    book.met.meet_if(any(Payload::Failing, Status::Dead), Met::FailingPayloadEnded);
-    book.met.meet_if(any(Payload::Declined(422), Status::Dead), Met::DeclineRepeated);
-    let recovered = |fate: &Fate| fate.payload == Payload::Healthy && fate.attempts > 1;
-    book.met.meet_if(fates.iter().any(recovered), Met::OutageCountedAnAttempt);
+    let any =
+        |payload, status| results.iter().any(|event| (event.payload, event.status) == (payload, status));
+    log.met.meet_if(any(Payload::Failing, Status::Dead), Met::FailingPayloadEnded);
+    log.met.meet_if(any(Payload::Declined(422), Status::Dead), Met::DeclineRepeated);
+    let recovered = |event: &EventResult| event.payload == Payload::Healthy && event.attempts > 1;
+    log.met.meet_if(results.iter().any(recovered), Met::OutageCountedAnAttempt);
 }
 
 impl Scenario {
@@ -183,13 +184,13 @@ impl Scenario {
         }
     }
 
-    /// Gives the fates of the batch, then those of the further events. A broken invariant is written into the book.
-    pub fn run(&self, book: &mut Book) -> Vec<Fate> {
-        let (start, name) = (book.now, DestinationName::new(DESTINATIONS[0]));
+    /// Returns the results for the batch, followed by those for added events. Violations go to the log.
+    pub fn run(&self, log: &mut RunLog) -> Vec<EventResult> {
+        let (start, name) = (log.now, DestinationName::new(DESTINATIONS[0]));
         let routes = routes(1).with_limits(name.clone(), Limits { window: self.window, deadline: DEADLINE });
         let mut draw = Seeded::new(self.seed);
         let relay = |_| Relay::new(self.settings.clone(), routes.clone(), Seeded::new(draw.number()), start);
-        // The store checks the attempts of a dead letter, and does not know `max_age`.
+        // The store's check for dead letters does not know about `max_age`, so relax its limits.
         let mut checked = self.settings.clone();
         if let Some(max_age) = checked.retry.max_age {
             checked.retry.attempts_max = 0;
@@ -200,17 +201,17 @@ impl Scenario {
             relays: (0..self.relays).map(relay).collect(),
             store: SimStore::new(&checked, None),
             inputs: Queue::new(),
-            fates: Vec::new(),
+            results: Vec::new(),
             draw,
             start,
-            book,
+            log,
         };
         self.batch.iter().for_each(|payload| run.insert(*payload));
         for relay in 0..self.relays {
             run.feed(relay, Input::Readiness(name.clone(), Readiness::Accepting));
         }
         run.until_done();
-        run.fates
+        run.results
     }
 }
 
@@ -219,10 +220,10 @@ struct Run<'r> {
     relays: Vec<Relay<Seeded>>,
     store: SimStore,
     inputs: Queue<(usize, Input)>,
-    fates: Vec<Fate>,
+    results: Vec<EventResult>,
     draw: Seeded,
     start: Monotonic,
-    book: &'r mut Book,
+    log: &'r mut RunLog,
 }
 
 impl Run<'_> {
@@ -230,26 +231,26 @@ impl Run<'_> {
         let Scenario { outages, healthy_every, batch, .. } = self.scenario;
         let calm = self.start.plus(outages.last().map_or(Duration::ZERO, |outage| outage.end));
         let mut next_insert = healthy_every.map(|every| self.start.plus(every));
-        // Without further events, a failing one cannot be told from an outage and must wait.
-        let can_end = |fate: &Fate| fate.payload != Payload::Failing || healthy_every.is_some();
-        let open = |fate: &Fate| matches!(fate.status, Status::New) && can_end(fate);
-        while self.book.violation.is_none() {
-            let now = self.book.now;
-            if now >= calm && !self.fates[..batch.len()].iter().any(open) {
+        // Without healthy traffic, a failing event is indistinguishable from an outage and must wait.
+        let can_end = |event: &EventResult| event.payload != Payload::Failing || healthy_every.is_some();
+        let open = |event: &EventResult| matches!(event.status, Status::New) && can_end(event);
+        while self.log.violation.is_none() {
+            let now = self.log.now;
+            if now >= calm && !self.results[..batch.len()].iter().any(open) {
                 next_insert = None;
-                if !self.fates.iter().any(open) {
+                if !self.results.iter().any(open) {
                     return;
                 }
             }
             if now >= calm.plus(LIVENESS_BOUND) {
-                let row = self.fates.iter().position(open);
-                return self.book.violate("P3", row, "the event neither succeeds nor ends".into());
+                let row = self.results.iter().position(open);
+                return self.log.violate("P3", row, "the event was neither sent nor dead-lettered".into());
             }
             let timers =
                 self.relays.iter().enumerate().filter_map(|(at, relay)| Some((relay.next_timer()?, at)));
             let (timer, relay) = timers.min().unwrap_or((now.plus(LIVENESS_BOUND), 0));
             let next = [next_insert, self.inputs.next_at()].into_iter().flatten().fold(timer, Ord::min);
-            self.book.now = next.max(now);
+            self.log.now = next.max(now);
             if next_insert == Some(next) {
                 self.insert(Payload::Healthy);
                 next_insert = healthy_every.map(|every| next.plus(every));
@@ -262,34 +263,34 @@ impl Run<'_> {
     }
 
     fn insert(&mut self, payload: Payload) {
-        let number = self.fates.len();
-        let nature = if payload == Payload::Healthy { Nature::Plain } else { Nature::Invalid };
-        self.store.insert(Row { aggregate: Some(number), ..Row::new(number, nature, 0, 0) });
-        self.store.commit(self.book, number);
-        self.fates.push(Fate {
+        let number = self.results.len();
+        let kind = if payload == Payload::Healthy { RowKind::Plain } else { RowKind::Invalid };
+        self.store.insert(Row { aggregate: Some(number), ..Row::new(number, kind, 0, 0) });
+        self.store.commit(self.log, number);
+        self.results.push(EventResult {
             payload,
             status: Status::New,
             attempts: 0,
             calls: 0,
             took: Duration::ZERO,
             errors: Vec::new(),
-            inserted_at: self.book.now,
+            inserted_at: self.log.now,
             declines: 0,
         });
     }
 
     fn feed(&mut self, relay: usize, input: Input) {
-        let now = self.book.now;
+        let now = self.log.now;
         self.relays[relay].handle(now, input);
         while let Some(command) = self.relays[relay].next_command() {
             let mut answered_at = now.plus(millis(1 + self.draw.below(20)));
             let answer = match command {
-                Command::Claim(request) => Input::Claimed(self.store.claim(self.book, &request)),
-                Command::Sweep(request) => Input::Swept(self.store.sweep(self.book, request)),
+                Command::Claim(request) => Input::Claimed(self.store.claim(self.log, &request)),
+                Command::Sweep(request) => Input::Swept(self.store.sweep(self.log, request)),
                 Command::ShareTrouble(notes) => Input::Trouble(self.store.share_trouble(now, now, &notes)),
                 Command::Settle(batch) => {
                     batch.settlements.iter().for_each(|one| self.check(number(one.id()), one.to()));
-                    let answers = self.store.settle(self.book, &batch);
+                    let answers = self.store.settle(self.log, &batch);
                     Input::Settled(batch, answers)
                 }
                 Command::Publish(id, _, publish) => {
@@ -304,26 +305,26 @@ impl Run<'_> {
     }
 
     fn call(&mut self, relay: usize, publish: &Publish) -> Outcome {
-        let (row, since_start) = (number(&publish.event.id), self.book.now.since(self.start));
+        let (row, since_start) = (number(&publish.event.id), self.log.now.since(self.start));
         let down = self.scenario.outages.iter().any(|outage| outage.contains(&since_start));
-        self.book.note(Actor::Relay(relay), if down { "calls in an outage" } else { "calls" }, Some(row), 0);
-        let fate = &mut self.fates[row];
-        fate.calls += 1;
-        match (down, fate.payload) {
+        self.log.note(Actor::Relay(relay), if down { "calls in an outage" } else { "calls" }, Some(row), 0);
+        let event = &mut self.results[row];
+        event.calls += 1;
+        match (down, event.payload) {
             (true, _) | (false, Payload::Failing) => self.scenario.symptom.outcome(),
             (false, Payload::Healthy) => {
-                self.store.row_mut(row).copies_of_this_life += 1;
+                self.store.row_mut(row).copies_since_reset += 1;
                 broker::confirmed()
             }
             (false, Payload::Declined(status)) => {
-                fate.declines += 1;
-                let allowed = fate.declines <= if status == 402 { 1 } else { 2 };
+                event.declines += 1;
+                let allowed = event.declines <= if status == 402 { 1 } else { 2 };
                 require!(
-                    self.book,
+                    self.log,
                     "P4",
                     Some(row),
                     allowed,
-                    "sent again after it was declined with {status}"
+                    "the event was sent again after the provider declined it with {status}"
                 );
                 let ending = Ending {
                     event: Arc::clone(&publish.event),
@@ -345,29 +346,42 @@ impl Run<'_> {
         }
     }
 
-    /// P1 and P2, before the settlement is applied.
+    /// Checks P1 and P2 before the settlement is applied.
     fn check(&mut self, row: usize, to: &Transition) {
-        let successes = self.fates.iter().filter(|fate| fate.status == Status::Sent);
+        let successes = self.results.iter().filter(|event| event.status == Status::Sent);
         let has_evidence = successes.take(3).count() == 3;
-        let fate = &mut self.fates[row];
-        (fate.took, fate.attempts) = (self.book.now.since(fate.inserted_at), self.store.row(row).attempts);
+        let event = &mut self.results[row];
+        (event.took, event.attempts) = (self.log.now.since(event.inserted_at), self.store.row(row).attempts);
         let error = match to {
             Transition::Sent(_) => {
-                fate.status = Status::Sent;
-                let in_time = fate.took <= DELAY_MAX || !self.scenario.outages.is_empty();
-                require!(self.book, "P2", Some(row), in_time, "failing events delayed it by {:?}", fate.took);
+                event.status = Status::Sent;
+                let in_time = event.took <= DELAY_MAX || !self.scenario.outages.is_empty();
+                require!(
+                    self.log,
+                    "P2",
+                    Some(row),
+                    in_time,
+                    "failing events delayed this event by {:?}",
+                    event.took
+                );
                 return;
             }
             Transition::Dead { reason } => {
-                fate.status = Status::Dead;
-                let deserved = fate.declines > 0 || (fate.payload == Payload::Failing && has_evidence);
-                require!(self.book, "P1", Some(row), deserved, "a dead letter without evidence: {reason}");
+                event.status = Status::Dead;
+                let deserved = event.declines > 0 || (event.payload == Payload::Failing && has_evidence);
+                require!(
+                    self.log,
+                    "P1",
+                    Some(row),
+                    deserved,
+                    "dead-lettered without evidence that the event caused the failure: {reason}"
+                );
                 reason
             }
             Transition::Retry { why, .. } | Transition::Release { why, .. } => why,
         };
-        if !error.is_empty() && fate.errors.last() != Some(error) {
-            fate.errors.push(error.clone());
+        if !error.is_empty() && event.errors.last() != Some(error) {
+            event.errors.push(error.clone());
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What is about to happen, in the order of a virtual clock; ties are broken at random.
+//! A priority queue of scheduled events, ordered by simulated time. Ties are broken at random.
 
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
@@ -9,7 +9,7 @@ use consign_core::time::Monotonic;
 struct Scheduled<E> {
     at: Monotonic,
     tie: u64,
-    /// Boxed, so that the heap moves little.
+    /// Boxed to keep heap entries cheap to move.
     event: Box<E>,
 }
 
@@ -28,33 +28,30 @@ impl<E> PartialOrd for Scheduled<E> {
 }
 
 impl<E> Ord for Scheduled<E> {
-    /// The heap's greatest is the earliest.
+    /// Reversed, because `BinaryHeap` is a max-heap and the earliest event must come first.
     fn cmp(&self, other: &Self) -> Ordering {
         (other.at, other.tie).cmp(&(self.at, self.tie))
     }
 }
 
-/// Events by the moment they happen at.
 #[derive(Debug)]
 pub struct Queue<E>(BinaryHeap<Scheduled<E>>);
 
 impl<E> Queue<E> {
-    /// Nothing is to come.
     pub const fn new() -> Self {
         Self(BinaryHeap::new())
     }
 
-    /// Lets `event` happen at `at`; among events of one moment the lower `tie` comes first.
+    /// Schedules `event` at time `at`. Among simultaneous events, the lowest `tie` comes first.
     pub fn push(&mut self, at: Monotonic, tie: u64, event: E) {
         self.0.push(Scheduled { at, tie, event: Box::new(event) });
     }
 
-    /// When the next event happens.
+    /// Returns the time of the next event.
     pub fn next_at(&self) -> Option<Monotonic> {
         self.0.peek().map(|scheduled| scheduled.at)
     }
 
-    /// Takes the next event.
     pub fn pop(&mut self) -> Option<(Monotonic, E)> {
         self.0.pop().map(|scheduled| (scheduled.at, *scheduled.event))
     }

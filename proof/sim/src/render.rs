@@ -1,17 +1,19 @@
-//! A trace as a readable table.
+//! Formats a trace as a table.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+
+use consign_core::relay::{DeadHead, Order};
 
 use crate::options::{Cut, Fault, Options};
 use crate::run::Outcome;
 use crate::trace::{Actor, Step};
 
-/// No table is longer, in lines.
+/// Maximum number of steps in a table, unless all steps are requested.
 const LINES_MAX: usize = 30;
 
-/// The steps of a run that explain its end, as a table: of a failure, those of the event concerned and of the processes
-/// that touched it; of a run that went well, its last ones. `all` shows every step.
+/// Formats the last steps of a run. For a failure, shows only the affected event and the processes that
+/// touched it. With `all`, shows every step.
 pub fn table(outcome: &Outcome, all: bool) -> String {
     let row = outcome.violation.as_ref().and_then(|violation| violation.row);
     let actors: BTreeSet<Actor> =
@@ -26,7 +28,7 @@ pub fn table(outcome: &Outcome, all: bool) -> String {
     let hidden = if all { 0 } else { steps.len().saturating_sub(LINES_MAX) };
     let mut table = format!("{:>9}  {:<10}  {:<24}  {:<7}  change\n", "time", "actor", "event", "row");
     if hidden > 0 {
-        let _ = writeln!(table, "{:>9}  ({hidden} earlier steps)", "");
+        let _ = writeln!(table, "{:>9}  (earlier steps omitted: {hidden})", "");
     }
     let start = outcome.trace.first().map(|step| step.at);
     for step in &steps[hidden..] {
@@ -49,21 +51,26 @@ pub fn table(outcome: &Outcome, all: bool) -> String {
     table
 }
 
-/// What a seed decided, and what is left out of it.
+/// Describes the configuration of a run, without the parts that the shrinker removed.
 pub fn world(options: &Options, cut: &Cut) -> String {
     let kinds = options.faults.kinds().filter(|fault| !cut.faults.contains(fault));
     let faults: Vec<&str> = kinds.map(Fault::name).collect();
     let settings = &options.settings;
     let consumers = options.consumers.as_ref().map_or_else(String::new, |consumers| {
         let (processes, facts) = (consumers.processes - cut.consumers.len(), consumers.facts);
-        format!("\n{processes} consumers, {} messages of other producers", facts - cut.messages.len())
+        format!("\nconsumers: {processes}, messages from other producers: {}", facts - cut.messages.len())
     });
     format!(
-        "{} relays, {} events, {} destinations, {:?}, lease {:?}, window {}, batch {}{consumers}\nfaults: {}",
+        "relays: {}, events: {}, destinations: {}, order: {}, lease: {:?}, window: {}, batch: \
+         {}{consumers}\nfaults: {}",
         options.relays - cut.relays.len(),
         options.rows - cut.rows.len(),
         options.destinations,
-        settings.order,
+        match settings.order {
+            Order::Competing => "none",
+            Order::PerAggregate { dead: DeadHead::Block } => "per aggregate (block on DEAD)",
+            Order::PerAggregate { dead: DeadHead::Skip } => "per aggregate (skip DEAD)",
+        },
         settings.lease,
         settings.window,
         settings.batch_rows,

@@ -1,4 +1,4 @@
-//! What runs came to, as a text and as JSON.
+//! Formats the results of a range of seeds as text or JSON.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -6,18 +6,17 @@ use std::time::Duration;
 use crate::run::Report;
 use crate::situation::all;
 
-/// A range of fewer seeds is not blamed for a situation that it never met.
+/// Minimum number of seeds from which a run fails if it does not reach every rare situation.
 pub const SEEDS_TO_MEET_ALL: u64 = 100_000;
-/// So many failures are named; all are counted.
+/// Maximum number of failures listed. All failures are counted.
 const NAMED_MAX: usize = 20;
 
 impl Report {
-    /// True when no invariant broke, and the range was too small to meet every situation or met them all.
+    /// Returns true if no invariant was violated and, for a large range, every situation was reached.
     pub fn passed(&self) -> bool {
         self.violations.is_empty() && (self.seeds < SEEDS_TO_MEET_ALL || self.missed().is_empty())
     }
 
-    /// One JSON document.
     pub fn json(&self, took: Duration) -> String {
         let mut json = format!(
             r#"{{"seeds":{},"violations":{},"situations":{},"situations_missed":{},"seconds":{:.3},"trace_hash":"{:016x}","steps":{},"passed":{}"#,
@@ -30,7 +29,7 @@ impl Report {
             self.steps,
             self.passed()
         );
-        let faults = self.strikes.by_kind().map(|(fault, count)| format!(r#""{}":{count}"#, fault.name()));
+        let faults = self.injections.by_kind().map(|(fault, count)| format!(r#""{}":{count}"#, fault.name()));
         let _ = write!(json, r#","faults":{{{}}}"#, joined(faults));
         let rarest =
             self.rarest().into_iter().map(|(entry, count)| format!("{}:{count}", quoted(entry.name)));
@@ -45,7 +44,6 @@ impl Report {
         json
     }
 
-    /// The same as a text for the terminal.
     pub fn text(&self, took: Duration) -> String {
         let mut text = format!(
             "{} seeds, {} steps, {:.1} s, trace hash {:016x}\n",
@@ -58,13 +56,13 @@ impl Report {
         for (seed, violation) in self.violations.iter().take(NAMED_MAX) {
             let _ = writeln!(text, "  seed {seed}: {}: {}", violation.invariant, violation.what);
         }
-        let _ = writeln!(text, "situations met: {} of {}", self.situations(), all().count());
+        let _ = writeln!(text, "rare situations reached: {} of {}", self.situations(), all().count());
         for entry in self.missed() {
-            let _ = writeln!(text, "  never met: {}: {}", entry.name, entry.meaning);
+            let _ = writeln!(text, "  not reached: {}: {}", entry.name, entry.meaning);
         }
         let rarest = self.rarest().into_iter().map(|(entry, count)| format!("{} {count}", entry.name));
-        let _ = writeln!(text, "the rarest of them: {}", rarest.collect::<Vec<_>>().join(", "));
-        let faults = self.strikes.by_kind().filter(|(_, count)| *count > 0);
+        let _ = writeln!(text, "reached least often: {}", rarest.collect::<Vec<_>>().join(", "));
+        let faults = self.injections.by_kind().filter(|(_, count)| *count > 0);
         let faults = faults.map(|(fault, count)| format!("{} {count}", fault.name()));
         let _ = writeln!(text, "faults: {}", faults.collect::<Vec<_>>().join(", "));
         text
@@ -75,7 +73,7 @@ pub(crate) fn joined(parts: impl Iterator<Item = String>) -> String {
     parts.collect::<Vec<_>>().join(",")
 }
 
-/// A JSON string.
+/// Returns `text` as a quoted and escaped JSON string.
 pub(crate) fn quoted(text: &str) -> String {
     let mut json = String::from('"');
     for character in text.chars() {
@@ -97,16 +95,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_json_string_escapes_what_it_must() {
+    fn json_strings_escape_quotes_backslashes_and_control_characters() {
         assert_eq!(quoted("a \"b\" \\ \n é"), r#""a \"b\" \\ \u000a é""#);
     }
 
     #[test]
-    fn a_short_range_is_not_blamed_for_what_it_never_met() {
+    fn only_a_long_range_must_reach_every_situation() {
         let mut report = Report { seeds: SEEDS_TO_MEET_ALL - 1, ..Report::default() };
         assert!(report.passed());
 
         report.seeds += 1;
-        assert!(!report.passed(), "nothing was met");
+        assert!(!report.passed(), "a long range must reach every situation");
     }
 }

@@ -1,41 +1,37 @@
-//! Many seeds, on several threads, and what they came to together.
+//! Runs seeds on several threads and combines their results.
 
 use std::ops::Range;
 use std::thread;
 
-use crate::book::Violation;
-use crate::options::{Cut, Options, Strikes};
+use crate::log::Violation;
+use crate::options::{Cut, Injections, Options};
 use crate::panics::caught;
-use crate::situation::{Entry, Witness, all};
+use crate::situation::{Coverage, Entry, all};
 use crate::trace::{Step, combine};
 use crate::world::World;
 
-/// What one seed came to.
+/// The result of one seed.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     pub seed: u64,
-    /// What must not have happened.
     pub violation: Option<Violation>,
-    pub met: Witness,
-    pub strikes: Strikes,
-    /// How many strikes were drawn.
-    pub struck: u32,
-    /// How many of those that only consumers feel.
-    pub consumers_struck: u32,
-    /// How many steps it took.
+    pub met: Coverage,
+    pub injections: Injections,
+    /// Number of relay-side faults drawn.
+    pub injected: u32,
+    /// Number of consumer-side faults drawn.
+    pub consumer_injected: u32,
     pub steps: u64,
-    /// The hash of everything that happened.
     pub trace_hash: u64,
-    /// The steps, if they were kept.
+    /// The steps of the run. Empty unless they were kept.
     pub trace: Vec<Step>,
 }
 
-/// Runs a seed as it is.
 pub fn run_seed(seed: u64) -> Outcome {
     run_options(Options::draw(seed), Cut::default(), false)
 }
 
-/// Runs these options less what is cut; `keep` the steps. A panic of an engine is a violation like any other.
+/// Runs the configuration without the parts in `cut`. `keep` stores the steps. A panic is a violation.
 pub fn run_options(options: Options, cut: Cut, keep: bool) -> Outcome {
     run_world(options, cut, keep, World::run)
 }
@@ -45,33 +41,32 @@ fn run_world(options: Options, cut: Cut, keep: bool, run: impl FnOnce(&mut World
     let mut world = World::new(options, cut, keep);
     let panic = caught(|| run(&mut world));
     let mut ending = world.ending();
-    if let Some(said) = panic {
-        ending.book.violate("panic", None, said);
+    if let Some(message) = panic {
+        ending.log.violate("panic", None, message);
     }
     Outcome {
         seed,
-        violation: ending.book.violation,
-        met: ending.book.met,
-        strikes: ending.strikes,
-        struck: ending.struck,
-        consumers_struck: ending.consumers_struck,
-        steps: ending.book.trace.steps(),
-        trace_hash: ending.book.trace.hash(),
-        trace: ending.book.trace.kept(),
+        violation: ending.log.violation,
+        met: ending.log.met,
+        injections: ending.injections,
+        injected: ending.injected,
+        consumer_injected: ending.consumer_injected,
+        steps: ending.log.trace.steps(),
+        trace_hash: ending.log.trace.hash(),
+        trace: ending.log.trace.kept(),
     }
 }
 
-/// What many seeds came to.
+/// The combined results of many seeds.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// How many seeds ran.
     pub seeds: u64,
     pub steps: u64,
-    /// Seeds that broke an invariant, ascending.
+    /// Seeds that violated an invariant, in ascending order.
     pub violations: Vec<(u64, Violation)>,
-    pub met: Witness,
-    pub strikes: Strikes,
-    /// A hash over the traces of all seeds, whatever the number of threads.
+    pub met: Coverage,
+    pub injections: Injections,
+    /// A hash of all traces that does not depend on the number of threads.
     pub trace_hash: u64,
 }
 
@@ -80,7 +75,7 @@ impl Report {
         self.seeds += 1;
         self.steps += outcome.steps;
         self.met.merge(&outcome.met);
-        self.strikes.merge(&outcome.strikes);
+        self.injections.merge(&outcome.injections);
         // A sum does not depend on the order in which threads finish.
         self.trace_hash = self.trace_hash.wrapping_add(combine(outcome.seed, outcome.trace_hash));
         if let Some(violation) = outcome.violation {
@@ -92,33 +87,33 @@ impl Report {
         self.seeds += other.seeds;
         self.steps += other.steps;
         self.met.merge(&other.met);
-        self.strikes.merge(&other.strikes);
+        self.injections.merge(&other.injections);
         self.trace_hash = self.trace_hash.wrapping_add(other.trace_hash);
         self.violations.extend(other.violations);
         self.violations.sort_by_key(|(seed, _)| *seed);
     }
 
-    /// Situations that no seed met.
+    /// Returns the situations that no seed reached.
     pub fn missed(&self) -> Vec<&'static Entry> {
         self.met.counts().filter(|(_, count)| *count == 0).map(|(entry, _)| entry).collect()
     }
 
-    /// The situations that were met least often, the rarest first.
+    /// Returns the ten situations reached least often, rarest first.
     pub fn rarest(&self) -> Vec<(&'static Entry, u64)> {
-        const TOLD: usize = 10;
+        const LISTED_MAX: usize = 10;
         let mut met: Vec<_> = self.met.counts().filter(|(_, count)| *count > 0).collect();
         met.sort_by_key(|(_, count)| *count);
-        met.truncate(TOLD);
+        met.truncate(LISTED_MAX);
         met
     }
 
-    /// How many situations were met.
+    /// Returns the number of distinct situations reached.
     pub fn situations(&self) -> usize {
         all().count() - self.missed().len()
     }
 }
 
-/// Runs a range of seeds. `progress` hears, from any thread, how many more seeds are done.
+/// Runs a range of seeds. Each thread calls `progress` with the number of seeds done since its last call.
 pub fn run_range(seeds: Range<u64>, threads: usize, progress: &(impl Fn(u64) + Sync)) -> Report {
     const CHUNK: usize = 256;
     let threads = threads.max(1);
@@ -141,7 +136,7 @@ pub fn run_range(seeds: Range<u64>, threads: usize, progress: &(impl Fn(u64) + S
         let workers: Vec<_> = (0..threads).map(|thread| scope.spawn(move || part(thread))).collect();
         let mut report = Report::default();
         for worker in workers {
-            report.merge(worker.join().expect("a panic of a seed is caught"));
+            report.merge(worker.join().expect("each seed catches its own panics"));
         }
         report
     })
@@ -152,16 +147,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_leaves_the_steps_that_led_to_it_and_tells_its_place() {
+    fn a_panic_is_reported_with_its_trace_and_location() {
         let outcome = run_world(Options::draw(1), Cut::default(), true, |world| {
             world.run();
-            panic!("an engine is at its wits' end");
+            panic!("simulated engine bug");
         });
 
         let violation = outcome.violation.expect("a panic is a violation");
         assert_eq!(violation.invariant, "panic");
         assert!(
-            violation.what.contains("wits' end, at ") && violation.what.contains("run.rs:"),
+            violation.what.contains("engine bug, at ") && violation.what.contains("run.rs:"),
             "{violation:?}"
         );
         assert!(!outcome.trace.is_empty());

@@ -1,24 +1,23 @@
-//! A failure made small: what of its faults, events and relays can be left out so that the same invariant breaks.
+//! Minimises a failure by removing faults, events and processes while the same invariant is still violated.
 
-use crate::book::Violation;
+use crate::log::Violation;
 use crate::options::{Cut, Options};
 use crate::run::{Outcome, run_options};
 
-/// So many runs at most: a failure that is not small by then stays as it is.
+/// Maximum number of runs spent on shrinking one failure.
 const RUNS_MAX: u32 = 4_000;
 
-/// A failure, with everything left out that it does not need.
+/// A minimised failure.
 #[derive(Clone, Debug)]
 pub struct Shrunk {
-    /// What was left out.
+    /// The parts that were removed.
     pub cut: Cut,
-    /// The failure, with its trace.
     pub outcome: Outcome,
-    /// How many runs it took.
+    /// Number of runs that shrinking took.
     pub runs: u32,
 }
 
-/// Makes the failure of these options small; `None` when they do not fail.
+/// Minimises the failure of this configuration. Returns `None` if it does not fail.
 pub fn shrink(options: &Options) -> Option<Shrunk> {
     let whole = run_options(options.clone(), Cut::default(), true);
     let failure = whole.violation.clone()?;
@@ -27,14 +26,14 @@ pub fn shrink(options: &Options) -> Option<Shrunk> {
         let before = shrinker.cut.clone();
         let kinds: Vec<_> = options.faults.kinds().collect();
         shrinker.leave_out(&kinds, |cut| &mut cut.faults);
-        let strikes: Vec<u32> = (0..shrinker.best.struck).collect();
-        shrinker.leave_out(&strikes, |cut| &mut cut.strikes);
+        let injections: Vec<u32> = (0..shrinker.best.injected).collect();
+        shrinker.leave_out(&injections, |cut| &mut cut.injections);
         let rows: Vec<usize> = (0..options.rows).collect();
         shrinker.leave_out(&rows, |cut| &mut cut.rows);
         let relays: Vec<usize> = (0..options.relays).collect();
         shrinker.leave_out(&relays, |cut| &mut cut.relays);
-        let consumers_strikes: Vec<u32> = (0..shrinker.best.consumers_struck).collect();
-        shrinker.leave_out(&consumers_strikes, |cut| &mut cut.consumers_strikes);
+        let consumer_injections: Vec<u32> = (0..shrinker.best.consumer_injected).collect();
+        shrinker.leave_out(&consumer_injections, |cut| &mut cut.consumer_injections);
         let (messages, consumers) =
             options.consumers.as_ref().map_or((0, 0), |consumers| (consumers.facts, consumers.processes));
         shrinker.leave_out(&(0..messages).collect::<Vec<_>>(), |cut| &mut cut.messages);
@@ -54,7 +53,7 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Leaves out as many of `parts` as it can: halves first, then ever smaller shares, at last each by itself.
+    /// Removes as many of `parts` as possible, trying halves first and single parts last.
     fn leave_out<T: Clone + PartialEq>(&mut self, parts: &[T], list: impl Fn(&mut Cut) -> &mut Vec<T>) {
         let out = list(&mut self.cut).clone();
         let mut left: Vec<T> = parts.iter().filter(|part| !out.contains(part)).cloned().collect();
@@ -75,7 +74,7 @@ impl Shrinker<'_> {
         }
     }
 
-    /// True when the same invariant breaks with this much left out, which is kept then.
+    /// Runs with `cut` applied. If the same invariant is violated, keeps the cut and returns true.
     fn fails(&mut self, cut: Cut) -> bool {
         self.runs += 1;
         let outcome = run_options(self.options.clone(), cut.clone(), true);
@@ -87,7 +86,7 @@ impl Shrinker<'_> {
     }
 }
 
-/// True when the same invariant breaks, for a row or for none; of panics, when they are at the same place.
+/// Compares violations by invariant, by whether they name a row and, for panics, by source location.
 fn same(one: &Violation, other: &Violation) -> bool {
     let place = |violation: &Violation| {
         let panic = violation.invariant == "panic";

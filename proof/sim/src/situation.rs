@@ -1,33 +1,31 @@
-//! Rare situations by name: a run that never meets one proves nothing about it.
+//! Counts how often rare situations are reached, because a run proves nothing about a situation it never
+//! reaches.
 //!
-//! Each half of the world lists its own with [`situations!`](crate::situations); [`GROUPS`] puts the lists together.
+//! Relays and consumers each declare a list with [`situations!`](crate::situations); [`GROUPS`] joins the
+//! lists.
 
 use std::fmt;
 
 use crate::{inbox, world};
 
-/// A situation as reports name it.
+/// The name and description of a situation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// For instance `settle-fenced`.
     pub name: &'static str,
-    /// What it means, as a sentence.
     pub meaning: &'static str,
 }
 
-/// All situations there are, in groups.
 pub const GROUPS: [&[Entry]; 2] = [world::situations::SITUATIONS, inbox::situations::SITUATIONS];
 
-/// Room for all of them.
-const ROOM: usize = 160;
+/// Maximum number of situations.
+const SITUATIONS_MAX: usize = 160;
 
-/// One of a group's situations.
 pub trait Situation: Copy {
-    /// Its place among all.
+    /// Returns the index of the situation across all groups.
     fn place(self) -> usize;
 }
 
-/// Where the situations of a group begin.
+/// Returns the index of the first situation in a group.
 pub const fn base(group: usize) -> usize {
     let mut before = 0;
     let mut next = 0;
@@ -38,65 +36,62 @@ pub const fn base(group: usize) -> usize {
     before
 }
 
-/// All situations, in the order of their places.
+/// Returns all situations in index order.
 pub fn all() -> impl Iterator<Item = &'static Entry> {
     GROUPS.iter().copied().flatten()
 }
 
-/// How often each situation was met.
+/// The number of times each situation was reached.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Witness([u64; ROOM]);
+pub struct Coverage([u64; SITUATIONS_MAX]);
 
-impl Default for Witness {
+impl Default for Coverage {
     fn default() -> Self {
-        const { assert!(base(GROUPS.len()) <= ROOM, "there is room for every situation") };
-        Self([0; ROOM])
+        const { assert!(base(GROUPS.len()) <= SITUATIONS_MAX, "too many situations: raise SITUATIONS_MAX") };
+        Self([0; SITUATIONS_MAX])
     }
 }
 
-impl fmt::Debug for Witness {
+impl fmt::Debug for Coverage {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_map().entries(self.counts().map(|(entry, count)| (entry.name, count))).finish()
     }
 }
 
-impl Witness {
-    /// It happened.
+impl Coverage {
+    /// Counts one occurrence of the situation.
     pub fn meet(&mut self, situation: impl Situation) {
         self.0[situation.place()] += 1;
     }
 
-    /// It happened, if the condition holds.
     pub fn meet_if(&mut self, condition: bool, situation: impl Situation) {
         if condition {
             self.meet(situation);
         }
     }
 
-    /// Adds what another one saw.
+    /// Adds the counts of another run.
     pub fn merge(&mut self, other: &Self) {
         for (sum, count) in self.0.iter_mut().zip(other.0) {
             *sum += count;
         }
     }
 
-    /// How often each situation was met.
     pub fn counts(&self) -> impl Iterator<Item = (&'static Entry, u64)> {
         all().zip(self.0)
     }
 }
 
-/// Makes an enum of situations and the list that tells their names and meanings.
+/// Declares an enum of situations and the list of their names and descriptions.
 #[macro_export]
 macro_rules! situations {
     ($group:literal, $($situation:ident $name:literal $meaning:literal,)+) => {
-        /// A situation worth meeting.
+        /// A rare situation that a run can reach.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Met {
             $(#[doc = $meaning] $situation,)+
         }
 
-        /// Their names and meanings.
         pub const SITUATIONS: &[$crate::situation::Entry] =
             &[$($crate::situation::Entry { name: $name, meaning: $meaning },)+];
 

@@ -1,12 +1,12 @@
-//! The database: a table of events in memory, as the contract describes it. It checks every change of a row.
+//! The simulated outbox table. It checks the invariants on every change to a row.
 
 mod claim;
+mod exclusive;
 mod operate;
 mod ordered;
-mod owner;
 mod row;
 mod settle;
-mod trouble;
+mod systemic_failure;
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
@@ -17,45 +17,45 @@ use consign_core::time::Monotonic;
 
 use crate::guard::StoreGuard;
 
-use trouble::Known;
+use systemic_failure::FailureRow;
 
-pub use owner::Claimer;
-pub use row::{Nature, Row, Status};
+pub use exclusive::Claimer;
+pub use row::{Row, RowKind, Status};
 
-/// Rows behind a DEAD one are looked at again after this long.
+/// Delay before rows that are blocked by a DEAD row are considered again.
 const DEAD_DELAY: Duration = Duration::from_secs(30);
 
-/// The row an event id names: ids are row numbers.
+/// Converts an event id to its row number. The simulator uses row numbers as ids.
 pub fn number(id: &EventId) -> usize {
     id.as_str().parse().unwrap_or(usize::MAX)
 }
 
-/// A table of events and the database's clock.
+/// The outbox table and the database's clock.
 #[derive(Debug)]
 pub struct SimStore {
     rows: Vec<Row>,
-    trouble: BTreeMap<String, Known>,
+    failures: BTreeMap<String, FailureRow>,
     attempts_max: u32,
     age_min: Duration,
     order: Order,
     tokens: HashSet<u128>,
-    /// The token of the last owner, unless it took leave, and the end of its lease.
+    /// The last leader's token and the end of its lease. `None` after the leader has resigned.
     ownership: Option<(u128, Monotonic)>,
-    /// How far the database's clock is ahead of the world's.
+    /// Offset of the database's clock from simulated time.
     ahead: Duration,
-    /// True once the clock has jumped: the ends of leases then prove nothing.
+    /// Whether the clock has jumped, which disables the checks that depend on lease times.
     jumped: bool,
-    /// A guard that a mutant has taken away.
+    /// The guard that mutation testing has disabled.
     missing: Option<StoreGuard>,
 }
 
 impl SimStore {
-    /// An empty table. The database's clock starts ten minutes ahead, so that it can jump both ways.
+    /// Creates an empty table. The database's clock starts ten minutes ahead, so that it can also jump back.
     pub fn new(settings: &RelaySettings, missing: Option<StoreGuard>) -> Self {
         const AHEAD: Duration = Duration::from_mins(10);
         Self {
             rows: Vec::new(),
-            trouble: BTreeMap::new(),
+            failures: BTreeMap::new(),
             attempts_max: settings.retry.attempts_max,
             age_min: settings.retry.min_age_before_dead,
             order: settings.order,
@@ -67,7 +67,7 @@ impl SimStore {
         }
     }
 
-    /// Claims go by another order from here on, as those of a relay whose config says so.
+    /// Sets the ordering mode for later claims.
     pub fn set_order(&mut self, order: Order) {
         self.order = order;
     }
@@ -76,12 +76,12 @@ impl SimStore {
         self.missing != Some(guard)
     }
 
-    /// The rows, in the order they were inserted.
+    /// Returns the rows in insertion order.
     pub fn rows(&self) -> &[Row] {
         &self.rows
     }
 
-    /// The row with this id.
+    /// Returns the number of the row with this id.
     pub fn find(&self, id: &EventId) -> Option<usize> {
         let own = self.rows.get(number(id)).filter(|row| row.given.is_none()).map(|row| row.number);
         let given = |row: &Row| row.given.as_ref().is_some_and(|event| event.id == *id);
@@ -92,35 +92,33 @@ impl SimStore {
         &self.rows[number]
     }
 
-    /// A row, to write down what the world knows of it.
     pub fn row_mut(&mut self, number: usize) -> &mut Row {
         &mut self.rows[number]
     }
 
-    /// What the database's clock shows.
+    /// Converts simulated time to the database's time.
     pub fn clock(&self, now: Monotonic) -> Monotonic {
         now.plus(self.ahead)
     }
 
-    /// The database's clock jumps.
+    /// Moves the database's clock forwards or backwards.
     pub fn jump(&mut self, forwards: bool, span: Duration) {
         self.jumped = true;
         self.ahead = if forwards { self.ahead + span } else { self.ahead.saturating_sub(span) };
     }
 
-    /// No other session locks anything any more.
+    /// Releases all row locks of other sessions.
     pub fn unlock_all(&mut self) {
         for row in &mut self.rows {
             row.locked = false;
         }
     }
 
-    /// True once the clock has jumped.
     pub fn jumped(&self) -> bool {
         self.jumped
     }
 
-    /// True when the events behind the row in its aggregate need not wait for it.
+    /// Returns true if later events of the aggregate no longer have to wait for this row.
     pub fn passed(&self, row: &Row) -> bool {
         let skips = self.order == Order::PerAggregate { dead: DeadHead::Skip };
         match row.status {
@@ -130,7 +128,7 @@ impl SimStore {
         }
     }
 
-    /// The rows before `number` in its aggregate.
+    /// Returns the earlier rows of the same aggregate. Empty unless ordered mode is on.
     pub fn before(&self, number: usize) -> impl Iterator<Item = &Row> {
         let aggregate = self.rows[number].aggregate;
         let ordered = self.order != Order::Competing && aggregate.is_some();
@@ -138,7 +136,7 @@ impl SimStore {
         self.rows[..before].iter().filter(move |row| row.aggregate == aggregate)
     }
 
-    /// True when nothing more can become of the row, unless somebody interferes.
+    /// Returns true if the row is final or permanently blocked, unless an operator intervenes.
     pub fn ended(&self, number: usize) -> bool {
         let row = &self.rows[number];
         row.ended()

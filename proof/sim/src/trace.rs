@@ -1,40 +1,34 @@
-//! What happened, step by step: always as a hash, and in full when a seed is replayed.
+//! The sequence of steps in a run. It is always hashed, and is stored in full when a seed is replayed.
 
 use consign_core::time::Monotonic;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Actor {
-    /// Nobody in it: time, power, the network.
+    /// The environment, such as time or the network.
     World,
     /// The application that inserts events.
     Producer,
-    /// A person with the command line.
     Operator,
-    /// The database.
     Store,
-    /// A relay process, by its place.
     Relay(usize),
-    /// A destination of the broker.
+    /// A destination of the broker, by index.
     Broker(usize),
-    /// A consumer process, by its place.
     Consumer(usize),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// When, on the one true clock of the world.
     pub at: Monotonic,
     pub actor: Actor,
     pub what: &'static str,
-    /// Which event of the outbox it was about.
+    /// The number of the affected event.
     pub row: Option<usize>,
-    /// A number that tells more: a token's, a count, a span in milliseconds.
+    /// An extra number for the hash, such as a token, a count or a duration.
     pub detail: u64,
-    /// How the row changed.
+    /// The old and new status of the row.
     pub change: Option<(&'static str, &'static str)>,
 }
 
-/// The steps of one seed.
 #[derive(Clone, Debug)]
 pub struct Trace {
     hash: u64,
@@ -43,7 +37,7 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Nothing has happened. `keep` the steps to print them.
+    /// Creates an empty trace. With `keep`, the steps are stored for printing.
     pub fn new(keep: bool) -> Self {
         Self { hash: 0xcbf2_9ce4_8422_2325, steps: 0, kept: keep.then(Vec::new) }
     }
@@ -85,23 +79,23 @@ impl Trace {
         self.hash = combine(self.hash, number);
     }
 
-    /// A hash of everything that happened. Two runs of a seed have the same.
+    /// Returns a hash of all steps, which is equal for two runs of the same seed.
     pub fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// How many steps there were.
+    /// Returns the number of steps.
     pub fn steps(&self) -> u64 {
         self.steps
     }
 
-    /// The steps, if they were kept.
+    /// Returns the stored steps, or an empty list if they were not kept.
     pub fn kept(self) -> Vec<Step> {
         self.kept.unwrap_or_default()
     }
 }
 
-/// A hash of two.
+/// Mixes a number into a hash.
 pub fn combine(hash: u64, number: u64) -> u64 {
     let mixed = (hash ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     mixed ^ (mixed >> 29)

@@ -1,5 +1,6 @@
-//! The check-back of transaction messages: the shipped answers and the producer's own steps around one local transaction, over
-//! a table of markers in memory. Whoever is asked reads and writes in any order with the producer, and days may pass in between.
+//! Simulates the check-back for one transaction message (I25), using the production code and an in-memory
+//! marker table. The producer and the group members that answer check-backs interleave freely, and days can
+//! pass between steps.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -18,45 +19,45 @@ use consign_core::transaction::marker::{
 use consign_core::transaction::message::{StoreName, TransactionKey};
 use consign_core::transaction::{End, Spans, Verdict};
 
-use crate::book::Book;
 use crate::draw::Seeded;
+use crate::log::RunLog;
 use crate::trace::Actor;
 
-/// What happens to one transaction at most.
+/// Number of steps in one run.
 const STEPS: u32 = 40;
-/// Members that are asked at a time.
+/// Maximum number of concurrent check-backs.
 const ASKED_MAX: usize = 3;
 /// The name of the producer's marker store.
 const HOME: &str = "home";
 
-/// Runs one transaction; what must not have happened is written into the book, with the steps before it.
-pub fn run(seed: u64, book: &mut Book) {
+/// Runs one transaction. If I25 is violated, records the violation and the steps that led to it.
+pub fn run(seed: u64, log: &mut RunLog) {
     const OF_TRANSACTIONS: u64 = 0x6d61_726b_6572;
     let mut world = World::new(Seeded::new(seed ^ OF_TRANSACTIONS));
     for _ in 0..STEPS {
         world.step();
         let mut table = world.home.table();
         if let Some(what) = table.broken.take() {
-            table.steps.iter().for_each(|(actor, step)| book.note(*actor, step, None, 0));
-            return book.violate("I25", None, what.into());
+            table.steps.iter().for_each(|(actor, step)| log.note(*actor, step, None, 0));
+            return log.violate("I25", None, what.into());
         }
     }
 }
 
-/// The markers of one transaction, with what really became of it.
+/// The marker of one transaction, and the true state of that transaction.
 #[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states of one thing")]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags, not states")]
 struct Table {
     now: Duration,
     marker: Option<Marker>,
     marked_at: Duration,
-    /// The local transaction holds the key, uncommitted.
+    /// The local transaction has inserted the marker but not committed.
     held: bool,
     /// The local transaction is committed.
     committed: bool,
-    /// The broker was told that it is not, and cannot be any more.
+    /// The broker has received a rollback answer.
     rolled_back: bool,
-    /// Consumers get the message.
+    /// The message is visible to consumers.
     visible: bool,
     steps: Vec<(Actor, &'static str)>,
     broken: Option<&'static str>,
@@ -77,25 +78,24 @@ impl Table {
         (self.marker, self.marked_at) = (Some(Marker::Committed), self.now);
         (self.held, self.committed) = (false, true);
         let rolled_back = self.rolled_back;
-        self.require(!rolled_back, "a transaction committed of which the broker was told that it cannot");
+        self.require(!rolled_back, "the transaction committed after the broker received a rollback");
     }
 
-    /// The broker hears that the transaction committed.
-    fn hear_commit(&mut self) {
+    /// Delivers a commit answer to the broker.
+    fn notify_commit(&mut self) {
         self.visible = true;
         let committed = self.committed;
-        self.require(committed, "the message of a transaction that is not committed became visible");
+        self.require(committed, "the message of an uncommitted transaction became visible");
     }
 
-    /// The broker hears that it did not.
-    fn hear_rollback(&mut self) {
+    /// Delivers a rollback answer to the broker.
+    fn notify_rollback(&mut self) {
         self.rolled_back = true;
         let committed = self.committed;
         self.require(!committed, "the message of a committed transaction was dropped");
     }
 }
 
-/// A marker store, as one member sees it.
 #[derive(Clone, Debug)]
 struct Markers {
     name: StoreName,
@@ -104,7 +104,7 @@ struct Markers {
 
 impl Markers {
     fn new(name: &str) -> Self {
-        Self { name: StoreName::new(name).expect("it is a name"), table: Arc::default() }
+        Self { name: StoreName::new(name).expect("the store name is valid"), table: Arc::default() }
     }
 
     fn table(&self) -> MutexGuard<'_, Table> {
@@ -118,14 +118,14 @@ impl MarkerStore for Markers {
     }
 
     async fn look(&self, _: &TransactionKey) -> Result<Look, StoreError> {
-        Turn::default().await;
+        YieldOnce::default().await;
         let mut table = self.table();
-        table.note(Actor::Store, "a member looks for the marker");
+        table.note(Actor::Store, "a member reads the marker");
         Ok(Look { marker: table.marker, now_micros: micros(table.now) })
     }
 
     async fn fence(&self, _: &TransactionKey, _: &str) -> Result<Fence, StoreError> {
-        Turn::default().await;
+        YieldOnce::default().await;
         let mut table = self.table();
         if table.held {
             return Err(StoreError::Contended("the local transaction holds the key".into()));
@@ -136,7 +136,7 @@ impl MarkerStore for Markers {
         table.note(Actor::Store, "a member inserts a rollback marker");
         (table.marker, table.marked_at) = (Some(Marker::RolledBack), table.now);
         let old = table.now >= Spans::default().longest();
-        table.require(old, "a transaction was fenced that may still run");
+        table.require(old, "a rollback marker was inserted while the transaction could still be running");
         Ok(Fence::Inserted)
     }
 
@@ -165,11 +165,11 @@ impl MarkerStore for Markers {
     }
 }
 
-/// Lets others go first, once.
+/// A future that yields once.
 #[derive(Default)]
-struct Turn(bool);
+struct YieldOnce(bool);
 
-impl Future for Turn {
+impl Future for YieldOnce {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<()> {
@@ -177,7 +177,7 @@ impl Future for Turn {
     }
 }
 
-/// How far the producer is.
+/// The producer's progress.
 enum Producer {
     Prepared(Prepared<()>),
     Marked(Marked<()>),
@@ -189,8 +189,8 @@ type Answering = Pin<Box<dyn Future<Output = Verdict> + Send>>;
 struct World {
     draw: Seeded,
     home: Markers,
-    /// Another database, whose members the broker asks too.
-    abroad: Markers,
+    /// An unrelated database whose group members also receive check-backs.
+    unrelated: Markers,
     key: TransactionKey,
     producer: Producer,
     answering: Vec<Answering>,
@@ -203,7 +203,7 @@ impl World {
         Self {
             draw,
             home: Markers::new(HOME),
-            abroad: Markers::new("abroad"),
+            unrelated: Markers::new("abroad"),
             key,
             producer: Producer::Prepared(prepared),
             answering: Vec::new(),
@@ -228,22 +228,22 @@ impl World {
             Duration::from_hours(97),
         ];
         let span = self.draw.pick(&SPANS);
-        // No statement takes hours.
+        // Limit the jump while a check-back is running, because no statement takes hours.
         let span = if self.answering.is_empty() { span } else { span.min(SPANS[1]) };
-        for markers in [&self.home, &self.abroad] {
+        for markers in [&self.home, &self.unrelated] {
             let mut table = markers.table();
             table.now += span;
             table.note(Actor::World, "time passes");
         }
     }
 
-    /// The producer inserts its marker, or ends its transaction, and tells the broker.
+    /// Runs the producer's next step: inserts the marker, or ends the transaction and notifies the broker.
     fn produce(&mut self) {
         let mut table = self.home.table();
         self.producer = match std::mem::replace(&mut self.producer, Producer::Over) {
             Producer::Prepared(prepared) => {
                 if prepared.in_time(Monotonic::new(table.now)).is_err() {
-                    return table.note(Actor::Producer, "is too late, and rolls back");
+                    return table.note(Actor::Producer, "times out and rolls back");
                 }
                 let mark = if table.marker.is_some() { Mark::Taken } else { Mark::Inserted };
                 table.held = mark == Mark::Inserted;
@@ -263,10 +263,10 @@ impl World {
                 if applied {
                     table.commit();
                 }
-                // The end may get lost: nobody acknowledges it.
+                // The notification can be lost, because the broker does not acknowledge it.
                 match marked.ended(&answer).filter(|_| self.draw.chance(70)) {
-                    Some(((), End::Commit(_))) => table.hear_commit(),
-                    Some(((), End::Rollback(_))) => table.hear_rollback(),
+                    Some(((), End::Commit(_))) => table.notify_commit(),
+                    Some(((), End::Rollback(_))) => table.notify_rollback(),
                     None => {}
                 }
                 Producer::Over
@@ -275,9 +275,9 @@ impl World {
         };
     }
 
-    /// The broker asks a member, of this database or of another one.
+    /// Starts a check-back at a member that uses either the producer's database or the unrelated one.
     fn ask(&mut self) {
-        let store = if self.draw.chance(75) { self.home.clone() } else { self.abroad.clone() };
+        let store = if self.draw.chance(75) { self.home.clone() } else { self.unrelated.clone() };
         let question = Question {
             key: self.key.clone(),
             topic: "orders".into(),
@@ -287,7 +287,7 @@ impl World {
         self.answering.push(Box::pin(async move { check(&store, &question, &Spans::default()).await }));
     }
 
-    /// One of the members that the broker asked takes its next step.
+    /// Runs one step of a random pending check-back.
     fn answer(&mut self) {
         if self.answering.is_empty() {
             return;
@@ -300,30 +300,30 @@ impl World {
         match verdict {
             Verdict::Commit(_) => {
                 table.note(Actor::Operator, "answers commit");
-                table.hear_commit();
+                table.notify_commit();
             }
             Verdict::Rollback(_) => {
                 table.note(Actor::Operator, "answers rollback");
-                table.hear_rollback();
+                table.notify_rollback();
             }
-            Verdict::Unknown(_) => table.note(Actor::Operator, "does not know"),
+            Verdict::Unknown(_) => table.note(Actor::Operator, "answers unknown"),
         }
     }
 
-    /// Markers that are old enough are deleted: of transactions that were rolled back, or whose message was found.
+    /// Deletes the marker if it is old enough and the transaction was rolled back or its message is visible.
     fn forget(&mut self) {
         let mut table = self.home.table();
         let over = table.marker == Some(Marker::RolledBack) || table.visible;
         let old = table.now.saturating_sub(table.marked_at) >= Spans::default().keep();
         if table.marker.is_some() && over && old && self.answering.is_empty() {
             table.marker = None;
-            table.note(Actor::Store, "forgets the marker");
+            table.note(Actor::Store, "purges the marker");
         }
     }
 }
 
 fn micros(span: Duration) -> i64 {
-    i64::try_from(span.as_micros()).expect("the span is short")
+    i64::try_from(span.as_micros()).expect("simulated time fits into an i64")
 }
 
 #[cfg(test)]
@@ -331,13 +331,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_order_of_statements_makes_a_message_lie() {
+    fn a_message_is_visible_only_if_its_transaction_committed() {
         for seed in 0..20_000 {
-            let mut book = Book::new(Monotonic::default(), false);
+            let mut log = RunLog::new(Monotonic::default(), false);
 
-            run(seed, &mut book);
+            run(seed, &mut log);
 
-            assert_eq!(book.violation, None, "seed {seed}");
+            assert_eq!(log.violation, None, "seed {seed}");
         }
     }
 }

@@ -1,9 +1,9 @@
-//! The world of one seed: relays, the store, the broker and what goes wrong between them.
+//! The main simulation of one seed: relays, the store, the broker and the faults between them.
 
 mod chaos;
 mod check;
+mod exclusive;
 mod operate;
-mod owner;
 mod relay;
 pub mod situations;
 mod work;
@@ -15,15 +15,15 @@ use consign_core::outcome::Outcome;
 use consign_core::relay::{Input, Order};
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
 use crate::broker::{Copy, SimBroker};
 use crate::draw::Seeded;
 use crate::inbox::Consumers;
 use crate::inbox::facts::Fact;
-use crate::options::{Cut, Fault, Faults, Options, Strikes, millis};
+use crate::log::RunLog;
+use crate::options::{Cut, Fault, Faults, Injections, Options, millis};
 use crate::queue::Queue;
 use crate::require;
-use crate::store::{Nature, Row, SimStore, Status};
+use crate::store::{Row, RowKind, SimStore, Status};
 use crate::trace::Actor;
 use crate::transactions;
 use relay::Slot;
@@ -31,27 +31,26 @@ pub(crate) use relay::routes;
 use situations::Met;
 use work::Work;
 
-/// The names of destinations.
 pub const DESTINATIONS: [&str; 2] = ["a", "b"];
 
-/// Once the faults have stopped everything must have drained after this long (L1).
+/// Time after the faults stop by which all work must be finished (L1).
 const LIVENESS_BOUND: Duration = Duration::from_mins(3);
-/// So many steps at one moment are a loop.
+/// Number of steps without time advancing that counts as an endless loop.
 const STEPS_PER_MOMENT_MAX: u32 = 4_000;
 
 #[derive(Debug)]
 enum Event {
-    /// A producer inserts the row; it commits later or never.
+    /// A producer inserts the row, and later commits or rolls back.
     Insert(usize),
     Commit(usize),
     Start(usize),
-    /// The store runs a unit of work, whether or not its relay still lives.
+    /// The store runs a transaction, even if the relay that sent it has crashed.
     Work(usize, u64, Work),
     Reply(usize, u64, Input),
-    /// The broker takes a message that was published under this token.
+    /// A published message reaches the broker.
     Accept(Sent),
-    /// A publish ends; void if its flight has ended otherwise.
-    Landing {
+    /// A publish completes. Ignored if `edition` is outdated because the publish ended differently.
+    Completion {
         relay: usize,
         incarnation: u64,
         id: PublishId,
@@ -63,7 +62,7 @@ enum Event {
         incarnation: u64,
         id: PublishId,
     },
-    /// The relay learns whether the destination is connected at this moment.
+    /// The relay is notified of the destination's current availability.
     Readiness {
         relay: usize,
         incarnation: u64,
@@ -74,7 +73,7 @@ enum Event {
         incarnation: u64,
         destination: usize,
     },
-    /// It is time to renew the lease on the outbox.
+    /// The leader's lease on the outbox is due for renewal.
     Keep {
         relay: usize,
         incarnation: u64,
@@ -86,7 +85,7 @@ enum Event {
     Chaos,
 }
 
-/// A message on its way to the broker.
+/// A message in transit to the broker.
 #[derive(Debug)]
 struct Sent {
     relay: usize,
@@ -95,7 +94,7 @@ struct Sent {
     token: u128,
     destination: usize,
     copy: Copy,
-    /// The broker says that it took it.
+    /// Whether the broker will confirm the message.
     confirm: bool,
 }
 
@@ -107,15 +106,15 @@ struct Success {
     at: Monotonic,
 }
 
-/// Everything there is while a seed runs.
+/// The complete state of a running simulation.
 #[derive(Debug)]
 pub struct World {
     options: Options,
     cut: Cut,
-    /// The faults that may happen now.
+    /// The faults that are currently enabled.
     faults: Faults,
-    strikes: Strikes,
-    struck: u32,
+    injections: Injections,
+    injected: u32,
     draw: Seeded,
     queue: Queue<Event>,
     store: SimStore,
@@ -123,42 +122,41 @@ pub struct World {
     slots: Vec<Slot>,
     consumers: Option<Consumers>,
     successes: Vec<Success>,
-    /// Where a relay saw so many events fail in a row that nobody is judged until one is sent.
+    /// For each destination, whether a relay saw enough consecutive failures to open the route circuit.
     paused: [bool; DESTINATIONS.len()],
-    book: Book,
+    log: RunLog,
     steps_at_this_moment: u32,
-    /// Rows that are still to be inserted and committed or rolled back.
+    /// Number of rows that are not yet committed or rolled back.
     rows_to_come: usize,
-    /// When the faults stopped.
+    /// The time at which the faults stopped.
     healed_at: Option<Monotonic>,
-    /// The destination that never comes back.
+    /// The destination that stays down permanently.
     gone: Option<usize>,
-    /// Set once everything has drained: relays that stop are not replaced.
+    /// Set once all work is finished. Relays that stop after that are not replaced.
     finishing: bool,
-    /// A relay doubted the table when all were told to stop. What they knew ends with them.
-    stopped_in_doubt: bool,
+    /// Whether a relay suspected a broken table at the final shutdown, which discards the relays' state.
+    table_suspect_at_stop: bool,
 }
 
-/// What a seed came to.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Ending {
-    /// What was written down.
-    pub book: Book,
-    pub strikes: Strikes,
-    /// How many strikes were drawn, which is what [`Cut::strikes`] counts.
-    pub struck: u32,
-    /// The same for [`Cut::consumers_strikes`].
-    pub consumers_struck: u32,
+    pub log: RunLog,
+    pub injections: Injections,
+    /// Number of relay-side faults drawn, which [`Cut::injections`] indexes.
+    pub injected: u32,
+    /// Number of consumer-side faults drawn, which [`Cut::consumer_injections`] indexes.
+    pub consumer_injected: u32,
 }
 
 impl World {
-    /// The world of these options, less what is cut; `keep` the steps to print them.
+    /// Creates the simulation without the parts in `cut`. With `keep`, the steps are stored for printing.
     pub fn new(options: Options, cut: Cut, keep: bool) -> Self {
         let faults = cut.faults.iter().fold(options.faults, |faults, cut| faults.without(*cut));
         let mut world = Self {
             faults,
-            strikes: Strikes::default(),
-            struck: 0,
+            injections: Injections::default(),
+            injected: 0,
             draw: Seeded::new(!options.seed),
             queue: Queue::new(),
             store: SimStore::new(&options.settings, options.missing),
@@ -167,14 +165,14 @@ impl World {
             consumers: None,
             successes: Vec::new(),
             paused: [false; DESTINATIONS.len()],
-            // Not at zero, so that spans into the past do not saturate.
-            book: Book::new(Monotonic::new(Duration::from_secs(1_000)), keep),
+            // Start above zero, so that subtracting a duration does not saturate.
+            log: RunLog::new(Monotonic::new(Duration::from_secs(1_000)), keep),
             steps_at_this_moment: 0,
             rows_to_come: 0,
             healed_at: None,
             gone: None,
             finishing: false,
-            stopped_in_doubt: false,
+            table_suspect_at_stop: false,
             options,
             cut,
         };
@@ -189,13 +187,14 @@ impl World {
                 self.schedule(delay, Event::Start(relay));
             }
         }
-        let longest = u64::try_from(self.options.faults_end.as_millis()).expect("the span is short");
+        let longest =
+            u64::try_from(self.options.faults_end.as_millis()).expect("the duration fits into a u64");
         let mut moments: Vec<u64> = (0..self.options.rows).map(|_| 1 + self.draw.below(longest)).collect();
         moments.sort_unstable();
         let hot = self.faults.may(Fault::HotAggregate);
         let mut facts = Vec::new();
         if hot && self.options.settings.order != Order::Competing {
-            self.strikes.count(Fault::HotAggregate);
+            self.injections.count(Fault::HotAggregate);
         }
         for (number, moment) in moments.into_iter().enumerate() {
             let mut row = self.draw_row(number, hot);
@@ -207,7 +206,7 @@ impl World {
             self.store.insert(row);
             if !self.cut.rows.contains(&number) {
                 self.rows_to_come += 1;
-                // Never two at one moment: their numbers are their order.
+                // Add the row number, so that rows are inserted at distinct times and in order.
                 let after = Duration::from_micros(moment * 1_000 + number as u64);
                 self.schedule(after, Event::Insert(number));
             }
@@ -216,29 +215,29 @@ impl World {
         if let Some(options) = self.options.consumers.clone() {
             let missing = self.options.missing;
             self.consumers =
-                Some(Consumers::new(options, self.faults, &self.cut, missing, facts, &mut self.book));
+                Some(Consumers::new(options, self.faults, &self.cut, missing, facts, &mut self.log));
         }
     }
 
     fn draw_row(&mut self, number: usize, hot: bool) -> Row {
-        let odd = [Nature::Invalid, Nature::Unroutable, Nature::Malformed, Nature::Stray];
+        let odd = [RowKind::Invalid, RowKind::Unroutable, RowKind::Malformed, RowKind::NoRoute];
         let (poison, oddity) = (self.draw.chance(20), self.draw.chance(25));
         let odd = self.draw.pick(&odd);
-        let nature = if self.faults.may(Fault::Poison) && poison {
-            Nature::Poison
+        let kind = if self.faults.may(Fault::Poison) && poison {
+            RowKind::Poison
         } else if self.faults.may(Fault::OddRows) && oddity {
             odd
         } else {
-            Nature::Plain
+            RowKind::Plain
         };
-        match nature {
-            Nature::Plain => {}
-            Nature::Poison => self.strikes.count(Fault::Poison),
-            _ => self.strikes.count(Fault::OddRows),
+        match kind {
+            RowKind::Plain => {}
+            RowKind::Poison => self.injections.count(Fault::Poison),
+            _ => self.injections.count(Fault::OddRows),
         }
         let destination = self.draw.index(self.options.destinations);
         let padding = if self.draw.chance(10) { 3_000 } else { self.draw.index(400) };
-        let mut row = Row::new(number, nature, destination, padding);
+        let mut row = Row::new(number, kind, destination, padding);
         let aggregate = self.draw.index(self.options.aggregates);
         let none = self.draw.chance(10);
         if self.options.settings.order != Order::Competing && !none {
@@ -247,57 +246,57 @@ impl World {
         row
     }
 
-    /// Runs through the faults, on until everything has drained, and to the end of every relay.
+    /// Runs the fault phase, continues until all work is finished, and then shuts down every relay.
     pub fn run(&mut self) {
-        crate::handover::run(self.options.seed, &mut self.book);
-        transactions::run(self.options.seed, &mut self.book);
-        crate::effects::run(self.options.seed, &mut self.book);
-        crate::provider::run(self.options.seed, self.faults, &mut self.strikes, &mut self.book);
-        if !self.sound() {
+        crate::handover::run(self.options.seed, &mut self.log);
+        transactions::run(self.options.seed, &mut self.log);
+        crate::effects::run(self.options.seed, &mut self.log);
+        crate::provider::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);
+        if !self.passing() {
             return;
         }
-        let faults_end = self.book.now.plus(self.options.faults_end);
-        while self.book.now < faults_end && self.sound() {
+        let faults_end = self.log.now.plus(self.options.faults_end);
+        while self.log.now < faults_end && self.passing() {
             self.step();
         }
         self.heal();
         loop {
-            self.work_off();
+            self.run_until_drained();
             let open: Vec<bool> = self.store.rows().iter().map(|row| !row.ended()).collect();
             self.stop_relays();
-            if !self.sound() || !(self.has_freed(&open) || self.has_left_a_stray()) {
+            if !self.passing() || !(self.has_freed(&open) || self.has_left_unrouted_row()) {
                 break;
             }
             self.finishing = false;
             (0..self.slots.len()).for_each(|relay| self.start(relay));
         }
-        if self.sound() {
+        if self.passing() {
             self.check_at_the_end();
         }
         self.settle_consumers();
     }
 
-    /// True when a relay that drained has ended one of the `open` rows, and another waits behind it: a further relay must take that.
+    /// Returns true if a stopping relay finished an `open` row and so unblocked a row that needs a new relay.
     fn has_freed(&self, open: &[bool]) -> bool {
         let mut waiting = (0..open.len()).filter(|&number| !self.store.ended(number));
         waiting.any(|number| self.store.before(number).any(|row| row.ended() && open[row.number]))
     }
 
-    /// True when a relay had to stop before it could give a row without a route back: a further relay must sweep that.
-    fn has_left_a_stray(&self) -> bool {
-        let left = |row: &Row| row.nature == Nature::Stray && row.status == Status::Sending;
-        self.store.rows().iter().any(|row| left(row) && !self.is_stranded(row.number))
+    /// Returns true if a relay stopped before releasing a row without a route, which a new relay must sweep.
+    fn has_left_unrouted_row(&self) -> bool {
+        let left = |row: &Row| row.kind == RowKind::NoRoute && row.status == Status::Sending;
+        self.store.rows().iter().any(|row| left(row) && !self.is_stuck(row.number))
     }
 
-    /// Runs until nothing more can become of any row or delivery.
-    fn work_off(&mut self) {
-        let bound = self.book.now.plus(LIVENESS_BOUND);
-        while self.sound() && !self.drained() {
-            if self.book.now >= bound {
+    /// Runs until no row or delivery can make further progress.
+    fn run_until_drained(&mut self) {
+        let bound = self.log.now.plus(LIVENESS_BOUND);
+        while self.passing() && !self.drained() {
+            if self.log.now >= bound {
                 if !self.published() {
                     self.check_liveness();
                 } else if let (Some(consumers), Some(since)) = (&mut self.consumers, self.healed_at) {
-                    consumers.check_liveness(&mut self.book, since);
+                    consumers.check_liveness(&mut self.log, since);
                 }
                 break;
             }
@@ -305,41 +304,41 @@ impl World {
         }
     }
 
-    /// What it came to, also when something in it panicked.
+    /// Returns the result of the run, even after a panic.
     pub fn ending(mut self) -> Ending {
-        let mut consumers_struck = 0;
+        let mut consumer_injected = 0;
         if let Some(consumers) = &mut self.consumers {
-            consumers.give_back(&mut self.book);
-            self.strikes.merge(&consumers.strikes());
-            consumers_struck = consumers.struck();
+            consumers.recover_log(&mut self.log);
+            self.injections.merge(&consumers.injections());
+            consumer_injected = consumers.injected();
         }
-        Ending { book: self.book, strikes: self.strikes, struck: self.struck, consumers_struck }
+        Ending { log: self.log, injections: self.injections, injected: self.injected, consumer_injected }
     }
 
-    fn sound(&self) -> bool {
-        self.book.violation.is_none()
+    fn passing(&self) -> bool {
+        self.log.violation.is_none()
     }
 
-    /// The faults stop. What works from now on works for good; some relays may stay dead for good, and one of two destinations.
+    /// Stops all faults. Some relays, and one of two destinations, may stay down permanently.
     fn heal(&mut self) {
-        self.book.note(Actor::World, "the faults stop", None, 0);
+        self.log.note(Actor::World, "the faults stop", None, 0);
         let stay_dead = self.faults.may(Fault::DeadRelays);
-        // What never reaches a consumer would have to be left out of its account.
+        // Keep all destinations if there are consumers, whose final check expects every event to arrive.
         let lose_one = self.faults.may(Fault::GoneDestinations) && self.consumers.is_none();
         self.faults = Faults::NONE;
-        self.healed_at = Some(self.book.now);
+        self.healed_at = Some(self.log.now);
         self.broker.heal();
         if let Some(consumers) = &mut self.consumers {
             consumers.heal();
         }
         if stay_dead {
-            self.bury_some();
+            self.stop_some_permanently();
         }
         if lose_one && self.options.destinations > 1 {
             self.lose_a_destination();
         }
         for destination in 0..self.options.destinations {
-            self.tell_readiness(destination);
+            self.notify_readiness(destination);
         }
         self.store.unlock_all();
     }
@@ -352,28 +351,28 @@ impl World {
         self.consumers.as_ref().is_none_or(Consumers::drained)
     }
 
-    /// True when nothing more can become of any row.
+    /// Returns true if no row can make further progress.
     fn published(&self) -> bool {
         self.rows_to_come == 0 && (0..self.store.rows().len()).all(|number| self.is_done(number))
     }
 
-    /// True when nothing more can become of the row, or nothing but claims that bring it to a relay in vain.
+    /// Returns true if the row cannot make further progress, although relays may keep claiming it.
     fn is_done(&self, number: usize) -> bool {
         let waits = || {
             let row = self.store.row(number);
-            // What fails again and again is mostly on its way.
+            // A row that keeps failing is SENDING most of the time, so do not require NEW.
             row.status == Status::New
                 || row.is_at_fault()
                 || self.slots.iter().any(|slot| slot.alive() && slot.keeps(row))
         };
-        self.store.ended(number) || (self.is_stranded(number) && waits())
+        self.store.ended(number) || (self.is_stuck(number) && waits())
     }
 
-    /// True when nothing can become of the row, or of one that it must wait for, until something changes: its destination is
-    /// gone, or it is at fault and no other event was sent since it failed.
-    fn is_stranded(&self, number: usize) -> bool {
-        // What cannot be decoded goes DEAD whatever its destination does.
-        let gone = |row: &Row| self.gone == Some(row.destination) && row.nature != Nature::Malformed;
+    /// Returns true if the row or an earlier row of its aggregate is stuck: its destination is permanently
+    /// down, or it is faulty and no other event was sent since it failed.
+    fn is_stuck(&self, number: usize) -> bool {
+        // A malformed row is marked DEAD even if its destination is down.
+        let gone = |row: &Row| self.gone == Some(row.destination) && row.kind != RowKind::Malformed;
         let unjudged =
             |row: &Row| row.is_at_fault() && (self.paused[row.destination] || self.fails_alone(row));
         let waits = |row: &Row| gone(row) || unjudged(row) || self.is_unreadable(row);
@@ -381,84 +380,85 @@ impl World {
         waits(self.store.row(number)) || before.any(|row| waits(row) && !self.store.passed(row))
     }
 
-    /// True when some relay has seen the row fail, and none has sent another event on the same way since. What processes saw that
-    /// have ended, or that stand by, counts no more.
+    /// Returns true if a relay saw the row fail and no relay has sent another event on that route since. Only
+    /// running relays that are not on standby count.
     fn fails_alone(&self, row: &Row) -> bool {
-        // What relays tell each other is late by the time on the way.
+        // Allowance for the latency with which relays share successes.
         const LATE: Duration = Duration::from_millis(100);
-        let (now, owner) = (self.book.now, self.store.owner(self.book.now));
-        let works = |slot: &&Slot| slot.alive() && (owner.is_none() || slot.owning.tenure(now) == owner);
-        let alive = || self.slots.iter().filter(works).map(|slot| &slot.memory);
-        let known = alive().filter_map(|memory| memory.failures.get(&row.number));
+        let (now, owner) = (self.log.now, self.store.owner(self.log.now));
+        let works =
+            |slot: &&Slot| slot.alive() && (owner.is_none() || slot.leader.leader_token(now) == owner);
+        let alive = || self.slots.iter().filter(works).map(|slot| &slot.history);
+        let known = alive().filter_map(|history| history.failures.get(&row.number));
         let seen = known.filter(|seen| !seen.forgotten).filter_map(|seen| seen.refused).min();
-        let sent = alive().filter_map(|memory| memory.sent[row.destination]).max();
-        // A row is given up when it is old, which no clock tells that has jumped.
+        let sent = alive().filter_map(|history| history.sent[row.destination]).max();
+        // Dead-lettering needs a minimum age, which cannot be checked after a clock jump.
         seen.is_some_and(|seen| sent < Some(seen.plus(LATE)) || self.store.jumped())
     }
 
-    /// True when the row cannot be read, and a relay waits for a sent event before it blames the row.
+    /// Returns true if the row is malformed and a relay awaits a successful publish before marking it DEAD.
     fn is_unreadable(&self, row: &Row) -> bool {
-        row.nature == Nature::Malformed
-            && if self.finishing { self.stopped_in_doubt } else { self.doubts_the_table() }
+        row.kind == RowKind::Malformed
+            && if self.finishing { self.table_suspect_at_stop } else { self.suspects_table() }
     }
 
-    fn doubts_the_table(&self) -> bool {
-        self.slots.iter().any(|slot| slot.alive() && slot.memory.doubts_the_table())
+    fn suspects_table(&self) -> bool {
+        self.slots.iter().any(|slot| slot.alive() && slot.history.suspects_table())
     }
 
-    /// Whether another event was sent on the row's way at that moment or later.
+    /// Returns true if another event was sent to the row's destination at or after `since`.
     fn others_sent(&self, row: &Row, since: Monotonic) -> bool {
         let there = self.successes.iter().filter(|success| success.destination == row.destination);
         there.filter(|success| success.row != row.number).any(|success| success.at >= since)
     }
 
-    /// Drains every relay.
+    /// Shuts down every relay gracefully.
     fn stop_relays(&mut self) {
-        let bound = self.book.now.plus(self.options.settings.drain).plus(Duration::from_mins(1));
-        (self.stopped_in_doubt, self.finishing) = (self.doubts_the_table(), true);
+        let bound = self.log.now.plus(self.options.settings.drain).plus(Duration::from_mins(1));
+        (self.table_suspect_at_stop, self.finishing) = (self.suspects_table(), true);
         for relay in 0..self.slots.len() {
-            if self.sound() {
+            if self.passing() {
                 self.drain(relay);
             }
         }
-        while self.sound() && self.slots.iter().any(Slot::alive) {
-            let now = self.book.now;
-            require!(self.book, "L6", None, now < bound, "a relay does not stop");
+        while self.passing() && self.slots.iter().any(Slot::alive) {
+            let now = self.log.now;
+            require!(self.log, "L6", None, now < bound, "a relay did not stop in time");
             self.step();
         }
     }
 
-    /// What relays published last is consumed, and the consumers give their account.
+    /// Lets the consumers process the last published messages, then runs their final checks.
     fn settle_consumers(&mut self) {
         if self.consumers.is_none() {
             return;
         }
-        let bound = self.book.now.plus(LIVENESS_BOUND);
-        // No relay is there for rows that still wait.
-        while self.sound() && !self.consumed() && self.book.now < bound {
+        let bound = self.log.now.plus(LIVENESS_BOUND);
+        // Wait only for the consumers, because no relay is left to publish waiting rows.
+        while self.passing() && !self.consumed() && self.log.now < bound {
             self.step();
         }
-        let sound = self.sound();
-        if let Some(consumers) = self.consumers.as_mut().filter(|_| sound) {
-            consumers.check_at_the_end(&mut self.book);
+        let passing = self.passing();
+        if let Some(consumers) = self.consumers.as_mut().filter(|_| passing) {
+            consumers.check_at_the_end(&mut self.log);
         }
     }
 
-    /// The next thing happens: an event, or a relay's timer.
+    /// Runs the earliest pending event, relay timer or consumer step.
     fn step(&mut self) {
         let timers = self.slots.iter().enumerate().filter_map(|(relay, slot)| Some((slot.timer()?, relay)));
         let timer = timers.min();
         let event = self.queue.next_at();
         let delivery = self.consumers.as_ref().and_then(Consumers::next_at);
         let Some(at) = timer.map(|(at, _)| at).into_iter().chain(event).chain(delivery).min() else {
-            return self.book.violate("L1", None, "nothing is to come any more".into());
+            return self.log.violate("L1", None, "work is left, but nothing is scheduled".into());
         };
-        self.steps_at_this_moment = if at > self.book.now { 0 } else { self.steps_at_this_moment + 1 };
+        self.steps_at_this_moment = if at > self.log.now { 0 } else { self.steps_at_this_moment + 1 };
         let steps = self.steps_at_this_moment;
-        require!(self.book, "L0", None, steps < STEPS_PER_MOMENT_MAX, "a loop at one moment");
-        self.book.now = self.book.now.max(at);
+        require!(self.log, "L0", None, steps < STEPS_PER_MOMENT_MAX, "endless loop: time does not advance");
+        self.log.now = self.log.now.max(at);
         if let Some(consumers) = self.consumers.as_mut().filter(|_| delivery == Some(at)) {
-            return consumers.step(&mut self.book);
+            return consumers.step(&mut self.log);
         }
         match timer {
             Some((timer, relay)) if event.is_none_or(|event| timer <= event) => self.tick(relay),
@@ -478,8 +478,8 @@ impl World {
             Event::Work(relay, incarnation, work) => self.work(relay, incarnation, work),
             Event::Reply(relay, incarnation, input) => self.reply(relay, incarnation, input),
             Event::Accept(sent) => self.accept(sent),
-            Event::Landing { relay, incarnation, id, edition, outcome } => {
-                self.landing(relay, incarnation, id, edition, outcome);
+            Event::Completion { relay, incarnation, id, edition, outcome } => {
+                self.completion(relay, incarnation, id, edition, outcome);
             }
             Event::ChannelDeath { relay, incarnation, id } => self.channel_death(relay, incarnation, id),
             Event::Readiness { relay, incarnation, destination } => {
@@ -492,11 +492,11 @@ impl World {
             Event::OutageEnds(destination) if self.gone == Some(destination) => {}
             Event::OutageEnds(destination) => {
                 self.broker.destinations[destination].down = false;
-                self.tell_readiness(destination);
+                self.notify_readiness(destination);
             }
             Event::Unblock(destination) => self.unblock(destination),
             Event::Bind(destination) => {
-                self.book.note(Actor::Broker(destination), "bound again", None, 0);
+                self.log.note(Actor::Broker(destination), "queue is bound again", None, 0);
                 self.broker.destinations[destination].unbound = false;
             }
             Event::Unlock(row) => self.store.row_mut(row).locked = false,
@@ -504,14 +504,14 @@ impl World {
         }
     }
 
-    /// A producer inserts a row, and commits, or rolls back.
+    /// Inserts a row and then commits or rolls back.
     fn insert(&mut self, number: usize) {
-        if self.strikes(Fault::Rollbacks, 20) {
-            self.book.note(Actor::Producer, "rolls back", Some(number), 0);
-            self.book.met.meet(Met::RolledBack);
+        if self.inject(Fault::Rollbacks, 20) {
+            self.log.note(Actor::Producer, "rolls back", Some(number), 0);
+            self.log.met.meet(Met::RolledBack);
             self.rows_to_come -= 1;
         } else if self.store.row(number).aggregate.is_none() && self.draw.chance(20) {
-            // Transactions of one aggregate follow each other; others may be open side by side.
+            // Only rows without an aggregate commit late, because an aggregate's transactions are serial.
             let delay = self.span(1_500);
             self.schedule(delay, Event::Commit(number));
         } else {
@@ -521,28 +521,28 @@ impl World {
 
     fn commit(&mut self, number: usize) {
         self.rows_to_come -= 1;
-        self.store.commit(&mut self.book, number);
+        self.store.commit(&mut self.log, number);
         if self.draw.chance(50) {
             (0..self.slots.len()).for_each(|relay| self.feed(relay, Input::Wakeup));
         }
     }
 
-    /// A fault of this kind strikes in `percent` of a hundred draws, if it may.
-    fn strikes(&mut self, fault: Fault, percent: u64) -> bool {
+    /// Decides whether to inject this fault now, with a probability of `percent` percent if it is enabled.
+    fn inject(&mut self, fault: Fault, percent: u64) -> bool {
         if !self.faults.may(fault) || !self.draw.chance(percent) {
             return false;
         }
-        let number = self.struck;
-        self.struck += 1;
-        let strikes = !self.cut.strikes.contains(&number);
-        if strikes {
-            self.strikes.count(fault);
+        let number = self.injected;
+        self.injected += 1;
+        let kept = !self.cut.injections.contains(&number);
+        if kept {
+            self.injections.count(fault);
         }
-        strikes
+        kept
     }
 
     fn schedule(&mut self, delay: Duration, event: Event) {
-        self.schedule_at(self.book.now.plus(delay), event);
+        self.schedule_at(self.log.now.plus(delay), event);
     }
 
     fn schedule_at(&mut self, at: Monotonic, event: Event) {
@@ -550,18 +550,17 @@ impl World {
         self.queue.push(at, tie, event);
     }
 
-    /// Up to `longest` milliseconds, at least one.
+    /// Returns a random duration of 1 to `longest` milliseconds.
     fn span(&mut self, longest: u64) -> Duration {
         millis(1 + self.draw.below(longest.max(1)))
     }
 
-    /// True when the row's status is this one.
     fn is(&self, number: usize, status: Status) -> bool {
         self.store.row(number).status == status
     }
 }
 
-/// What a row says to the consumers.
+/// Returns the message content for a row, given the facts of the earlier rows.
 fn fact(before: &[Fact], row: &Row, users: i64) -> Fact {
     let aggregate = row.aggregate;
     let alone = Fact::of_the_outbox(row.number, aggregate, 1, users);

@@ -1,5 +1,5 @@
-//! The queue that consumers take deliveries from, as RabbitMQ keeps one: copies that are ready, copies that a channel holds
-//! until they are acknowledged, and a flag and a count on what was delivered before.
+//! The consumers' queue, modelled on RabbitMQ. A channel holds each delivered message until it is
+//! acknowledged, and a redelivered message carries a flag and a count.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,48 +15,47 @@ use crate::options::Fault;
 use super::shared::{Alarm, Shared, State};
 use super::situations::Met;
 
-/// Where a copy is.
+/// The state of a message in the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Ready,
-    /// A channel of this process holds it.
+    /// Delivered on a channel of this process and not yet acknowledged.
     Held {
         process: usize,
         channel: u64,
     },
-    /// It was handed back, or its channel died, and it is not ready yet.
+    /// Requeued, or its channel closed, and not yet ready for redelivery.
     Returning,
     /// Acknowledged.
-    Gone,
+    Acknowledged,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Carried {
+struct QueuedMessage {
     fact: usize,
     stage: Stage,
     deliveries: u32,
 }
 
-/// The queue.
 #[derive(Debug, Default)]
 pub struct Deliveries {
-    copies: Vec<Carried>,
+    copies: Vec<QueuedMessage>,
     ready: VecDeque<usize>,
-    /// The channel each process has now.
+    /// The current channel of each process.
     channels: Vec<u64>,
-    /// How many copies a channel holds at most.
+    /// Maximum number of unacknowledged messages per channel.
     pub prefetch: usize,
-    /// Whether the queue counts deliveries or only flags them.
+    /// Whether the queue counts deliveries or only sets the redelivered flag.
     pub counts: bool,
-    /// Copies that are still to arrive.
+    /// Number of messages that are scheduled but have not arrived.
     pub to_come: usize,
-    /// The latest copy delivered so far.
+    /// The highest message index delivered so far.
     latest: usize,
-    /// Facts that the dead letters' destination took.
+    /// Facts that the dead-letter destination accepted.
     pub dead_letters: Vec<usize>,
 }
 
-/// A handle on one delivery.
+/// The receipt with which a worker acknowledges or requeues one delivery.
 #[derive(Debug)]
 pub struct SimReceipt {
     shared: Shared,
@@ -66,25 +65,23 @@ pub struct SimReceipt {
 }
 
 impl Deliveries {
-    /// An empty queue for so many processes.
     pub fn new(processes: usize) -> Self {
         Self { channels: vec![0; processes], prefetch: 1, counts: true, ..Self::default() }
     }
 
-    /// True when nothing is in the queue, held or to come.
+    /// Returns true if every message is acknowledged and no more will arrive.
     pub fn is_empty(&self) -> bool {
-        self.to_come == 0 && self.copies.iter().all(|copy| copy.stage == Stage::Gone)
+        self.to_come == 0 && self.copies.iter().all(|copy| copy.stage == Stage::Acknowledged)
     }
 
-    /// True when a fact ever arrived.
+    /// Returns true if the fact has arrived at least once.
     pub fn arrived(&self, fact: usize) -> bool {
         self.copies.iter().any(|copy| copy.fact == fact)
     }
 
-    /// Facts that a process holds.
+    /// Returns the facts that the process has received and not acknowledged.
     pub fn held_by(&self, process: usize) -> Vec<usize> {
-        let held =
-            |copy: &&Carried| matches!(copy.stage, Stage::Held { process: holder, .. } if holder == process);
+        let held = |copy: &&QueuedMessage| matches!(copy.stage, Stage::Held { process: holder, .. } if holder == process);
         self.copies.iter().filter(held).map(|copy| copy.fact).collect()
     }
 
@@ -94,14 +91,14 @@ impl Deliveries {
 }
 
 impl State {
-    /// A copy of a fact arrives.
+    /// Adds a message with this fact to the queue.
     pub fn arrive(&mut self, fact: usize) {
-        self.book.note(crate::trace::Actor::Broker(0), "a copy arrives", Some(fact), 0);
-        self.deliveries.copies.push(Carried { fact, stage: Stage::Ready, deliveries: 0 });
+        self.log.note(crate::trace::Actor::Broker(0), "a message arrives", Some(fact), 0);
+        self.deliveries.copies.push(QueuedMessage { fact, stage: Stage::Ready, deliveries: 0 });
         self.make_ready(self.deliveries.copies.len() - 1, false);
     }
 
-    /// A copy that came back is ready again.
+    /// Makes a requeued message ready for redelivery.
     pub fn come_back(&mut self, copy: usize) {
         if self.deliveries.copies[copy].stage == Stage::Returning {
             self.make_ready(copy, true);
@@ -111,7 +108,7 @@ impl State {
     fn make_ready(&mut self, copy: usize, again: bool) {
         self.deliveries.copies[copy].stage = Stage::Ready;
         let ready = self.deliveries.ready.len();
-        if self.strikes(Fault::Reordering, 40) {
+        if self.inject(Fault::Reordering, 40) {
             let at = self.draw.index(ready + 1);
             self.deliveries.ready.insert(at, copy);
         } else if again {
@@ -124,26 +121,26 @@ impl State {
         }
     }
 
-    /// The channel of a process is replaced; what it held comes again.
+    /// Replaces the channel of a process and requeues its unacknowledged messages.
     pub fn replace_channel(&mut self, process: usize) {
         self.deliveries.channels[process] += 1;
         for copy in 0..self.deliveries.copies.len() {
             if matches!(self.deliveries.copies[copy].stage, Stage::Held { process: holder, .. } if holder == process)
             {
-                self.give_back(copy, Duration::ZERO);
+                self.requeue(copy, Duration::ZERO);
             }
         }
         self.turn_soon(process);
     }
 
-    fn give_back(&mut self, copy: usize, delay: Duration) {
+    fn requeue(&mut self, copy: usize, delay: Duration) {
         self.deliveries.copies[copy].stage = Stage::Returning;
         let delay = delay + self.span(30);
         self.schedule(delay, Alarm::Return(copy));
     }
 }
 
-/// The next delivery for a process, if its channel may hold one more.
+/// Returns the next delivery for a process, unless its prefetch limit is reached.
 pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimReceipt>> {
     let mut state = shared.state();
     let held = state.deliveries.held_by(process).len();
@@ -158,7 +155,7 @@ pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimRece
     carried.stage = Stage::Held { process, channel };
     let (fact, before) = (carried.fact, carried.deliveries);
     carried.deliveries += 1;
-    state.book.met.meet_if(before > 0 && copy < latest, Met::ReorderedOnRedelivery);
+    state.log.met.meet_if(before > 0 && copy < latest, Met::ReorderedOnRedelivery);
     let mut message = state.facts[fact].message(fact);
     state.date(fact, &mut message);
     message.redelivered = before > 0;
@@ -173,17 +170,17 @@ pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimRece
 }
 
 impl SimReceipt {
-    /// The fact that is settled, unless the channel was replaced.
+    /// Returns the fact to acknowledge or requeue. Fails if the channel was replaced.
     fn begin(&self, what: &'static str) -> Result<usize, ReceiptLost> {
         let mut state = self.shared.state();
         if state.deliveries.channels[self.process] != self.channel {
-            state.book.met.meet(Met::AckOnReplacedChannel);
+            state.log.met.meet(Met::AckOnReplacedChannel);
             return Err(ReceiptLost("the channel was replaced".into()));
         }
         let fact = state.deliveries.copies[self.copy].fact;
         state.note(what, Some(fact), 0);
         if !state.deliveries.holds(self.process, self.channel, self.copy) {
-            state.book.violate("I21", Some(fact), "a delivery was settled twice".into());
+            state.log.violate("I21", Some(fact), "a delivery was acknowledged or requeued twice".into());
         }
         Ok(fact)
     }
@@ -196,33 +193,33 @@ impl Receipt for SimReceipt {
         self.shared.trip().await;
         let mut state = self.shared.state();
         if !state.deliveries.holds(self.process, self.channel, self.copy) {
-            // The channel died after the acknowledgement was written.
+            // The channel closed after the acknowledgement was written.
             state.lost_acks.push(fact);
             return Ok(());
         }
-        if state.strikes(Fault::LostAcks, 8) {
+        if state.inject(Fault::LostAcks, 8) {
             state.note("acknowledgement is lost", Some(fact), 0);
             state.lost_acks.push(fact);
             state.replace_channel(self.process);
             return Ok(());
         }
-        state.deliveries.copies[self.copy].stage = Stage::Gone;
+        state.deliveries.copies[self.copy].stage = Stage::Acknowledged;
         state.turn_soon(self.process);
         Ok(())
     }
 
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
-        self.begin("is handed back")?;
+        self.begin("is requeued")?;
         self.shared.trip().await;
         let mut state = self.shared.state();
         if state.deliveries.holds(self.process, self.channel, self.copy) {
-            state.give_back(self.copy, delay);
+            state.requeue(self.copy, delay);
         }
         Ok(())
     }
 }
 
-/// Where dead letters go.
+/// The dead-letter destination.
 #[derive(Debug)]
 pub struct SimDeadLetters(pub Shared);
 
@@ -232,14 +229,14 @@ impl Destination for SimDeadLetters {
         let outcome = {
             let mut state = self.0.state();
             let fact = state.fact_of(Some(publish.event.id.as_str()));
-            let fate = if state.strikes(Fault::DeadLetterFailures, 35) { 1 + state.draw.below(4) } else { 0 };
-            if fate < 2 {
-                state.note("dead letter is taken", fact, fate);
+            let roll = if state.inject(Fault::DeadLetterFailures, 35) { 1 + state.draw.below(4) } else { 0 };
+            if roll < 2 {
+                state.note("dead letter is accepted", fact, roll);
                 state.check_dead(fact);
                 state.deliveries.dead_letters.extend(fact);
             }
-            state.book.met.meet_if(fate == 1, Met::DeadLetterProofLost);
-            match fate {
+            state.log.met.meet_if(roll == 1, Met::DeadLetterProofLost);
+            match roll {
                 0 => confirmed(),
                 1 | 2 => timed_out(),
                 3 => refused(None),

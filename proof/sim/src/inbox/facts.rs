@@ -1,4 +1,4 @@
-//! The points story as the simulator plays it: what messages say, and the declared consumer that reads them.
+//! The simulated application, which awards points for paid orders: its messages and its declared consumer.
 
 use std::collections::BTreeMap;
 
@@ -10,45 +10,43 @@ use consign_core::declared::{
 use consign_core::delivery::Message;
 use consign_core::value::ValueType;
 
-/// The consumer's name.
 pub const CONSUMER: &str = "points-award";
-/// Adds points to an account, which must exist.
+/// Adds points to an existing account.
 pub const AWARD: &str = "UPDATE points_account SET points = points + ? WHERE user_id = ?";
-/// Writes an entry down; nothing about the table keeps a second one out.
+/// Inserts a ledger entry. The table has no unique key, so a duplicate effect is visible.
 pub const ENTER: &str =
     "INSERT INTO points_entry (order_id, user_id, amount, stream, version) VALUES (?, ?, ?, ?, ?)";
-/// The largest amount that its column holds.
+/// The largest amount that fits into the `amount` column.
 pub const AMOUNT_MAX: i64 = 1_000_000;
 
-/// What a message says, and what the simulator knows about it.
+/// The content of a message, with what the simulator knows about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fact {
-    /// The order that was paid: one operation each.
+    /// The paid order. Each order is one business operation.
     pub order: i64,
     pub user: i64,
     pub amount: i64,
-    /// What the order belongs to.
+    /// The aggregate that the order belongs to.
     pub stream: i64,
-    /// Its place there, from 1.
+    /// The position in that aggregate, starting at 1.
     pub version: i64,
-    /// Properties or headers that nobody can decode.
+    /// Whether the message has properties or headers that cannot be decoded.
     pub undecodable: bool,
     pub body: Bytes,
 }
 
-/// What keeps a fact's stream in order.
+/// The version guard that keeps the facts of a stream in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// Nothing.
     Unguarded,
     /// Newer versions overwrite older ones.
     ApplyIfNewer,
-    /// Each version once, in order.
+    /// Each version is applied once, in order.
     Sequential,
 }
 
 impl Fact {
-    /// The same with its payload, and so much padding in it.
+    /// Fills in the JSON body, with `padding` extra bytes.
     #[must_use]
     pub fn with_body(mut self, padding: usize) -> Self {
         let Self { order, user, amount, stream, version, .. } = self;
@@ -59,9 +57,9 @@ impl Fact {
         self
     }
 
-    /// What an event of the outbox says, the `version`-th of its aggregate.
+    /// Returns the fact for an outbox event that has the given version in its aggregate.
     pub fn of_the_outbox(number: usize, aggregate: Option<usize>, version: i64, users: i64) -> Self {
-        /// Streams of events without an aggregate begin here.
+        /// The first stream number for events without an aggregate.
         const ALONE: i64 = 1_000;
         let order = i64::try_from(number).unwrap_or(i64::MAX);
         let stream = aggregate.and_then(|aggregate| i64::try_from(aggregate).ok()).unwrap_or(ALONE + order);
@@ -76,7 +74,7 @@ impl Fact {
         }
     }
 
-    /// The message that carries it; its id is the fact's number.
+    /// Returns a message with this fact. The message id is the fact's number.
     pub fn message(&self, number: usize) -> Message {
         Message {
             id: Some(number.to_string()),
@@ -89,25 +87,22 @@ impl Fact {
         }
     }
 
-    /// True when both ask for the same thing.
+    /// Returns true if both facts request the same business change.
     pub fn same_as(&self, other: &Self) -> bool {
         (self.order, self.user, self.amount) == (other.order, other.user, other.amount)
     }
 }
 
-/// The declared consumer; with `accounts` it adds to accounts before it writes its entry.
-///
-/// # Panics
-/// Never: every part is checked here.
+/// Builds the declared consumer. With `accounts`, it also updates the account before inserting the entry.
 pub fn consumer(rule: Rule, accounts: bool, fingerprint: bool) -> DeclaredConsumer {
     let integer = |name: &str| {
         let source = BindingSource::Pointer(format!("/{name}"));
         (name.to_owned(), Binding { source, value_type: ValueType::Integer, required: true })
     };
     let names = ["order", "user", "amount", "stream", "version"];
-    let bindings = Bindings::new(BTreeMap::from(names.map(integer))).expect("the bindings are checked");
+    let bindings = Bindings::new(BTreeMap::from(names.map(integer))).expect("the bindings are valid");
     let statement = |sql: &str| {
-        Statement::parse(sql, bindings.known_names(), ExpectRows::Exactly(1)).expect("the SQL is checked")
+        Statement::parse(sql, bindings.known_names(), ExpectRows::Exactly(1)).expect("the SQL is valid")
     };
     let award = "UPDATE points_account SET points = points + :amount WHERE user_id = :user";
     let enter = "INSERT INTO points_entry (order_id, user_id, amount, stream, version) \
@@ -123,10 +118,10 @@ pub fn consumer(rule: Rule, accounts: bool, fingerprint: bool) -> DeclaredConsum
     } else {
         DeclaredComparison::Columns(vec![compared("user_id", "user"), compared("amount", "amount")])
     };
-    let template = |text: &str| KeyTemplate::parse(text).expect("the template is checked");
+    let template = |text: &str| KeyTemplate::parse(text).expect("the template is valid");
     let key = template("order:{order}:paid");
     let consumer = DeclaredConsumer::new(CONSUMER, key, bindings, comparison, statements)
-        .expect("the parts fit together");
+        .expect("the consumer is valid");
     let version = VersionSource::Binding("version".into());
     let rule = match rule {
         Rule::Unguarded => return consumer,
@@ -134,5 +129,5 @@ pub fn consumer(rule: Rule, accounts: bool, fingerprint: bool) -> DeclaredConsum
         Rule::Sequential => DeclaredRule::Sequential { version, first: 1 },
     };
     let guard = DeclaredGuard { aggregate: template("stream:{stream}"), rule };
-    consumer.with_guard(guard).expect("the guard fits")
+    consumer.with_guard(guard).expect("the version guard is valid")
 }

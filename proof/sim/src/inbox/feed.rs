@@ -1,5 +1,4 @@
-//! What other producers send to the consumers, besides the outbox: the same facts again, in other envelopes, with other
-//! content, and messages that can never be applied.
+//! Messages from producers other than the outbox, including duplicates, conflicts and poison messages.
 
 use std::time::Duration;
 
@@ -11,22 +10,22 @@ use super::Consumers;
 use super::facts::{AMOUNT_MAX, Fact};
 use super::shared::{Alarm, State};
 
-/// Everything has arrived, and every account that ever will be is open, by then.
+/// The time by which all messages have arrived and all late accounts are open.
 const LATEST_MILLIS: u64 = 4_000;
-/// Orders and streams of other producers begin here: those of the outbox are below.
+/// The first order and stream number for other producers. The outbox uses lower numbers.
 const FIRST: i64 = 10_000;
-/// And those that follow the faults here.
+/// The first order and stream number for messages sent after the faults stop.
 const PLAIN_FIRST: i64 = 1_000_000;
-/// Nobody ever opens this account.
-const NOBODY: i64 = 404;
+/// An account that is never opened.
+const MISSING_USER: i64 = 404;
 
 impl Consumers {
-    /// Lets everything be sent, and the processes start.
+    /// Schedules all messages and the start of each process.
     pub(super) fn feed(&mut self) {
         let mut state = self.shared.state();
         state.purges.dated = state.faults.may(Fault::MarkerPurges);
         for user in 1..=self.options.users {
-            if state.faults.may(Fault::LateAccounts) && state.strikes(Fault::LateAccounts, 50) {
+            if state.faults.may(Fault::LateAccounts) && state.inject(Fault::LateAccounts, 50) {
                 let delay = state.span(LATEST_MILLIS);
                 state.schedule(delay, Alarm::OpenAccount(user));
             } else {
@@ -49,15 +48,15 @@ impl Consumers {
                 body: Bytes::new(),
             };
             moment += state.draw.below(250);
-            let fact = make_odd(&mut state, fact);
+            let fact = maybe_make_invalid(&mut state, fact);
             if state.cut.messages.contains(&number) {
-                // Others keep their numbers.
+                // Keep the fact without sending it, so that later facts keep their numbers.
                 state.facts.push(fact.with_body(0));
             } else {
                 send(&mut state, fact, millis(moment.min(LATEST_MILLIS)));
             }
         }
-        // Facts of the outbox arrive when a relay publishes them, but others may send their like.
+        // Other producers may also send duplicates of outbox facts, or conflicting versions of them.
         for number in 0..state.facts.len() {
             vary(&mut state, number);
         }
@@ -72,7 +71,7 @@ impl Consumers {
 }
 
 impl Consumers {
-    /// Sends something that can be applied, and goes on with it: what is at fault itself ends only when others are applied.
+    /// Sends a valid message every 2 s, because poison messages are dead-lettered only while others succeed.
     pub(super) fn send_plain(&mut self) {
         let mut state = self.shared.state();
         let number = PLAIN_FIRST + i64::try_from(state.facts.len()).unwrap_or(0);
@@ -90,15 +89,15 @@ impl Consumers {
     }
 }
 
-fn make_odd(state: &mut State, mut fact: Fact) -> Fact {
-    if state.strikes(Fault::OddMessages, 25) {
+fn maybe_make_invalid(state: &mut State, mut fact: Fact) -> Fact {
+    if state.inject(Fault::OddMessages, 25) {
         match state.draw.below(3) {
             0 => fact.undecodable = true,
             1 => fact.amount = AMOUNT_MAX + 1,
-            _ => fact.user = NOBODY,
+            _ => fact.user = MISSING_USER,
         }
     }
-    if state.strikes(Fault::MisleadingErrors, 25) {
+    if state.inject(Fault::MisleadingErrors, 25) {
         state.rejections.poisoned.insert(fact.order);
     }
     fact
@@ -110,23 +109,23 @@ fn send(state: &mut State, fact: Fact, at: Duration) {
 }
 
 fn arrive(state: &mut State, number: usize, at: Duration) {
-    let at = if state.strikes(Fault::Reordering, 50) { state.span(LATEST_MILLIS) } else { at };
+    let at = if state.inject(Fault::Reordering, 50) { state.span(LATEST_MILLIS) } else { at };
     state.deliveries.to_come += 1;
     state.schedule(at, Alarm::Arrive(number));
-    while state.strikes(Fault::Duplicates, 35) {
+    while state.inject(Fault::Duplicates, 35) {
         let again = if state.draw.chance(50) { at } else { state.span(LATEST_MILLIS) };
         state.deliveries.to_come += 1;
         state.schedule(again, Alarm::Arrive(number));
     }
 }
 
-/// The same operation again, in another envelope or with other content.
+/// May send the operation again under another event id, or with different content.
 fn vary(state: &mut State, number: usize) {
-    if state.strikes(Fault::Rewraps, 30) {
+    if state.inject(Fault::Rewraps, 30) {
         let (fact, at) = (state.facts[number].clone(), state.span(LATEST_MILLIS));
         send(state, fact, at);
     }
-    if state.strikes(Fault::Conflicts, 30) {
+    if state.inject(Fault::Conflicts, 30) {
         let (mut fact, at) = (state.facts[number].clone(), state.span(LATEST_MILLIS));
         fact.amount += 1;
         send(state, fact, at);

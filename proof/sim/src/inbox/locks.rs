@@ -1,40 +1,36 @@
-//! Locks on rows and on keys that are not rows yet. Who waits for a lock in a circle is a deadlock.
+//! Locks on rows and on unique keys that are not yet committed, with deadlock detection.
 
 use std::task::Waker;
 
-/// What can be locked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockKey {
-    /// A place in the marker table's unique key.
+    /// An entry in the marker table's unique index.
     Marker(String),
-    /// A place in the progress table's unique key.
+    /// An entry in the progress table's unique index.
     Progress(String),
     Account(i64),
 }
 
-/// What asking for a lock comes to.
+/// The result of a lock request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asked {
-    /// It is the transaction's.
+pub enum LockResult {
     Granted,
-    /// This other transaction has it.
+    /// The given transaction holds the lock.
     Busy(usize),
-    /// Waiting for it would close a circle with this other transaction.
+    /// Waiting would cause a deadlock with the given transaction.
     Deadlock(usize),
 }
 
-/// A transaction that waits for a lock.
 #[derive(Debug)]
 pub struct Waiter {
     pub transaction: usize,
     key: LockKey,
-    /// The await that goes on once the lock is free.
+    /// The await to resume when the lock is released.
     pub ticket: u64,
-    /// Who polls it outside a simulation.
+    /// The waker to use when a real executor polls the transaction, as in the conformance suite.
     pub waker: Option<Waker>,
 }
 
-/// All locks of the database.
 #[derive(Debug, Default)]
 pub struct Locks {
     held: Vec<(LockKey, usize)>,
@@ -42,17 +38,17 @@ pub struct Locks {
 }
 
 impl Locks {
-    /// Asks for a lock; asking again is granted again.
-    pub fn ask(&mut self, transaction: usize, key: &LockKey) -> Asked {
+    /// Requests a lock. A transaction that already holds the lock gets it again.
+    pub fn request(&mut self, transaction: usize, key: &LockKey) -> LockResult {
         self.waiters.retain(|waiter| waiter.transaction != transaction);
         match self.holder(key) {
             None => {
                 self.held.push((key.clone(), transaction));
-                Asked::Granted
+                LockResult::Granted
             }
-            Some(holder) if holder == transaction => Asked::Granted,
-            Some(holder) if self.waits_for(holder, transaction) => Asked::Deadlock(holder),
-            Some(holder) => Asked::Busy(holder),
+            Some(holder) if holder == transaction => LockResult::Granted,
+            Some(holder) if self.waits_for(holder, transaction) => LockResult::Deadlock(holder),
+            Some(holder) => LockResult::Busy(holder),
         }
     }
 
@@ -60,10 +56,10 @@ impl Locks {
         self.held.iter().find(|(held, _)| held == key).map(|(_, holder)| *holder)
     }
 
-    /// True when `transaction` waits, directly or not, for something of `goal`.
+    /// Returns true if `transaction` waits, directly or indirectly, for a lock that `goal` holds.
     fn waits_for(&self, transaction: usize, goal: usize) -> bool {
         let mut at = transaction;
-        // A chain is no longer than there are waiters: circles are never closed.
+        // Deadlocks are rejected, so there are no cycles and a chain visits each waiter at most once.
         for _ in 0..=self.waiters.len() {
             let Some(waiter) = self.waiters.iter().find(|waiter| waiter.transaction == at) else {
                 return false;
@@ -77,18 +73,18 @@ impl Locks {
         false
     }
 
-    /// Lets a transaction wait for a lock that it was not given.
+    /// Registers a transaction as waiting for a lock.
     pub fn wait(&mut self, transaction: usize, key: LockKey, ticket: u64, waker: Option<Waker>) {
         self.waiters.push(Waiter { transaction, key, ticket, waker });
     }
 
-    /// The wait is over without the lock.
-    pub fn give_up(&mut self, transaction: usize) -> Option<Waiter> {
+    /// Cancels the transaction's wait for a lock.
+    pub fn cancel_wait(&mut self, transaction: usize) -> Option<Waiter> {
         let at = self.waiters.iter().position(|waiter| waiter.transaction == transaction)?;
         Some(self.waiters.remove(at))
     }
 
-    /// Lets go of everything that a transaction holds, and returns who waited for any of it.
+    /// Releases all locks of a transaction and returns the transactions that waited for them.
     pub fn release(&mut self, transaction: usize) -> Vec<Waiter> {
         self.waiters.retain(|waiter| waiter.transaction != transaction);
         let (released, held) =
@@ -99,7 +95,6 @@ impl Locks {
         self.waiters.extract_if(.., free).collect()
     }
 
-    /// True when some transaction holds this lock.
     pub fn is_held(&self, key: &LockKey) -> bool {
         self.holder(key).is_some()
     }
@@ -110,22 +105,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_circle_of_waiters_is_a_deadlock_and_a_chain_is_not() {
+    fn a_cycle_of_waiters_is_a_deadlock_and_a_chain_is_not() {
         let mut locks = Locks::default();
         let (one, two, three) = (LockKey::Account(1), LockKey::Account(2), LockKey::Account(3));
         for (transaction, key) in [(1, &one), (2, &two), (3, &three)] {
-            assert_eq!(locks.ask(transaction, key), Asked::Granted);
+            assert_eq!(locks.request(transaction, key), LockResult::Granted);
         }
 
-        assert_eq!(locks.ask(1, &two), Asked::Busy(2));
+        assert_eq!(locks.request(1, &two), LockResult::Busy(2));
         locks.wait(1, two.clone(), 11, None);
-        assert_eq!(locks.ask(2, &three), Asked::Busy(3));
+        assert_eq!(locks.request(2, &three), LockResult::Busy(3));
         locks.wait(2, three.clone(), 12, None);
 
-        assert_eq!(locks.ask(3, &one), Asked::Deadlock(1));
+        assert_eq!(locks.request(3, &one), LockResult::Deadlock(1));
         let woken: Vec<u64> = locks.release(3).into_iter().map(|waiter| waiter.ticket).collect();
         assert_eq!(woken, [12]);
-        assert_eq!(locks.ask(2, &three), Asked::Granted);
+        assert_eq!(locks.request(2, &three), LockResult::Granted);
         assert!(locks.is_held(&two) && locks.is_held(&three));
     }
 }

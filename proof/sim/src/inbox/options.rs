@@ -1,4 +1,4 @@
-//! What a seed decides about its consumers before they run.
+//! The consumer configuration that is derived from a seed.
 
 use std::time::Duration;
 
@@ -9,42 +9,37 @@ use crate::options::millis;
 
 use super::facts::Rule;
 
-/// What a seed decides about its consumers.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each of them is drawn or set on its own")]
+#[expect(clippy::struct_excessive_bools, reason = "independent options, not states")]
 pub struct ConsumerOptions {
-    /// The seed of what happens to them.
+    /// The seed for the consumers' schedule and faults.
     pub seed: u64,
-    /// Consumer processes.
     pub processes: usize,
-    /// Facts that other producers send, besides those of the outbox.
+    /// Number of facts from producers other than the outbox.
     pub facts: usize,
-    /// Streams that those facts belong to.
+    /// Number of streams that those facts belong to.
     pub streams: i64,
-    /// Accounts that they add to.
+    /// Number of accounts.
     pub users: i64,
-    /// What keeps streams in order.
     pub rule: Rule,
-    /// Whether the consumer adds to accounts or only writes entries.
+    /// Whether the consumer updates accounts in addition to inserting entries.
     pub accounts: bool,
-    /// Whether it compares fingerprints or columns.
+    /// Whether duplicates are compared by fingerprint instead of by columns.
     pub fingerprint: bool,
-    /// Whether dead letters go to a destination or into a table.
+    /// Whether dead letters go to a destination instead of a table.
     pub dead_letters: bool,
-    /// How many deliveries a process holds at most.
+    /// Maximum number of unacknowledged deliveries per process.
     pub prefetch: usize,
     /// Whether the broker counts deliveries.
     pub counts: bool,
-    /// Whether there is a filter of repeats.
+    /// Whether the consumers use a duplicate filter.
     pub filter: bool,
-    /// How long a parked delivery belongs to who took it.
+    /// The length of a lease on a parked delivery.
     pub lease: Duration,
-    /// How each process runs.
     pub settings: ConsumerSettings,
 }
 
 impl ConsumerOptions {
-    /// What this seed decides.
     pub fn draw(seed: u64) -> Self {
         const OF_CONSUMERS: u64 = 0x636f_6e73_756d_6572;
         let mut draw = Seeded::new(seed ^ OF_CONSUMERS);

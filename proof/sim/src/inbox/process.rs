@@ -1,4 +1,4 @@
-//! Consumer processes: they take deliveries, spread them over lanes, and run the shipped worker over each batch.
+//! Consumer processes, which batch deliveries in worker queues and run the production worker on them.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
@@ -15,48 +15,45 @@ use consign_core::ports::{ParkedDelivery, Parking, StoreError};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 
-use super::around::{Around, SimFilter};
 use super::deliveries::{SimDeadLetters, SimReceipt, next_delivery};
+use super::environment::{Environment, SimFilter};
 use super::facts::CONSUMER;
 use super::situations::Met;
 use super::store::SimInbox;
 use super::{Consumers, Ended};
 
-/// The pause after the first look for parked deliveries that found none; each further one is twice as long.
+/// The shortest interval between polls for parked deliveries. It doubles after each empty poll.
 const IDLE_MIN: Duration = Duration::from_millis(50);
-/// The longest pause between looks.
 const IDLE_MAX: Duration = Duration::from_secs(1);
 
 type AnyReceiptHere = AnyReceipt<SimReceipt, SimInbox>;
-type SimWorker = Worker<SimInbox, SimDeadLetters, SimFilter, Around>;
+type SimWorker = Worker<SimInbox, SimDeadLetters, SimFilter, Environment>;
 
-/// What a task came to.
+/// The result of a task.
 pub(super) enum Done {
     Batch(usize, Report),
-    Looked(Result<Vec<ParkedDelivery>, StoreError>, Monotonic),
+    ParkedPolled(Result<Vec<ParkedDelivery>, StoreError>, Monotonic),
     Other,
 }
 
 type Running = Pin<Box<dyn Future<Output = Done> + Send>>;
 
-/// One future of a process.
 pub(super) struct Task {
     pub process: usize,
     pub future: Running,
 }
 
-/// One consumer process.
 pub(super) struct Process {
     worker: Option<Arc<SimWorker>>,
     lanes: Lanes<AnyReceiptHere, DeclaredChange>,
-    /// Parked deliveries that were leased and not begun.
+    /// Parked deliveries that are leased but not started, each with the end of its lease.
     ready: VecDeque<(ParkedDelivery, Monotonic)>,
-    looking: bool,
-    look_at: Monotonic,
+    polling: bool,
+    poll_at: Monotonic,
     idle: Duration,
     linger_until: Option<Monotonic>,
-    /// Deliveries that were never begun when it was told to stop.
-    unbegun: Option<Vec<Delivery<AnyReceiptHere>>>,
+    /// Deliveries that had not started when the process was asked to stop.
+    unstarted: Option<Vec<Delivery<AnyReceiptHere>>>,
 }
 
 impl fmt::Debug for Task {
@@ -77,11 +74,11 @@ impl Process {
             worker: None,
             lanes: Lanes::new(workers, bounds),
             ready: VecDeque::new(),
-            looking: false,
-            look_at: Monotonic::default(),
+            polling: false,
+            poll_at: Monotonic::default(),
             idle: IDLE_MIN,
             linger_until: None,
-            unbegun: None,
+            unstarted: None,
         }
     }
 }
@@ -122,18 +119,18 @@ impl Consumers {
             Arc::new(dead_letters),
             Arc::new(filter),
             self.options.settings.clone(),
-            Around { shared, process },
+            Environment { shared, process },
         );
         self.processes[process] = self.fresh_process();
         self.processes[process].worker = Some(Arc::new(worker));
     }
 
-    /// A process is killed: nothing of it goes on, and what it held comes again.
+    /// Kills a process: drops its tasks and requeues its unacknowledged deliveries.
     pub(super) fn crash(&mut self, process: usize) {
         self.note_crash(process);
         for number in 0..self.tasks.len() {
             if self.tasks[number].as_ref().is_some_and(|task| task.process == process) {
-                self.shared.state().forget_task(number);
+                self.shared.state().cancel_task(number);
                 self.tasks[number] = None;
             }
         }
@@ -147,18 +144,18 @@ impl Consumers {
         let owner = (process, state.processes[process].incarnation);
         let inside =
             state.tables.open.iter().flatten().any(|open| open.owner == owner && !open.markers.is_empty());
-        state.book.met.meet_if(inside, Met::CrashBeforeCommit);
+        state.log.met.meet_if(inside, Met::CrashBeforeCommit);
         let held = state.deliveries.held_by(process);
         let unacknowledged = held.iter().any(|fact| {
             let order = state.facts[*fact].order;
             state.applied_by.contains(&(order, owner))
         });
-        state.book.met.meet_if(unacknowledged, Met::CrashBeforeAck);
+        state.log.met.meet_if(unacknowledged, Met::CrashBeforeAck);
     }
 
-    /// A process is gone, and another one takes its place.
+    /// Removes a process and schedules its replacement.
     fn close(&mut self, process: usize, crashed: bool) {
-        // Whatever it still had is dropped before the state is locked.
+        // Drop the old process before locking the state, because dropping it may take the same lock.
         self.processes[process] = self.fresh_process();
         let mut state = self.shared.state();
         state.processes[process].alive = false;
@@ -172,17 +169,17 @@ impl Consumers {
         state.schedule(delay, super::shared::Alarm::Start(process));
     }
 
-    /// A process looks around: what has come, what may begin, and whether it is to stop.
+    /// Runs one iteration of the process's main loop.
     pub(super) fn turn(&mut self, process: usize) {
         let state = self.shared.state().processes[process];
         if state.halted && !state.stopping {
             self.shared.state().stop(process);
         }
         if state.stopping || state.halted {
-            return self.wind_up(process);
+            return self.shut_down(process);
         }
         self.accept(process);
-        self.look(process, state.look_now);
+        self.poll_parked(process, state.poll_now);
         self.dispatch(process);
     }
 
@@ -190,29 +187,31 @@ impl Consumers {
         self.tasks.iter().flatten().any(|task| task.process == process)
     }
 
-    /// A process that is to stop finishes what it has begun, then hands back what it has not.
-    fn wind_up(&mut self, process: usize) {
-        if self.processes[process].unbegun.is_none() {
+    /// Shuts a process down: waits for running tasks, then returns the deliveries that have not started.
+    fn shut_down(&mut self, process: usize) {
+        if self.processes[process].unstarted.is_none() {
             let drained = self.processes[process].lanes.drain();
-            self.shared.state().book.met.meet_if(!drained.is_empty(), Met::DrainedUnbegun);
-            let unbegun = drained.into_iter().map(|unit| unit.delivery).collect();
-            self.processes[process].unbegun = Some(unbegun);
+            self.shared.state().log.met.meet_if(!drained.is_empty(), Met::StoppedWithUnstarted);
+            let unstarted = drained.into_iter().map(|unit| unit.delivery).collect();
+            self.processes[process].unstarted = Some(unstarted);
         }
         if self.has_tasks(process) {
             return;
         }
-        let unbegun = self.processes[process].unbegun.replace(Vec::new()).unwrap_or_default();
+        let unstarted = self.processes[process].unstarted.replace(Vec::new()).unwrap_or_default();
         let worker = self.processes[process].worker.clone();
-        let Some(worker) = worker.filter(|_| !unbegun.is_empty()) else { return self.close(process, false) };
+        let Some(worker) = worker.filter(|_| !unstarted.is_empty()) else {
+            return self.close(process, false);
+        };
         self.spawn(process, async move {
-            for delivery in unbegun {
+            for delivery in unstarted {
                 worker.return_unprocessed(delivery).await;
             }
             Done::Other
         });
     }
 
-    /// Takes what the broker and the database hand out.
+    /// Accepts deliveries from the queue and from the parked table while there is capacity.
     fn accept(&mut self, process: usize) {
         while self.wants_one_more(process) {
             let Some((delivery, wait)) = self.next(process) else { return };
@@ -226,7 +225,7 @@ impl Consumers {
         }
     }
 
-    /// Chance chooses between the database and the queue, as the `select!` of the shipped consumer does.
+    /// Chooses randomly between parked and queued deliveries, like `select!` in the production consumer.
     fn next(&mut self, process: usize) -> Option<(Delivery<AnyReceiptHere>, Option<Wait>)> {
         let here = &mut self.processes[process];
         let queue_first = !here.ready.is_empty() && self.shared.state().draw.chance(50);
@@ -244,14 +243,14 @@ impl Consumers {
         self.processes[process].worker.as_ref()?.wants_one_at()
     }
 
-    /// While a consumer pauses, it takes one delivery now and then.
+    /// Returns true if the process has capacity. A paused consumer accepts only an occasional probe.
     fn wants_one_more(&self, process: usize) -> bool {
         let here = &self.processes[process];
         let Some(one_at) = self.wants_one_at(process) else {
             return !here.lanes.full();
         };
         let mut state = self.shared.state();
-        let now = state.book.now;
+        let now = state.log.now;
         if one_at > now {
             state.turn_after(process, one_at.since(now));
         }
@@ -266,47 +265,52 @@ impl Consumers {
         });
     }
 
-    /// Looks for parked deliveries that are due. Like the shipped consumer, one that pauses leases no more than it wants to try:
-    /// the rest is for processes that can judge it.
-    fn look(&mut self, process: usize, now_please: bool) {
+    /// Polls for parked deliveries that are due. As in production, a paused consumer leases only one, which
+    /// leaves the rest to processes that can determine whether a delivery is a poison message.
+    fn poll_parked(&mut self, process: usize, immediately: bool) {
         let pauses = self.wants_one_at(process).is_some();
         if pauses && !self.wants_one_more(process) {
             return;
         }
         let here = &mut self.processes[process];
-        let now = self.shared.state().book.now;
-        if now_please {
+        let now = self.shared.state().log.now;
+        if immediately {
             here.idle = IDLE_MIN;
         }
-        if here.looking || !here.ready.is_empty() {
+        if here.polling || !here.ready.is_empty() {
             return;
         }
-        if !now_please && here.look_at > now {
-            let delay = here.look_at.since(now);
+        if !immediately && here.poll_at > now {
+            let delay = here.poll_at.since(now);
             return self.shared.state().turn_after(process, delay);
         }
         let release = {
             let known = &mut self.shared.state().processes[process];
-            known.look_now = false;
+            known.poll_now = false;
             std::mem::take(&mut known.release)
         };
-        here.looking = true;
+        here.polling = true;
         let (store, lease) = (SimInbox(self.shared.clone()), self.options.lease);
         let until = now.plus(lease);
         let limit = if pauses { 1 } else { u32::try_from(self.options.settings.batch).unwrap_or(u32::MAX) };
         self.spawn(process, async move {
             if release {
-                // What fails here comes by itself.
+                // Errors can be ignored, because held deliveries become due later anyway.
                 let _ = store.release(CONSUMER).await;
             }
-            Done::Looked(Parking::due(&store, CONSUMER, limit, lease).await, until)
+            Done::ParkedPolled(Parking::due(&store, CONSUMER, limit, lease).await, until)
         });
     }
 
-    fn looked(&mut self, process: usize, found: Result<Vec<ParkedDelivery>, StoreError>, until: Monotonic) {
+    fn parked_polled(
+        &mut self,
+        process: usize,
+        found: Result<Vec<ParkedDelivery>, StoreError>,
+        until: Monotonic,
+    ) {
         let here = &mut self.processes[process];
-        here.looking = false;
-        let now = self.shared.state().book.now;
+        here.polling = false;
+        let now = self.shared.state().log.now;
         match found {
             Ok(found) if found.is_empty() => here.idle = (here.idle * 2).min(IDLE_MAX),
             Ok(found) => {
@@ -315,12 +319,12 @@ impl Consumers {
             }
             Err(_) => here.idle = IDLE_MAX,
         }
-        here.look_at = now.plus(here.idle);
+        here.poll_at = now.plus(here.idle);
     }
 
-    /// Begins the batches that are complete, or have waited for company long enough.
+    /// Starts every batch that is full or whose linger time has passed.
     fn dispatch(&mut self, process: usize) {
-        let now = self.shared.state().book.now;
+        let now = self.shared.state().log.now;
         let here = &mut self.processes[process];
         let lingered = here.linger_until.is_some_and(|until| until <= now);
         while let Some(batch) = self.processes[process].lanes.take(lingered) {
@@ -341,7 +345,7 @@ impl Consumers {
         let Some(worker) = self.processes[process].worker.clone() else { return };
         let keys: BTreeSet<&str> = batch.units.iter().map(|unit| unit.operation.key.as_str()).collect();
         let copies = keys.len() < batch.units.len();
-        self.shared.state().book.met.meet_if(copies, Met::CopiesInOneBatch);
+        self.shared.state().log.met.meet_if(copies, Met::CopiesInOneBatch);
         self.spawn(process, async move {
             let lane = batch.lane;
             Done::Batch(lane, worker.process(batch).await)
@@ -358,7 +362,7 @@ impl Consumers {
         self.poll(number, None);
     }
 
-    /// A task of a process came to its end.
+    /// Handles the result of a completed task.
     pub(super) fn ended(&mut self, ended: Ended) {
         let Ended { process, done } = ended;
         match done {
@@ -366,13 +370,13 @@ impl Consumers {
                 let (course, totals) = (report.course, report.totals);
                 let mut state = self.shared.state();
                 let split = course.refused > 0 && course.rows > course.refused && totals.applied > 0;
-                state.book.met.meet_if(split, Met::SplitToCulprit);
+                state.log.met.meet_if(split, Met::SplitToCulprit);
                 let stopping = state.processes[process].stopping;
-                state.book.met.meet_if(stopping && totals.retried > 0, Met::DrainedInHand);
+                state.log.met.meet_if(stopping && totals.retried > 0, Met::StoppedDuringOutage);
                 drop(state);
                 self.processes[process].lanes.finished(lane, course);
             }
-            Done::Looked(found, until) => self.looked(process, found, until),
+            Done::ParkedPolled(found, until) => self.parked_polled(process, found, until),
             Done::Other => {}
         }
         self.shared.state().turn_soon(process);

@@ -1,4 +1,4 @@
-//! Purges of markers, and the old events that arrive afterwards.
+//! Simulates marker purges and old events that arrive again after a purge.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,62 +14,61 @@ use crate::options::Fault;
 use crate::require;
 use crate::trace::Actor;
 
-/// The simulation begins on 2026-01-01, so long after the Unix epoch.
+/// The start of the simulation, 2026-01-01, as time since the Unix epoch.
 const BEGIN: Duration = Duration::from_hours(490_896);
 
-/// What is known about event times and purges.
 #[derive(Debug, Default)]
 pub struct Purges {
-    /// True when messages carry their event's time, which they do only in seeds that purge.
+    /// Whether messages carry their event time. Only seeds that purge markers set this.
     pub dated: bool,
-    /// The event time of each order: when a message of it was first delivered.
+    /// The event time of each order, which is the time of its first delivery.
     created: BTreeMap<i64, Monotonic>,
-    /// When the marker of each order was committed.
+    /// The commit time of each order's marker.
     pub applied_at: BTreeMap<i64, Monotonic>,
-    /// The cut-off that the database has recorded.
+    /// The purge cut-off that is recorded in the database.
     cutoff: Option<Monotonic>,
     /// Orders whose marker was deleted.
     pub purged: BTreeSet<i64>,
 }
 
 impl Purges {
-    /// The recorded cut-off, since the Unix epoch.
+    /// Returns the recorded cut-off as time since the Unix epoch.
     pub fn cutoff(&self) -> Option<Duration> {
         self.cutoff.map(|cutoff| BEGIN + cutoff.since_origin())
     }
 
-    /// True when the order's event is older than the recorded cut-off.
+    /// Returns true if the order's event is older than the recorded cut-off.
     pub fn precedes(&self, order: i64) -> bool {
         self.created.get(&order).zip(self.cutoff).is_some_and(|(created, cutoff)| *created < cutoff)
     }
 }
 
 impl State {
-    /// Gives the message of a fact its event's time.
+    /// Adds the event time header to a message.
     pub fn date(&mut self, fact: usize, message: &mut Message) {
         if !self.purges.dated {
             return;
         }
-        let created = self.purges.created.entry(self.facts[fact].order).or_insert(self.book.now);
+        let created = self.purges.created.entry(self.facts[fact].order).or_insert(self.log.now);
         let (seconds, micros) = (created.since_origin().as_secs(), created.since_origin().subsec_micros());
         let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
         let time = format!("2026-01-01T{hour:02}:{minute:02}:{second:02}.{micros:06}Z");
         message.headers.push(("cloudEvents:time".into(), time));
     }
 
-    /// Perhaps an operator purges the older markers, and a restored backup sends some of their events again.
+    /// May purge old markers and send some of their events again, as a restored backup would.
     pub(super) fn purge_markers(&mut self) {
-        if !self.strikes(Fault::MarkerPurges, 15) {
+        if !self.inject(Fault::MarkerPurges, 15) {
             return;
         }
         let retention = self.span(1_500);
-        let cutoff = self.book.now.minus(retention);
+        let cutoff = self.log.now.minus(retention);
         let old = self.purges.applied_at.extract_if(.., |_, applied_at| *applied_at < cutoff);
         let old: Vec<i64> = old.map(|(order, _)| order).collect();
         if old.is_empty() {
             return;
         }
-        self.book.note(Actor::Operator, "purges markers", None, old.len() as u64);
+        self.log.note(Actor::Operator, "purges markers", None, old.len() as u64);
         if self.guards(StoreGuard::PurgeRecordsCutoff) {
             self.purges.cutoff = self.purges.cutoff.max(Some(cutoff));
         }
@@ -87,11 +86,11 @@ impl State {
         }
     }
 
-    /// I31: an operation whose marker was purged is not applied again.
+    /// Checks I31: an operation whose marker was purged is not applied again.
     pub(super) fn check_not_purged(&mut self, order: i64) {
         let purged = self.purges.purged.contains(&order);
         require!(
-            self.book,
+            self.log,
             "I31",
             None,
             !purged,

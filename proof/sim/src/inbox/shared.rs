@@ -1,4 +1,4 @@
-//! What the futures of consumers share with the schedule: the database, the queue, the clock and what goes wrong.
+//! The state that consumer tasks share with the scheduler: database, queue, clock and faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
 use crate::draw::Seeded;
 use crate::guard::StoreGuard;
-use crate::options::{Cut, Fault, Faults, Strikes, millis};
+use crate::log::RunLog;
+use crate::options::{Cut, Fault, Faults, Injections, millis};
 use crate::queue::Queue;
 use crate::trace::Actor;
 
@@ -22,139 +22,129 @@ use super::purge::Purges;
 use super::rejections::Rejections;
 use super::tables::{Broken, Tables};
 
-/// Something that is to happen.
+/// A scheduled step.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Alarm {
-    /// An await of a task goes on.
+    /// Resumes a task at an await.
     Wake { task: usize, ticket: u64, wake: Wake },
-    /// A process looks around.
+    /// Runs one iteration of a process's main loop.
     Turn(usize),
-    /// A process starts.
+    /// Starts or restarts a process.
     Start(usize),
-    /// A copy of a fact arrives in the queue.
+    /// A message with this fact arrives in the queue.
     Arrive(usize),
-    /// A copy that was handed back can be delivered again.
+    /// A requeued message becomes ready for redelivery.
     Return(usize),
-    /// The server notices that a transaction's client is gone.
+    /// The server detects that a transaction's client has disconnected.
     Notice { transaction: usize, serial: u64 },
-    /// A COMMIT that its client gave up on is applied after all.
+    /// A COMMIT is applied after its client has stopped waiting.
     LateCommit { transaction: usize, serial: u64 },
-    /// An account is opened.
+    /// Creates an account that was missing until now.
     OpenAccount(i64),
-    /// Something goes wrong, perhaps.
+    /// May inject a fault.
     Chaos,
-    /// Something arrives that can be applied.
+    /// Sends a valid message.
     Plain,
 }
 
-/// Why an await goes on.
+/// The reason why an await resumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wake {
-    /// Its time has come, or what it waited for is there.
+    /// The delay has passed or the awaited lock is free.
     Go,
-    /// It waited too long.
     TimedOut,
-    /// It was chosen as the victim of a deadlock.
+    /// The transaction was chosen as a deadlock victim.
     Victim,
 }
 
-/// What the schedule knows of a consumer process.
+/// The scheduler's view of a consumer process.
 #[derive(Clone, Copy, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each of them is drawn or set on its own")]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags, not states")]
 pub struct ProcessState {
-    /// It runs.
     pub alive: bool,
-    /// Counts its starts.
+    /// Number of times the process has started.
     pub incarnation: u64,
-    /// It takes no more deliveries and finishes those in hand.
+    /// The process accepts no new deliveries and finishes those it has started.
     pub stopping: bool,
-    /// A conflict asked it to stop.
+    /// A conflict has triggered the `Stop` policy.
     pub halted: bool,
-    /// It stands still until then.
+    /// The process is suspended until this time.
     pub stalled_until: Monotonic,
-    /// When its next turn is.
+    /// The time of the next iteration of the main loop.
     pub turn_at: Option<Monotonic>,
-    /// It should look for parked deliveries at its next turn.
-    pub look_now: bool,
-    /// It should make held deliveries due before it looks.
+    /// The next iteration must poll for parked deliveries.
+    pub poll_now: bool,
+    /// The next poll must first make held deliveries due.
     pub release: bool,
-    /// When it last applied a delivery.
+    /// The time at which the process last applied a delivery.
     pub applied_at: Option<Monotonic>,
 }
 
 #[derive(Debug)]
 pub struct State {
-    /// What is written down, with the time.
-    pub book: Book,
-    /// A guard of the database that is missing.
+    pub log: RunLog,
+    /// The store guard that mutation testing has disabled.
     pub missing: Option<StoreGuard>,
     pub draw: Seeded,
-    /// Faults that may happen now.
+    /// The faults that are currently enabled.
     pub faults: Faults,
-    pub strikes: Strikes,
-    /// How many strikes were drawn.
-    pub struck: u32,
-    /// What is left out.
+    pub injections: Injections,
+    /// Number of faults drawn so far.
+    pub injected: u32,
     pub cut: Cut,
-    /// What is to happen.
     pub(super) alarms: Queue<Alarm>,
-    /// The database.
     pub tables: Tables,
-    /// The queue.
     pub deliveries: Deliveries,
-    /// What messages say, by their number.
+    /// Message contents, indexed by message id.
     pub facts: Vec<Fact>,
-    /// What keeps streams in order.
     pub rule: Rule,
     pub processes: Vec<ProcessState>,
-    /// Nobody schedules: awaits go on as soon as they are polled again, and nothing goes wrong. For the behaviour suite.
+    /// Disables the scheduler and all faults, so that a real executor can run the conformance suite.
     pub free: bool,
-    /// Writes fail until then.
+    /// Writes fail until this time.
     pub read_only_until: Monotonic,
-    /// The process and the task that are being polled.
     pub running: (usize, usize),
-    /// The await that goes on now.
+    /// The ticket of the await that is being resumed, and the reason.
     woken: Option<(u64, Wake)>,
     tickets: u64,
-    /// The await that each task is at.
+    /// The ticket of each task's current await.
     awaits: Vec<u64>,
-    /// Awaits that end when their process is told to stop: process, task, ticket.
+    /// Awaits that end early when their process is asked to stop, as (process, task, ticket).
     pauses: Vec<(usize, usize, u64)>,
-    /// Tells one use of a transaction's number from the next.
+    /// For each transaction number, a counter that distinguishes successive uses of that number.
     pub serials: Vec<u64>,
-    /// COMMITs whose answer was lost, by order: whether it was applied.
+    /// Orders whose COMMIT reply was lost, each with whether the COMMIT was applied.
     pub unknown_commits: Vec<(i64, bool)>,
-    /// Orders whose acknowledgement was lost on its way.
+    /// Facts whose acknowledgement was lost.
     pub lost_acks: Vec<usize>,
-    /// Orders whose entry the database refused.
-    pub refused_orders: Vec<i64>,
-    /// Facts that came before the step before them was applied.
+    /// Orders whose entry the database rejected.
+    pub rejected_orders: Vec<i64>,
+    /// Facts that arrived before the preceding version was applied.
     pub early: Vec<usize>,
-    /// Steps that a process and incarnation was told of when their time was over and none before them was parked.
+    /// Facts that were overdue, with no earlier version parked, when a (process, incarnation) leased them.
     pub overdue: BTreeSet<((usize, u64), usize)>,
-    /// Users whose account was not there when it was wanted.
+    /// Users whose account did not exist when a handler needed it.
     pub missed_users: Vec<i64>,
-    /// How often each fact was refused.
-    pub refusals: BTreeMap<usize, u32>,
-    /// How often a fact may be refused before it is put aside.
+    /// Number of handler failures per fact.
+    pub failures: BTreeMap<usize, u32>,
+    /// Number of handler failures after which a fact may be dead-lettered.
     pub attempts_max: u32,
-    /// When a process and incarnation first had a delivery of each order.
+    /// The time of the first delivery for each (process, incarnation, order).
     pub first_had: BTreeMap<(usize, u64, i64), Monotonic>,
-    /// What every handler needs is missing until then.
+    /// Every handler fails until this time, because a column is missing.
     pub broken_until: Monotonic,
-    /// What the database says then.
+    /// Selects the error for that failure: 0 is a schema error, 1 a data error, 2 zero affected rows.
     pub broken_how: u64,
     pub rejections: Rejections,
     pub purges: Purges,
     /// The last version applied to each stream.
     pub streams: BTreeMap<i64, i64>,
-    /// What the filter of repeats remembers: contents by key.
+    /// The duplicate filter's entries, from key to content.
     pub filter: BTreeMap<String, String>,
     /// The process and incarnation that applied each order.
     pub applied_by: Vec<(i64, (usize, u64))>,
 }
 
-/// A handle on everything shared.
 #[derive(Clone, Debug)]
 pub struct Shared(Arc<Mutex<State>>);
 
@@ -162,12 +152,12 @@ impl State {
     pub fn new(seed: u64, faults: Faults, rule: Rule, processes: usize) -> Self {
         let start = Monotonic::default();
         Self {
-            book: Book::new(start, false),
+            log: RunLog::new(start, false),
             missing: None,
             draw: Seeded::new(seed),
             faults,
-            strikes: Strikes::default(),
-            struck: 0,
+            injections: Injections::default(),
+            injected: 0,
             cut: Cut::default(),
             alarms: Queue::new(),
             tables: Tables::default(),
@@ -185,11 +175,11 @@ impl State {
             serials: Vec::new(),
             unknown_commits: Vec::new(),
             lost_acks: Vec::new(),
-            refused_orders: Vec::new(),
+            rejected_orders: Vec::new(),
             early: Vec::new(),
             overdue: BTreeSet::new(),
             missed_users: Vec::new(),
-            refusals: BTreeMap::new(),
+            failures: BTreeMap::new(),
             attempts_max: 0,
             first_had: BTreeMap::new(),
             broken_until: start,
@@ -202,68 +192,67 @@ impl State {
         }
     }
 
-    /// A fault of this kind strikes in `percent` of a hundred draws, if it may.
-    pub fn strikes(&mut self, fault: Fault, percent: u64) -> bool {
+    /// Decides whether to inject this fault now, with a probability of `percent` percent if it is enabled.
+    pub fn inject(&mut self, fault: Fault, percent: u64) -> bool {
         if self.free || !self.faults.may(fault) || !self.draw.chance(percent) {
             return false;
         }
-        let strikes = !self.cut.consumers_strikes.contains(&self.struck);
-        self.struck += 1;
-        if strikes {
-            self.strikes.count(fault);
+        let kept = !self.cut.consumer_injections.contains(&self.injected);
+        self.injected += 1;
+        if kept {
+            self.injections.count(fault);
         }
-        strikes
+        kept
     }
 
-    /// True unless a mutant has taken the guard away.
+    /// Returns true unless mutation testing has disabled the guard.
     pub fn guards(&self, guard: StoreGuard) -> bool {
         self.missing != Some(guard)
     }
 
-    /// Lets something happen after a delay.
     pub(super) fn schedule(&mut self, delay: Duration, alarm: Alarm) {
         let tie = self.draw.number();
-        self.alarms.push(self.book.now.plus(delay), tie, alarm);
+        self.alarms.push(self.log.now.plus(delay), tie, alarm);
     }
 
-    /// Up to `longest` milliseconds, at least one.
+    /// Returns a random duration of 1 to `longest` milliseconds.
     pub fn span(&mut self, longest: u64) -> Duration {
         millis(1 + self.draw.below(longest.max(1)))
     }
 
-    /// The way of a request or an answer.
+    /// Returns a random one-way network latency.
     fn trip(&mut self) -> Duration {
-        if self.strikes(Fault::SlowInbox, 4) {
+        if self.inject(Fault::SlowInbox, 4) {
             self.span(4_000)
         } else {
             Duration::from_micros(self.draw.below(9_000))
         }
     }
 
-    /// The number of the fact that a message carries.
+    /// Returns the number of the fact in the message with this id.
     pub fn fact_of(&self, message_id: Option<&str>) -> Option<usize> {
         let number = message_id?.parse().ok()?;
         (number < self.facts.len()).then_some(number)
     }
 
-    /// The running process has a fact in its hands.
+    /// Records when the running process first received the fact's order.
     pub fn has(&mut self, fact: Option<usize>) {
-        let (Some(fact), now) = (fact, self.book.now) else { return };
+        let (Some(fact), now) = (fact, self.log.now) else { return };
         let (process, incarnation) = self.running_process();
         self.first_had.entry((process, incarnation, self.facts[fact].order)).or_insert(now);
     }
 
-    /// The process that is being polled, and its incarnation.
+    /// Returns the process that is being polled and its incarnation.
     pub fn running_process(&self) -> (usize, u64) {
         (self.running.0, self.processes[self.running.0].incarnation)
     }
 
-    /// Writes down what the running process did.
+    /// Adds a step of the running process to the trace.
     pub fn note(&mut self, what: &'static str, fact: Option<usize>, detail: u64) {
-        self.book.note(Actor::Consumer(self.running.0), what, fact, detail);
+        self.log.note(Actor::Consumer(self.running.0), what, fact, detail);
     }
 
-    /// Begins an await of the running task.
+    /// Registers a new await of the running task and returns its ticket.
     pub fn await_ticket(&mut self) -> u64 {
         self.tickets += 1;
         let task = self.running.1;
@@ -274,34 +263,33 @@ impl State {
         self.tickets
     }
 
-    /// True when the task is still at this await.
+    /// Returns true if the task is still suspended at this await.
     pub fn at_await(&self, task: usize, ticket: u64) -> bool {
         self.awaits.get(task) == Some(&ticket)
     }
 
-    /// The task is gone: none of its awaits goes on.
-    pub fn forget_task(&mut self, task: usize) {
+    /// Cancels the task's pending await.
+    pub fn cancel_task(&mut self, task: usize) {
         if let Some(at) = self.awaits.get_mut(task) {
             *at = 0;
         }
     }
 
-    /// Polls of the running task let this await go on.
+    /// Sets the task that is about to be polled and the await that may resume.
     pub fn wake(&mut self, process: usize, task: usize, woken: Option<(u64, Wake)>) {
         (self.running, self.woken) = ((process, task), woken);
     }
 
-    /// Why an await goes on, once it does.
+    /// Returns the wake reason if this await is being resumed.
     pub fn woken(&self, ticket: u64) -> Option<Wake> {
         self.woken.filter(|(woken, _)| *woken == ticket).map(|(_, wake)| wake)
     }
 
-    /// The task that is at this await.
     fn task_at(&self, ticket: u64) -> Option<usize> {
         self.awaits.iter().position(|at| *at == ticket)
     }
 
-    /// Lets an await go on soon.
+    /// Schedules an await to resume after a short random delay.
     pub fn wake_soon(&mut self, ticket: u64, wake: Wake) {
         if let Some(task) = self.task_at(ticket) {
             let delay = Duration::from_micros(self.draw.below(2_000));
@@ -309,7 +297,7 @@ impl State {
         }
     }
 
-    /// Ends a transaction's locks, and lets those go on who waited for them.
+    /// Releases a transaction's locks and wakes the transactions that wait for them.
     pub fn release(&mut self, transaction: usize) {
         for waiter in self.tables.locks.release(transaction) {
             match waiter.waker {
@@ -319,7 +307,7 @@ impl State {
         }
     }
 
-    /// The server rolls a transaction back; its client learns of it at its next statement.
+    /// Rolls a transaction back on the server. The client gets an error at its next statement.
     pub fn break_transaction(&mut self, transaction: usize, broken: Broken) {
         let open = self.tables.transaction(transaction);
         if open.broken.is_none() {
@@ -328,22 +316,21 @@ impl State {
         }
     }
 
-    /// A transaction is over without a trace.
+    /// Ends a transaction without applying its changes.
     pub fn discard(&mut self, transaction: usize) {
         self.release(transaction);
         self.tables.open[transaction] = None;
         self.serials[transaction] += 1;
     }
 
-    /// The process gets a turn soon.
     pub fn turn_soon(&mut self, process: usize) {
         self.turn_after(process, Duration::ZERO);
     }
 
-    /// The process gets a turn after this delay, or before.
+    /// Schedules an iteration of the process's main loop, unless an earlier one is already scheduled.
     pub fn turn_after(&mut self, process: usize, delay: Duration) {
         let jitter = Duration::from_micros(self.draw.below(3_000));
-        let at = self.book.now.plus(delay + jitter);
+        let at = self.log.now.plus(delay + jitter);
         let known = self.processes[process].turn_at;
         if self.processes[process].alive && known.is_none_or(|known| known > at) {
             self.processes[process].turn_at = Some(at);
@@ -352,7 +339,7 @@ impl State {
         }
     }
 
-    /// Tells a process to stop.
+    /// Asks a process to stop and interrupts its pauses.
     pub fn stop(&mut self, process: usize) {
         self.processes[process].stopping = true;
         let pauses = std::mem::take(&mut self.pauses);
@@ -372,66 +359,65 @@ impl Shared {
         Self(Arc::new(Mutex::new(state)))
     }
 
-    /// The state, locked. Nothing awaits while it is.
+    /// Locks the state. The guard must not be held across an await.
     pub fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A request or an answer on its way.
-    pub fn trip(&self) -> Nap {
+    /// Waits for a one-way network latency.
+    pub fn trip(&self) -> Sleep {
         let span = self.state().trip();
-        self.nap(span)
+        self.sleep(span)
     }
 
-    /// Time passes.
-    pub fn nap(&self, span: Duration) -> Nap {
-        Nap { shared: self.clone(), span, ticket: None, pause: false }
+    pub fn sleep(&self, span: Duration) -> Sleep {
+        Sleep { shared: self.clone(), span, ticket: None, pause: false }
     }
 
-    /// Time passes, or the process is told to stop: `false` then.
+    /// Waits for the given time. Returns `false` early if the process is asked to stop.
     pub async fn pause(&self, span: Duration) -> bool {
         let process = self.state().running.0;
         if self.state().processes[process].stopping {
             return false;
         }
-        Nap { shared: self.clone(), span, ticket: None, pause: true }.await;
+        Sleep { shared: self.clone(), span, ticket: None, pause: true }.await;
         !self.state().processes[process].stopping
     }
 }
 
-/// Some time that passes.
+/// A future that completes after a delay in simulated time.
 #[derive(Debug)]
-pub struct Nap {
+pub struct Sleep {
     shared: Shared,
     span: Duration,
     ticket: Option<u64>,
     pause: bool,
 }
 
-impl Future for Nap {
+impl Future for Sleep {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let nap = self.get_mut();
-        let shared = nap.shared.clone();
+        let sleep = self.get_mut();
+        let shared = sleep.shared.clone();
         let mut state = shared.state();
-        match nap.ticket {
+        match sleep.ticket {
             Some(_) if state.free => Poll::Ready(()),
             Some(ticket) if state.woken(ticket).is_some() => Poll::Ready(()),
             Some(_) => Poll::Pending,
             None if state.free => {
-                nap.ticket = Some(0);
+                sleep.ticket = Some(0);
                 context.waker().wake_by_ref();
                 Poll::Pending
             }
             None => {
                 let ticket = state.await_ticket();
                 let (process, task) = state.running;
-                if nap.pause {
+                if sleep.pause {
                     state.pauses.push((process, task, ticket));
                 }
-                state.schedule(nap.span, Alarm::Wake { task, ticket, wake: Wake::Go });
-                nap.ticket = Some(ticket);
+                state.schedule(sleep.span, Alarm::Wake { task, ticket, wake: Wake::Go });
+                sleep.ticket = Some(ticket);
                 Poll::Pending
             }
         }

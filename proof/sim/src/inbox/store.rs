@@ -1,4 +1,4 @@
-//! The consumers' store: the real port over the tables in memory.
+//! Implements the `InboxStore` and `Parking` ports on the in-memory tables.
 
 use std::time::Duration;
 
@@ -14,30 +14,29 @@ use super::situations::Met;
 use super::tables::{Conflict, Dead, place};
 use super::transaction::SimTransaction;
 
-/// The store as one process has it.
 #[derive(Clone, Debug)]
 pub struct SimInbox(pub Shared);
 
-/// What becomes of a statement that is a transaction of its own.
-enum Unit {
+/// The result of a single-statement transaction.
+enum Autocommit {
     Fails(StoreError),
-    /// It is applied, and nobody hears of it.
+    /// The statement is applied, but the reply is lost.
     Lost,
     Applied,
 }
 
-fn unit(state: &mut State) -> Unit {
-    if state.book.now < state.read_only_until {
-        state.book.met.meet(Met::ReadOnly);
-        return Unit::Fails(StoreError::Unavailable("read-only".into()));
+fn draw_autocommit(state: &mut State) -> Autocommit {
+    if state.log.now < state.read_only_until {
+        state.log.met.meet(Met::ReadOnly);
+        return Autocommit::Fails(StoreError::Unavailable("read-only".into()));
     }
-    if state.strikes(Fault::LostSessions, 4) {
-        return Unit::Fails(StoreError::Unavailable("connection reset".into()));
+    if state.inject(Fault::LostSessions, 4) {
+        return Autocommit::Fails(StoreError::Unavailable("connection reset".into()));
     }
-    if state.strikes(Fault::LostInboxCommits, 10) {
-        return if state.draw.chance(60) { Unit::Lost } else { Unit::Fails(lost()) };
+    if state.inject(Fault::LostInboxCommits, 10) {
+        return if state.draw.chance(60) { Autocommit::Lost } else { Autocommit::Fails(lost()) };
     }
-    Unit::Applied
+    Autocommit::Applied
 }
 
 fn lost() -> StoreError {
@@ -45,25 +44,25 @@ fn lost() -> StoreError {
 }
 
 impl SimInbox {
-    /// Runs a change in a transaction of its own.
+    /// Runs a change in its own transaction.
     async fn change<T>(&self, change: impl FnOnce(&mut State) -> T + Send) -> Result<T, StoreError> {
         self.0.trip().await;
-        let (changed, heard) = {
+        let (changed, replied) = {
             let mut state = self.0.state();
-            match unit(&mut state) {
-                Unit::Fails(error) => return Err(error),
-                Unit::Lost => (change(&mut state), false),
-                Unit::Applied => (change(&mut state), true),
+            match draw_autocommit(&mut state) {
+                Autocommit::Fails(error) => return Err(error),
+                Autocommit::Lost => (change(&mut state), false),
+                Autocommit::Applied => (change(&mut state), true),
             }
         };
         self.0.trip().await;
-        if heard { Ok(changed) } else { Err(lost()) }
+        if replied { Ok(changed) } else { Err(lost()) }
     }
 
     async fn read<T>(&self, read: impl FnOnce(&State) -> T + Send) -> Result<T, StoreError> {
         self.0.trip().await;
         let mut state = self.0.state();
-        if state.strikes(Fault::LostSessions, 3) {
+        if state.inject(Fault::LostSessions, 3) {
             return Err(StoreError::Unavailable("connection reset".into()));
         }
         Ok(read(&state))
@@ -85,7 +84,7 @@ impl InboxStore for SimInbox {
 
     async fn begin(&self) -> Result<SimTransaction, StoreError> {
         self.0.trip().await;
-        if self.0.state().strikes(Fault::LostSessions, 3) {
+        if self.0.state().inject(Fault::LostSessions, 3) {
             return Err(StoreError::Unavailable("connection refused".into()));
         }
         Ok(SimTransaction::begin(&self.0))
@@ -118,8 +117,8 @@ impl InboxStore for SimInbox {
             });
             conflict.count += 1;
             let again = conflict.count > 1;
-            state.book.met.meet(Met::ConflictRecorded);
-            state.book.met.meet_if(again, Met::ConflictAgain);
+            state.log.met.meet(Met::ConflictRecorded);
+            state.log.met.meet_if(again, Met::ConflictAgain);
         })
         .await
     }
@@ -142,15 +141,14 @@ impl Parking for SimInbox {
             .change(|state| {
                 let fact = state.fact_of(parked.message.id.as_deref());
                 state.note("is parked", fact, u64::from(parked.attempts));
-                let again =
-                    state.tables.park(parked, state.book.now, state.guards(StoreGuard::ParkEndsLease));
-                state.book.met.meet_if(again, Met::ParkedTwice);
+                let again = state.tables.park(parked, state.log.now, state.guards(StoreGuard::ParkEndsLease));
+                state.log.met.meet_if(again, Met::ParkedTwice);
             })
             .await;
         if let Err(StoreError::CommitUnknown(_)) = &done {
             let mut state = self.0.state();
             let parked = state.tables.parked.iter().any(|row| row.message.id == parked.message.id);
-            state.book.met.meet_if(parked, Met::ParkUnknown);
+            state.log.met.meet_if(parked, Met::ParkUnknown);
         }
         done
     }
@@ -163,7 +161,7 @@ impl Parking for SimInbox {
     ) -> Result<Vec<ParkedDelivery>, StoreError> {
         self.change(|state| {
             let waits_here = state.guards(StoreGuard::StepWaitsHere);
-            let due = state.tables.due(consumer, limit, lease, state.book.now, waits_here);
+            let due = state.tables.due(consumer, limit, lease, state.log.now, waits_here);
             for parked in &due {
                 let fact = state.fact_of(parked.message.id.as_deref());
                 state.has(fact);
@@ -177,10 +175,10 @@ impl Parking for SimInbox {
 
     async fn unpark(&self, id: i64, lease_token: &str) -> Result<bool, StoreError> {
         self.change(|state| {
-            let asks = state.guards(StoreGuard::UnparkLease);
-            let Some(row) = state.tables.unpark(id, lease_token, asks) else {
+            let checks_lease = state.guards(StoreGuard::UnparkLease);
+            let Some(row) = state.tables.unpark(id, lease_token, checks_lease) else {
                 let taken = state.tables.parked.iter().any(|row| row.id == id && row.lease.is_some());
-                state.book.met.meet_if(taken, Met::ParkedLeaseLost);
+                state.log.met.meet_if(taken, Met::ParkedLeaseLost);
                 return false;
             };
             let fact = state.fact_of(row.message.id.as_deref());
@@ -196,10 +194,10 @@ impl Parking for SimInbox {
     }
 
     async fn release(&self, consumer: &str) -> Result<bool, StoreError> {
-        self.change(|state| state.tables.release(consumer, state.book.now)).await.map(|()| false)
+        self.change(|state| state.tables.release(consumer, state.log.now)).await.map(|()| false)
     }
 
-    async fn adopt(&self, strays: &str, consumer: &str, event_types: &[String]) -> Result<(), StoreError> {
-        self.change(|state| state.tables.adopt(strays, consumer, event_types, state.book.now)).await
+    async fn adopt(&self, unhandled: &str, consumer: &str, event_types: &[String]) -> Result<(), StoreError> {
+        self.change(|state| state.tables.adopt(unhandled, consumer, event_types, state.log.now)).await
     }
 }

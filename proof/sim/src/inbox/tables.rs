@@ -1,4 +1,4 @@
-//! The consumers' database: what is committed, and what open transactions have written.
+//! The consumers' database: committed rows and the uncommitted writes of open transactions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,30 +11,27 @@ use consign_core::time::Monotonic;
 
 use super::locks::Locks;
 
-/// An entry of the business table that remembers every effect.
+/// A row of the business table, which gets one row per effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
     pub order: i64,
     pub user: i64,
     pub amount: i64,
-    /// What the order belongs to.
+    /// The aggregate that the order belongs to.
     pub stream: i64,
-    /// Its place there.
     pub version: i64,
 }
 
-/// A conflict as recorded.
 #[derive(Clone, Debug)]
 pub struct Conflict {
     pub consumer: String,
-    /// The business key.
     pub key: String,
-    /// How often this content came.
+    /// Number of times this conflicting content arrived.
     pub count: u64,
     pub message_id: Option<String>,
 }
 
-/// A dead delivery as recorded.
+/// A dead-lettered delivery.
 #[derive(Clone, Debug)]
 pub struct Dead {
     pub consumer: String,
@@ -44,53 +41,44 @@ pub struct Dead {
 /// A parked delivery.
 #[derive(Clone, Debug)]
 pub struct Parked {
-    /// The row.
     pub id: i64,
     pub consumer: String,
-    /// The message, whole.
     pub message: Message,
-    /// Why it waits.
     pub reason: ParkReason,
-    /// How often it was refused.
+    /// Number of failed attempts.
     pub attempts: u32,
-    /// The step it waits to take.
+    /// The aggregate key and version of the message, if the consumer has a version guard.
     pub step: Option<(String, i64)>,
-    /// When its time has come.
     pub due_at: Monotonic,
-    /// Who has it, and until when.
+    /// The lease token and the end of the lease.
     pub lease: Option<(String, Monotonic)>,
-    /// It waited too long when it was leased last, and no step before it waited here.
+    /// At its last lease, the row was past its due time and no earlier version was parked.
     pub overdue: bool,
 }
 
-/// What an open transaction has written.
+/// The uncommitted writes of an open transaction.
 #[derive(Debug, Default)]
 pub struct Open {
-    /// Markers by consumer and key.
     pub markers: Vec<(String, StoredMarker)>,
-    /// Progress by consumer and aggregate.
     pub progress: Vec<(String, Progress)>,
-    /// Points by account.
+    /// Points to add, as (account, points).
     pub points: Vec<(i64, i64)>,
     pub entries: Vec<Entry>,
-    /// Whose it is; a process of the simulation and its incarnation.
+    /// The (process, incarnation) that opened the transaction.
     pub owner: (usize, u64),
-    /// It was rolled back from outside, for this reason.
+    /// Set if the server has rolled the transaction back.
     pub broken: Option<Broken>,
-    /// Its client is gone, and the server has not noticed.
+    /// The client has disconnected, but the server has not detected that yet.
     pub orphan: bool,
 }
 
-/// Why a transaction was rolled back from outside.
+/// The reason why the server rolled a transaction back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Broken {
-    /// It was the victim of a deadlock.
     Deadlock,
-    /// Its connection broke.
     Connection,
 }
 
-/// The whole database.
 #[derive(Debug, Default)]
 pub struct Tables {
     /// Committed markers by consumer and key.
@@ -103,19 +91,17 @@ pub struct Tables {
     pub entries: BTreeMap<i64, Vec<Entry>>,
     /// Conflicts by consumer, key and content.
     pub conflicts: BTreeMap<(String, String), Conflict>,
-    /// Dead deliveries.
     pub dead: Vec<Dead>,
-    /// Parked deliveries, in the order of their ids.
+    /// Parked deliveries, ordered by id.
     pub parked: Vec<Parked>,
-    /// Open transactions by their number; ended ones leave a hole.
+    /// Open transactions, indexed by number. A finished transaction leaves `None`.
     pub open: Vec<Option<Open>>,
-    /// Who has locked what.
     pub locks: Locks,
     parked_ids: i64,
     lease_tokens: u64,
 }
 
-/// The key of a marker or a progress row: consumer and name, which hold no zero byte in the simulation.
+/// Returns the key of a marker or progress row. Neither part contains a zero byte in the simulation.
 pub fn place(consumer: &str, name: &str) -> String {
     let mut place = String::with_capacity(consumer.len() + 1 + name.len());
     place.push_str(consumer);
@@ -135,20 +121,17 @@ impl Tables {
         self.open.len() - 1
     }
 
-    /// An open transaction.
-    ///
-    /// # Panics
-    /// It has ended.
+    /// Returns an open transaction. Panics if the transaction has ended.
     pub fn transaction(&mut self, number: usize) -> &mut Open {
-        self.open[number].as_mut().expect("a transaction is asked for while it is open")
+        self.open[number].as_mut().expect("the transaction is open")
     }
 
-    /// How many transactions are open and not rolled back.
+    /// Returns the number of open transactions that the server has not rolled back.
     pub fn open_transactions(&self) -> usize {
         self.open.iter().flatten().filter(|open| open.broken.is_none()).count()
     }
 
-    /// Makes what a transaction has written visible.
+    /// Makes a transaction's writes visible.
     pub fn apply(&mut self, open: Open) {
         self.markers.extend(open.markers);
         self.progress.extend(open.progress);
@@ -160,7 +143,7 @@ impl Tables {
         }
     }
 
-    /// Parks a message, which ends a lease on it; `true` when it was parked already.
+    /// Parks a message and, with `ends_lease`, releases its lease. Returns true if it was already parked.
     pub fn park(&mut self, parked: &ParkDelivery<'_>, now: Monotonic, ends_lease: bool) -> bool {
         let same = |row: &&mut Parked| {
             row.consumer == parked.consumer
@@ -191,7 +174,7 @@ impl Tables {
         false
     }
 
-    /// True when an earlier step of the same aggregate is parked, and not because it came too early.
+    /// Returns true if an earlier version of the aggregate is parked for a reason other than a gap.
     fn waits_for_a_parked_step(&self, place: usize) -> bool {
         let Some((aggregate, version)) = &self.parked[place].step else { return false };
         self.parked.iter().any(|row| {
@@ -200,7 +183,7 @@ impl Tables {
         })
     }
 
-    /// Leases parked deliveries that are due. A step is not overdue while one before it is parked, if `waits_here` says so.
+    /// Leases due deliveries. With `waits_here`, a version is not overdue while an earlier one is parked.
     pub fn due(
         &mut self,
         consumer: &str,
@@ -247,7 +230,7 @@ impl Tables {
         deliveries
     }
 
-    /// Ends a lease that is still this one.
+    /// Releases a lease if the token still matches.
     pub fn give_back(&mut self, id: i64, lease_token: &str) {
         let held = |row: &&mut Parked| {
             row.id == id && row.lease.as_ref().is_some_and(|(token, _)| token == lease_token)
@@ -257,7 +240,7 @@ impl Tables {
         }
     }
 
-    /// Makes held deliveries due at once.
+    /// Makes held deliveries due immediately.
     pub fn release(&mut self, consumer: &str, now: Monotonic) {
         for row in &mut self.parked {
             if row.consumer == consumer && row.reason == ParkReason::Held {
@@ -266,8 +249,8 @@ impl Tables {
         }
     }
 
-    /// Removes a parked delivery, if the lease is still this one, or nobody asks.
-    pub fn adopt(&mut self, strays: &str, consumer: &str, event_types: &[String], now: Monotonic) {
+    /// Moves parked unhandled messages of the given event types to `consumer`.
+    pub fn adopt(&mut self, unhandled: &str, consumer: &str, event_types: &[String], now: Monotonic) {
         let waits = |row: &Parked, message: &Message| {
             row.consumer == consumer && row.message.id == message.id && row.message.body == message.body
         };
@@ -276,16 +259,17 @@ impl Tables {
             let wanted = row.message.message_type.as_ref().is_some_and(|found| event_types.contains(found));
             let free = row.lease.as_ref().is_none_or(|(_, until)| *until <= now);
             let waits_already = self.parked.iter().any(|other| waits(other, &row.message));
-            if row.consumer == strays && wanted && free && !waits_already {
+            if row.consumer == unhandled && wanted && free && !waits_already {
                 consumer.clone_into(&mut self.parked[at].consumer);
                 self.parked[at].due_at = now;
             }
         }
     }
 
-    /// Removes a parked delivery.
-    pub fn unpark(&mut self, id: i64, lease_token: &str, asks: bool) -> Option<Parked> {
-        let held = |row: &Parked| !asks || row.lease.as_ref().is_some_and(|(token, _)| token == lease_token);
+    /// Removes a parked delivery. With `checks_lease`, the lease token must match.
+    pub fn unpark(&mut self, id: i64, lease_token: &str, checks_lease: bool) -> Option<Parked> {
+        let held =
+            |row: &Parked| !checks_lease || row.lease.as_ref().is_some_and(|(token, _)| token == lease_token);
         let at = self.parked.iter().position(|row| row.id == id && held(row))?;
         Some(self.parked.remove(at))
     }

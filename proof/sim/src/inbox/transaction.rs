@@ -1,4 +1,4 @@
-//! One transaction of the consumers' database. It can be cut at every step.
+//! A transaction in the consumers' database. A fault can interrupt it at every statement.
 
 use std::future::poll_fn;
 use std::task::{Context, Poll};
@@ -14,29 +14,27 @@ use crate::guard::StoreGuard;
 use crate::options::Fault;
 
 use super::facts::{AMOUNT_MAX, AWARD, ENTER};
-use super::locks::{Asked, LockKey};
+use super::locks::{LockKey, LockResult};
 use super::shared::{Alarm, Shared, State, Wake};
 use super::situations::Met;
 use super::tables::{Broken, Entry, place};
 
-/// How long a lock is waited for.
 const LOCK_WAIT_MILLIS: u64 = 5_000;
-/// How many characters a business key may have.
+/// Maximum length of a business key, in characters.
 pub const KEY_CHARS_MAX: usize = 128;
 const AGGREGATE_CHARS_MAX: usize = 255;
 
-/// An open transaction.
 #[derive(Debug)]
 pub struct SimTransaction {
     shared: Shared,
     number: usize,
     ended: bool,
-    /// The database rejected a statement, and nothing else.
+    /// A statement failed, but the transaction and its connection are still usable.
     rejected: bool,
 }
 
-/// What became of a COMMIT, and what its client hears.
-enum Fate {
+/// The result of a COMMIT as the client sees it.
+enum CommitResult {
     Committed,
     RolledBack(StoreError),
     Unknown,
@@ -50,7 +48,6 @@ fn broken(broken: Broken) -> StoreError {
 }
 
 impl SimTransaction {
-    /// A transaction that has just begun.
     pub fn begin(shared: &Shared) -> Self {
         let mut state = shared.state();
         let process = state.running.0;
@@ -63,32 +60,32 @@ impl SimTransaction {
         Self { shared: shared.clone(), number, ended: false, rejected: false }
     }
 
-    /// A statement reaches the server, or something goes wrong with it.
+    /// Simulates sending a statement to the server, which may fail with an injected fault.
     async fn statement(&mut self, writes: bool) -> Result<(), StoreError> {
         self.shared.trip().await;
         let mut state = self.shared.state();
         if let Some(reason) = state.tables.transaction(self.number).broken {
             return Err(broken(reason));
         }
-        let breaks = if state.strikes(Fault::LostSessions, 3) {
+        let breaks = if state.inject(Fault::LostSessions, 3) {
             Some(Broken::Connection)
         } else {
-            state.strikes(Fault::InboxDeadlocks, 3).then_some(Broken::Deadlock)
+            state.inject(Fault::InboxDeadlocks, 3).then_some(Broken::Deadlock)
         };
         if let Some(reason) = breaks {
-            state.note("transaction is broken", None, self.number as u64);
-            state.book.met.meet_if(reason == Broken::Connection, Met::ConnectionLost);
+            state.note("transaction is aborted", None, self.number as u64);
+            state.log.met.meet_if(reason == Broken::Connection, Met::ConnectionLost);
             state.break_transaction(self.number, reason);
             return Err(broken(reason));
         }
-        if writes && state.book.now < state.read_only_until {
-            state.book.met.meet(Met::ReadOnly);
+        if writes && state.log.now < state.read_only_until {
+            state.log.met.meet(Met::ReadOnly);
             return Err(StoreError::Unavailable("read-only".into()));
         }
         Ok(())
     }
 
-    /// Waits for a lock; `true` when it was not free at once.
+    /// Acquires a lock. Returns true if the transaction had to wait.
     async fn lock(&self, key: LockKey) -> Result<bool, StoreError> {
         let mut ticket = None;
         poll_fn(|context| self.poll_lock(&key, &mut ticket, context)).await
@@ -108,8 +105,8 @@ impl SimTransaction {
                 None => return Poll::Pending,
                 Some(Wake::Go | Wake::Victim) => {}
                 Some(Wake::TimedOut) => {
-                    state.tables.locks.give_up(self.number);
-                    state.book.met.meet(Met::LockWaitTimeout);
+                    state.tables.locks.cancel_wait(self.number);
+                    state.log.met.meet(Met::LockWaitTimeout);
                     state.note("lock wait timeout", None, self.number as u64);
                     return Poll::Ready(Err(StoreError::Contended("lock wait timeout".into())));
                 }
@@ -118,24 +115,24 @@ impl SimTransaction {
         if let Some(reason) = state.tables.transaction(self.number).broken {
             return Poll::Ready(Err(broken(reason)));
         }
-        let mut asked = state.tables.locks.ask(self.number, key);
-        if let Asked::Deadlock(other) = asked {
-            state.book.met.meet(Met::Deadlock);
+        let mut lock_result = state.tables.locks.request(self.number, key);
+        if let LockResult::Deadlock(other) = lock_result {
+            state.log.met.meet(Met::Deadlock);
             state.note("deadlock", None, other as u64);
             if state.free || state.draw.chance(50) || !break_waiter(&mut state, other) {
                 state.break_transaction(self.number, Broken::Deadlock);
                 return Poll::Ready(Err(broken(Broken::Deadlock)));
             }
-            asked = state.tables.locks.ask(self.number, key);
+            lock_result = state.tables.locks.request(self.number, key);
         }
-        match asked {
-            Asked::Granted => Poll::Ready(Ok(ticket.is_some())),
-            Asked::Busy(holder) | Asked::Deadlock(holder) => {
+        match lock_result {
+            LockResult::Granted => Poll::Ready(Ok(ticket.is_some())),
+            LockResult::Busy(holder) | LockResult::Deadlock(holder) => {
                 if ticket.is_none() {
                     state.note("waits for a lock", None, holder as u64);
                     let orphan = state.tables.transaction(holder).orphan;
-                    state.book.met.meet_if(orphan, Met::OrphanHeldLock);
-                    state.book.met.meet_if(matches!(key, LockKey::Marker(_)), Met::MarkerWait);
+                    state.log.met.meet_if(orphan, Met::OrphanHeldLock);
+                    state.log.met.meet_if(matches!(key, LockKey::Marker(_)), Met::MarkerWait);
                 }
                 *ticket = Some(self.wait(&mut state, key, context));
                 Poll::Pending
@@ -150,7 +147,7 @@ impl SimTransaction {
             return 0;
         }
         let (ticket, task) = (state.await_ticket(), state.running.1);
-        let longest = if state.strikes(Fault::InboxLockWaits, 20) { 300 } else { LOCK_WAIT_MILLIS };
+        let longest = if state.inject(Fault::InboxLockWaits, 20) { 300 } else { LOCK_WAIT_MILLIS };
         state.tables.locks.wait(self.number, key.clone(), ticket, None);
         let timeout = state.span(longest);
         state.schedule(timeout, Alarm::Wake { task, ticket, wake: Wake::TimedOut });
@@ -185,41 +182,41 @@ impl SimTransaction {
             self.rejected = true;
             return Err(error);
         }
-        if state.book.now < state.broken_until {
-            state.refused_orders.push(order);
+        if state.log.now < state.broken_until {
+            state.rejected_orders.push(order);
             let missing = StoreError::Data("unknown column amount".into());
             return if state.broken_how == 1 { Err(missing) } else { Ok(0) };
         }
         if amount > AMOUNT_MAX {
-            state.refused_orders.push(order);
+            state.rejected_orders.push(order);
             return Err(StoreError::Data(format!("amount of order {order} is out of range")));
         }
-        state.rejections.accepted_at = state.book.now;
+        state.rejections.accepted_at = state.log.now;
         let entry = Entry { order, user, amount, stream, version };
         state.tables.transaction(self.number).entries.push(entry);
         Ok(1)
     }
 
-    /// What COMMIT comes to at the server.
-    fn conclude(&mut self) -> Fate {
+    /// Runs the server side of COMMIT.
+    fn conclude(&mut self) -> CommitResult {
         self.ended = true;
         let mut state = self.shared.state();
         let number = self.number;
         match state.tables.transaction(number).broken {
-            // Nothing is left to commit, and the server says so with an OK.
+            // After a deadlock there is nothing left to commit, and the server still answers OK.
             Some(Broken::Deadlock) => {
                 state.discard(number);
-                return Fate::Committed;
+                return CommitResult::Committed;
             }
             Some(Broken::Connection) => {
                 state.lost_commit(number, false);
                 state.discard(number);
-                return Fate::Unknown;
+                return CommitResult::Unknown;
             }
             None => {}
         }
-        if state.strikes(Fault::RolledBackCommits, 6) {
-            state.book.met.meet(Met::CommitRolledBack);
+        if state.inject(Fault::RolledBackCommits, 6) {
+            state.log.met.meet(Met::CommitRolledBack);
             state.note("commit is rolled back", None, number as u64);
             state.discard(number);
             let error = if state.draw.chance(50) {
@@ -227,11 +224,11 @@ impl SimTransaction {
             } else {
                 StoreError::Unavailable("shutting down".into())
             };
-            return Fate::RolledBack(error);
+            return CommitResult::RolledBack(error);
         }
-        if !state.strikes(Fault::LostInboxCommits, 12) {
+        if !state.inject(Fault::LostInboxCommits, 12) {
             state.apply(number);
-            return Fate::Committed;
+            return CommitResult::Committed;
         }
         match state.draw.below(3) {
             0 => {
@@ -242,21 +239,21 @@ impl SimTransaction {
                 state.lost_commit(number, false);
                 state.discard(number);
             }
-            // The server is slow: it applies the COMMIT when nobody waits for it any more.
+            // A slow server applies the COMMIT after the client has stopped waiting.
             _ => {
                 state.lost_commit(number, true);
                 let (delay, serial) = (state.span(2_500), state.serials[number]);
                 state.schedule(delay, Alarm::LateCommit { transaction: number, serial });
             }
         }
-        state.note("commit gets no answer", None, number as u64);
-        Fate::Unknown
+        state.note("commit reply is lost", None, number as u64);
+        CommitResult::Unknown
     }
 }
 
-/// Another transaction becomes the victim of a deadlock, if it waits for a lock.
+/// Makes another transaction the deadlock victim. Returns false if that transaction is not waiting.
 fn break_waiter(state: &mut State, transaction: usize) -> bool {
-    let Some(waiter) = state.tables.locks.give_up(transaction) else { return false };
+    let Some(waiter) = state.tables.locks.cancel_wait(transaction) else { return false };
     state.break_transaction(transaction, Broken::Deadlock);
     state.wake_soon(waiter.ticket, Wake::Victim);
     true
@@ -272,7 +269,7 @@ fn number(value: &Value) -> Result<i64, StoreError> {
         Value::Decimal(text) => text.parse().ok(),
         Value::Null | Value::Text(_) | Value::Boolean(_) | Value::Timestamp(_) | Value::Json(_) => None,
     };
-    number.ok_or_else(|| StoreError::Data("a whole number of 64 bits is wanted".into()))
+    number.ok_or_else(|| StoreError::Data("expected a 64-bit integer".into()))
 }
 
 fn stored(operation: &Operation) -> StoredMarker {
@@ -302,15 +299,19 @@ impl InboxTransaction for SimTransaction {
             let state = self.shared.state();
             (state.tables.markers.contains_key(&key), state.guards(StoreGuard::MarkerUnique))
         };
-        // The unique key decides: while another transaction holds it, nobody knows yet.
+        // The unique index decides, so wait while another open transaction holds the key.
         let waited = unique && !committed && self.lock(LockKey::Marker(key.clone())).await?;
         let mut state = self.shared.state();
         let fact = state.fact_of(operation.event_id.as_ref().map(consign_core::event::EventId::as_str));
         let taken = (unique && state.tables.markers.contains_key(&key))
             || state.tables.transaction(self.number).markers.iter().any(|(own, _)| *own == key);
-        state.note(if taken { "marker is taken" } else { "marks" }, fact, self.number as u64);
-        state.book.met.meet_if(waited && taken, Met::WaitEndedTaken);
-        state.book.met.meet_if(waited && !taken, Met::WaitEndedFree);
+        state.note(
+            if taken { "marker already exists" } else { "inserts a marker" },
+            fact,
+            self.number as u64,
+        );
+        state.log.met.meet_if(waited && taken, Met::WaitEndedTaken);
+        state.log.met.meet_if(waited && !taken, Met::WaitEndedFree);
         if taken {
             return Ok(Mark::Taken);
         }
@@ -331,7 +332,7 @@ impl InboxTransaction for SimTransaction {
             }
             let key = place(consumer, aggregate);
             let lock = LockKey::Progress(key.clone());
-            // A row that nobody has written is not locked.
+            // A row that does not exist cannot be locked.
             let exists = {
                 let state = self.shared.state();
                 state.tables.progress.contains_key(&key) || state.tables.locks.is_held(&lock)
@@ -352,8 +353,8 @@ impl InboxTransaction for SimTransaction {
             let mut state = self.shared.state();
             let unique = state.guards(StoreGuard::FirstStepUnique);
             if unique && advance.first && state.tables.progress.contains_key(&key) {
-                state.book.met.meet(Met::FirstStepRace);
-                return Err(StoreError::Contended("somebody else took the first step".into()));
+                state.log.met.meet(Met::FirstStepRace);
+                return Err(StoreError::Contended("another transaction inserted the first version".into()));
             }
             state.tables.transaction(self.number).progress.push((key, advance.progress.clone()));
         }
@@ -365,7 +366,7 @@ impl InboxTransaction for SimTransaction {
         statement: &Statement,
         values: &[&[Value]],
     ) -> Result<Vec<u64>, EachError> {
-        // One statement for all of them cannot tell whose value was refused.
+        // When rows are merged into one statement, an error does not identify the failing row.
         let merged = values.len() > 1 && {
             let mut state = self.shared.state();
             !state.free && state.draw.chance(60)
@@ -375,7 +376,7 @@ impl InboxTransaction for SimTransaction {
             let matched = self.execute(statement.sql(), values).await;
             let matched = matched.map_err(|error| {
                 let refused = matches!(error, StoreError::Data(_));
-                self.shared.state().book.met.meet_if(merged && refused, Met::Halved);
+                self.shared.state().log.met.meet_if(merged && refused, Met::Halved);
                 EachError { at: (!merged).then_some(at), error }
             });
             rows.push(matched?);
@@ -405,12 +406,14 @@ impl InboxTransaction for SimTransaction {
 
     async fn commit(mut self) -> Result<(), CommitError> {
         self.shared.trip().await;
-        let fate = self.conclude();
+        let result = self.conclude();
         self.shared.trip().await;
-        match fate {
-            Fate::Committed => Ok(()),
-            Fate::RolledBack(error) => Err(CommitError::RolledBack(error)),
-            Fate::Unknown => Err(CommitError::Unknown(StoreError::CommitUnknown("connection lost".into()))),
+        match result {
+            CommitResult::Committed => Ok(()),
+            CommitResult::RolledBack(error) => Err(CommitError::RolledBack(error)),
+            CommitResult::Unknown => {
+                Err(CommitError::Unknown(StoreError::CommitUnknown("connection lost".into())))
+            }
         }
     }
 
@@ -426,7 +429,7 @@ impl InboxTransaction for SimTransaction {
 }
 
 impl Drop for SimTransaction {
-    /// The client is gone; the server notices sooner or later.
+    /// Simulates a disconnect, which the server detects after a delay.
     fn drop(&mut self) {
         if self.ended {
             return;
@@ -436,7 +439,7 @@ impl Drop for SimTransaction {
             return state.discard(self.number);
         }
         state.tables.transaction(self.number).orphan = true;
-        let slow = state.strikes(Fault::SlowFarewells, 40);
+        let slow = state.inject(Fault::SlowDisconnects, 40);
         let (delay, serial) = (state.span(if slow { 4_000 } else { 5 }), state.serials[self.number]);
         state.schedule(delay, Alarm::Notice { transaction: self.number, serial });
     }

@@ -1,4 +1,4 @@
-//! Claims and sweeps.
+//! Claims due rows and sweeps expired leases.
 
 use std::time::Duration;
 
@@ -9,78 +9,78 @@ use consign_core::relay::{DeadHead, Order};
 use consign_core::settle::{SweepRequest, Swept};
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
 use crate::guard::StoreGuard;
+use crate::log::RunLog;
 use crate::require;
 use crate::trace::Actor;
 use crate::world::situations::Met;
 
 use super::row::SWEPT;
-use super::{Claimer, DEAD_DELAY, Nature, Row, SimStore, Status};
+use super::{Claimer, DEAD_DELAY, Row, RowKind, SimStore, Status};
 
-/// What one claim takes.
+/// The rows selected for one claim.
 pub(super) struct Plan {
-    /// Row numbers, in the order in which they are given out.
+    /// Row numbers, in the order in which the claim returns them.
     pub rows: Vec<usize>,
-    /// True when it is worth coming again at once.
+    /// Whether more rows may be due, so that the relay should claim again immediately.
     pub more: bool,
-    /// Rows that were put off.
+    /// Number of rows that were postponed.
     pub deferred: usize,
 }
 
 impl SimStore {
     /// Claims due rows under the request's token.
-    pub fn claim(&mut self, book: &mut Book, request: &ClaimRequest) -> Claimed {
-        self.claim_as(book, request, Claimer::Competing)
+    pub fn claim(&mut self, log: &mut RunLog, request: &ClaimRequest) -> Claimed {
+        self.claim_as(log, request, Claimer::Competing)
     }
 
-    /// The same for a relay of any kind.
-    pub fn claim_as(&mut self, book: &mut Book, request: &ClaimRequest, by: Claimer) -> Claimed {
-        let now = self.clock(book.now);
+    /// Claims due rows on behalf of the given kind of relay.
+    pub fn claim_as(&mut self, log: &mut RunLog, request: &ClaimRequest, by: Claimer) -> Claimed {
+        let now = self.clock(log.now);
         let token = request.token().bits();
-        require!(book, "I5", None, self.tokens.insert(token), "a token was used for a second claim");
+        require!(log, "I5", None, self.tokens.insert(token), "a lease token was used for two claims");
         if !self.rows.iter().any(|row| self.is_due(row, now)) {
             return Claimed::default();
         }
         let plan = match self.order {
-            Order::Competing => self.plan_freely(book, now, request, |_| true),
-            Order::PerAggregate { dead } => self.plan_in_order(book, now, request, dead),
+            Order::Competing => self.plan_freely(log, now, request, |_| true),
+            Order::PerAggregate { dead } => self.plan_in_order(log, now, request, dead),
         };
         for &number in &plan.rows {
-            self.mark(book, number, (token, request.length), by);
+            self.mark(log, number, (token, request.length), by);
         }
-        self.give_out(book, request, plan, false)
+        self.build_claims(log, request, plan, false)
     }
 
-    /// Makes the row this claim's. I28: the outbox is no other relay's.
+    /// Leases the row to a claim, and checks I28: no other relay is the leader.
     pub(super) fn mark(
         &mut self,
-        book: &mut Book,
+        log: &mut RunLog,
         number: usize,
         (token, length): (u128, Duration),
         by: Claimer,
     ) {
-        let (now, owner) = (self.clock(book.now), self.owner(book.now));
+        let (now, owner) = (self.clock(log.now), self.owner(log.now));
         let row = &mut self.rows[number];
-        require!(book, "I28", Some(number), by.may_take(owner), "taken while the outbox is another's");
+        require!(log, "I28", Some(number), by.may_take(owner), "claimed while another relay is the leader");
         row.alone = row.suspect();
-        row.turn(book, Actor::Store, "claim", Status::Sending);
+        row.turn(log, Actor::Store, "claim", Status::Sending);
         row.token = Some(token);
         row.settled = None;
         row.attempts += 1;
         row.locked_until = now.plus(length);
-        row.leased_until = book.now.plus(length);
+        row.leased_until = log.now.plus(length);
     }
 
-    /// Makes claims of rows that are marked or read, all of them as `repeats` or each as it says.
-    pub(super) fn give_out(
+    /// Builds the claims for the planned rows. With `repeats`, flags every event as a possible duplicate.
+    pub(super) fn build_claims(
         &self,
-        book: &mut Book,
+        log: &mut RunLog,
         request: &ClaimRequest,
         plan: Plan,
         repeats: bool,
     ) -> Claimed {
-        let now = self.clock(book.now);
+        let now = self.clock(log.now);
         let mut claimed = Claimed { more: plan.more, deferred: plan.deferred, ..Claimed::default() };
         let mut halted = Vec::new();
         let flags = self.guards(StoreGuard::SweepFlags);
@@ -92,11 +92,13 @@ impl SimStore {
                 event.headers.push((REPEAT.into(), "1".into()));
             }
             if row.aggregate.is_some_and(|aggregate| halted.contains(&aggregate)) {
-                // Behind a row of the same claim that goes DEAD and blocks.
+                // An earlier row in this claim will be marked DEAD and blocks the aggregate.
                 let claim = request.claim(event, row.attempts_begun(), age);
-                claimed.malformed.push(claim.release(DEAD_DELAY, "an earlier event of it is DEAD"));
-            } else if row.nature == Nature::Malformed {
-                book.met.meet(Met::Malformed);
+                claimed
+                    .malformed
+                    .push(claim.release(DEAD_DELAY, "an earlier event of its aggregate is DEAD"));
+            } else if row.kind == RowKind::Malformed {
+                log.met.meet(Met::Malformed);
                 claimed.malformed.push(request.malformed(event.id, "payload is not JSON"));
                 if self.order == (Order::PerAggregate { dead: DeadHead::Block }) {
                     halted.extend(row.aggregate);
@@ -109,17 +111,16 @@ impl SimStore {
         claimed
     }
 
-    /// True when the row waits no longer.
     pub(super) fn is_due(&self, row: &Row, now: Monotonic) -> bool {
         let by_status = self.guards(StoreGuard::ClaimStatus);
         let waits = row.status == Status::New || (!by_status && row.status == Status::Sending);
         waits && row.available_at <= now
     }
 
-    /// The rows that have been due the longest, whatever they belong to.
+    /// Selects the rows that have been due the longest, ignoring aggregates.
     pub(super) fn plan_freely(
         &self,
-        book: &mut Book,
+        log: &mut RunLog,
         now: Monotonic,
         request: &ClaimRequest,
         is_free: impl Fn(&Row) -> bool,
@@ -127,7 +128,7 @@ impl SimStore {
         let limit = request.limit as usize;
         let due = self.rows.iter().filter(|row| self.is_due(row, now) && is_free(row));
         let free = due.filter(|row| {
-            book.met.meet_if(row.locked, Met::LockedRowSkipped);
+            log.met.meet_if(row.locked, Met::LockedRowSkipped);
             !row.locked
         });
         let mut rows: Vec<usize> = free.map(|row| row.number).collect();
@@ -139,7 +140,7 @@ impl SimStore {
         Plan { rows, more, deferred: 0 }
     }
 
-    /// How many of these rows fit into one claim. A suspect goes alone, and what is due after it waits until it has gone.
+    /// Returns how many leading rows fit into one claim. A suspected poison message is claimed alone.
     pub(super) fn fitting(&self, rows: &[usize], bytes_max: usize) -> usize {
         if rows.first().is_some_and(|first| self.goes_alone(*first)) {
             return 1;
@@ -152,43 +153,49 @@ impl SimStore {
         fitting.count().max(1).min(rows.len())
     }
 
-    /// True when the row must be claimed with nothing beside it.
+    /// Returns true if the row is a suspected poison message that must be claimed alone.
     pub(super) fn goes_alone(&self, number: usize) -> bool {
         self.rows[number].suspect() && self.guards(StoreGuard::SweepFlags)
     }
 
-    /// Gives rows back whose leases have ended.
-    pub fn sweep(&mut self, book: &mut Book, request: SweepRequest) -> Swept {
-        let now = self.clock(book.now);
+    /// Recovers rows whose lease has expired.
+    pub fn sweep(&mut self, log: &mut RunLog, request: SweepRequest) -> Swept {
+        let now = self.clock(log.now);
         let mut swept = Swept::default();
         let by_lease = self.guards(StoreGuard::SweepLease);
         let over = |row: &Row| row.locked_until <= now || !by_lease;
         let expired = |row: &&mut Row| row.status == Status::Sending && over(row) && !row.locked;
         for row in self.rows.iter_mut().filter(expired).take(request.limit as usize) {
-            book.met.meet_if(row.leased_until > book.now, Met::LiveLeaseSwept);
+            log.met.meet_if(row.leased_until > log.now, Met::LiveLeaseSwept);
             row.token = None;
             let swept_before = row.outcome == SWEPT;
             row.outcome = SWEPT;
             let age = now.since(row.created_at);
             if row.attempts >= request.attempts_max && age >= request.min_age_before_dead && swept_before {
                 require!(
-                    book,
+                    log,
                     "I10",
                     Some(row.number),
                     row.attempts >= self.attempts_max,
-                    "swept to DEAD after {} attempts",
+                    "a sweep marked the event DEAD at attempt {}, before the limit",
                     row.attempts
                 );
                 let old = age >= self.age_min || self.jumped;
-                require!(book, "I10", Some(row.number), old, "swept to DEAD while it is young");
-                row.turn(book, Actor::Store, "sweep", Status::Dead);
+                require!(
+                    log,
+                    "I10",
+                    Some(row.number),
+                    old,
+                    "a sweep marked the event DEAD before the minimum age"
+                );
+                row.turn(log, Actor::Store, "sweep", Status::Dead);
                 swept.dead += 1;
-                book.met.meet(Met::SweptToDead);
+                log.met.meet(Met::SweptToDead);
             } else {
-                row.turn(book, Actor::Store, "sweep", Status::New);
+                row.turn(log, Actor::Store, "sweep", Status::New);
                 row.available_at = now.plus(request.delay);
                 swept.returned += 1;
-                book.met.meet(Met::Swept);
+                log.met.meet(Met::Swept);
             }
         }
         swept

@@ -1,6 +1,5 @@
-//! Ordered claims: which of the due rows one claim takes, and which stand in the way. The rules are those of the real
-//! stores, and so is what follows from them: a claim sees only a page of the due rows, so that rows which have to wait
-//! must be moved, or they would hide others.
+//! Claims in ordered mode, with the same rules as the real stores. A claim reads only one page of due rows,
+//! so blocked rows must be postponed or they would hide other rows.
 
 use std::time::Duration;
 
@@ -8,36 +7,36 @@ use consign_core::lease::ClaimRequest;
 use consign_core::relay::DeadHead;
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
 use crate::guard::StoreGuard;
+use crate::log::RunLog;
 use crate::world::situations::Met;
 
 use super::claim::Plan;
 use super::{DEAD_DELAY, SimStore, Status};
 
-/// Rows behind one that is SENDING come back soon.
+/// Delay for rows whose aggregate has a SENDING row.
 const HELD_DELAY: Duration = Duration::from_millis(100);
 
-/// The due rows of one aggregate that a claim saw; a row without an aggregate is by itself.
+/// The due rows of one aggregate within the page. A row without an aggregate forms its own group.
 struct Group {
     aggregate: Option<usize>,
     due: Vec<usize>,
 }
 
-/// How far an aggregate may go on.
+/// The rows of an aggregate that can be claimed now.
 struct Chain {
-    /// Its earliest rows, without a gap.
+    /// The earliest rows, without a gap.
     ready: Vec<usize>,
-    /// How long those behind them have to wait.
+    /// The time that the remaining rows must wait.
     delay: Option<Duration>,
 }
 
 impl SimStore {
-    /// Of each aggregate the earliest rows without a gap, all first ones before all second ones; nothing of one that has a
-    /// row SENDING. Moves rows that cannot go yet.
+    /// Selects the earliest rows of each aggregate, round-robin, and skips aggregates that have a SENDING
+    /// row. Postpones rows that cannot be claimed yet.
     pub(super) fn plan_in_order(
         &mut self,
-        book: &mut Book,
+        log: &mut RunLog,
         now: Monotonic,
         request: &ClaimRequest,
         dead: DeadHead,
@@ -72,17 +71,17 @@ impl SimStore {
                 chain.reverse();
             }
         }
-        let mut rows = side_by_side(&chains);
+        let mut rows = interleave(&chains);
         rows.truncate(limit);
         let fitting = self.fitting(&rows, request.bytes_max);
         let more = full || fitting < chains.iter().map(Vec::len).sum();
         rows.truncate(fitting);
-        // Rows that wait for a broker's answer are moved only when they keep others from being seen.
+        // Postpone rows that wait for an in-flight publish only if they crowd other rows out of the page.
         if full && fitting <= limit / 2 {
             deferred.extend(held.into_iter().map(|number| (number, HELD_DELAY)));
         }
-        let deferred = self.defer(book, now, deferred);
-        Plan { rows: self.unlocked(book, rows), more, deferred }
+        let deferred = self.defer(log, now, deferred);
+        Plan { rows: self.unlocked(log, rows), more, deferred }
     }
 
     fn groups(&self, due: &[usize]) -> Vec<Group> {
@@ -98,13 +97,13 @@ impl SimStore {
         groups
     }
 
-    /// True when a row of the aggregate is SENDING, wherever in it.
+    /// Returns true if any row of the aggregate is SENDING.
     fn is_held(&self, aggregate: usize) -> bool {
         let sending = |row: &super::Row| row.aggregate == Some(aggregate) && row.status == Status::Sending;
         self.guards(StoreGuard::OrderHeld) && self.rows.iter().any(sending)
     }
 
-    /// Of the aggregate's `length` earliest NEW rows those that may go.
+    /// Returns the claimable rows among the aggregate's first `length` NEW rows.
     fn chain(&self, aggregate: usize, length: usize, now: Monotonic, dead: DeadHead) -> Chain {
         let blocks = dead == DeadHead::Block && self.guards(StoreGuard::OrderDead);
         let mut ready = Vec::new();
@@ -124,7 +123,7 @@ impl SimStore {
         Chain { ready, delay: None }
     }
 
-    /// A suspect goes alone, so a chain ends before it, or with it when it is the first.
+    /// Cuts the chain so that a suspected poison message is either excluded or claimed alone.
     fn before_a_suspect(&self, mut chain: Vec<usize>) -> Vec<usize> {
         if let Some(place) = chain.iter().position(|number| self.goes_alone(*number)) {
             chain.truncate(place.max(1));
@@ -132,27 +131,27 @@ impl SimStore {
         chain
     }
 
-    /// Puts rows off, and counts them.
-    fn defer(&mut self, book: &mut Book, now: Monotonic, deferred: Vec<(usize, Duration)>) -> usize {
+    /// Postpones the rows that are not locked and returns their number.
+    fn defer(&mut self, log: &mut RunLog, now: Monotonic, deferred: Vec<(usize, Duration)>) -> usize {
         let mut moved = 0;
         for (number, delay) in deferred {
             let row = &mut self.rows[number];
             if !row.locked {
                 row.available_at = row.available_at.max(now.plus(delay));
-                book.met.meet(Met::DeferredBehindItsAggregate);
+                log.met.meet(Met::DeferredBehindItsAggregate);
                 moved += 1;
             }
         }
         moved
     }
 
-    /// The rows that nobody else has locked: a chain ends before its first row that somebody has.
-    fn unlocked(&self, book: &mut Book, rows: Vec<usize>) -> Vec<usize> {
+    /// Removes rows that another session has locked, and all later rows of their aggregates.
+    fn unlocked(&self, log: &mut RunLog, rows: Vec<usize>) -> Vec<usize> {
         let mut broken = Vec::new();
         let mut had = Vec::new();
         for number in rows {
             let row = &self.rows[number];
-            book.met.meet_if(row.locked, Met::LockedRowSkipped);
+            log.met.meet_if(row.locked, Met::LockedRowSkipped);
             if row.locked {
                 broken.extend(row.aggregate);
             } else if !row.aggregate.is_some_and(|aggregate| broken.contains(&aggregate)) {
@@ -163,8 +162,8 @@ impl SimStore {
     }
 }
 
-/// All first rows, then all second ones, and so on.
-fn side_by_side(chains: &[Vec<usize>]) -> Vec<usize> {
+/// Interleaves the chains: all first rows, then all second rows, and so on.
+fn interleave(chains: &[Vec<usize>]) -> Vec<usize> {
     let longest = chains.iter().map(Vec::len).max().unwrap_or(0);
     (0..longest).flat_map(|place| chains.iter().filter_map(move |chain| chain.get(place).copied())).collect()
 }

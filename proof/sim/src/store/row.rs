@@ -1,39 +1,32 @@
-//! One row of the table, with what the world knows about it and the database does not.
+//! An outbox row: its columns, and extra history that only the simulator knows.
 
 use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
+use crate::log::RunLog;
 use crate::trace::Actor;
 use crate::world::DESTINATIONS;
 
-/// `last_outcome` of a row whose lease ended by itself.
+/// The `last_outcome` of a row whose lease expired.
 pub(super) const SWEPT: &str = "swept";
-/// From this many attempts on a row that was swept is a suspect.
+/// Number of attempts from which a swept row is a suspected poison message.
 const SUSPECT_ATTEMPTS: u32 = 2;
 
-/// The states of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// Not committed yet, or rolled back: nobody sees it.
+    /// Invisible, because the insert is not yet committed or was rolled back.
     Absent,
-    /// To be published.
     New,
-    /// Claimed.
     Sending,
-    /// Published, with proof.
     Sent,
-    /// Given up.
     Dead,
-    /// Put aside by an operator.
     Discarded,
-    /// Deleted after it was sent.
     Purged,
 }
 
 impl Status {
-    /// The word for it.
+    /// Returns the status as it appears in traces.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Absent => "-",
@@ -47,90 +40,81 @@ impl Status {
     }
 }
 
-/// What a row is like, and so what must become of it.
+/// The kind of event in a row, which determines its expected result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Nature {
-    /// Deliverable.
+pub enum RowKind {
     Plain,
-    /// Kills the channel it is published on.
+    /// Causes the broker to close the channel.
     Poison,
-    /// Rejected for its own sake; the reason is one that the store cannot hold.
+    /// Rejected by the broker, with a reason text that the store cannot save.
     Invalid,
-    /// The broker has nowhere to put it.
+    /// Matches no queue at the broker.
     Unroutable,
     /// Cannot be decoded.
     Malformed,
-    /// No route takes it.
-    Stray,
+    /// Matches no route of the relay.
+    NoRoute,
 }
 
-/// One row of the table.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states of one thing")]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags, not states")]
 pub struct Row {
-    /// Its number, which is also its event id.
+    /// The row number, which is also the event id.
     pub number: usize,
-    /// What it is like.
-    pub nature: Nature,
-    /// Where it goes.
+    pub kind: RowKind,
     pub destination: usize,
-    /// Events of one aggregate are in the order of their numbers.
+    /// The events of an aggregate are ordered by row number.
     pub aggregate: Option<usize>,
-    /// The event as a table of another kind has it; none for the simulator's own events.
+    /// An event supplied by the conformance suite. `None` for events that the simulator generates.
     pub given: Option<Event>,
-    /// The payload: every copy must carry these very bytes.
+    /// The exact bytes that every published message must carry.
     pub payload: Bytes,
     pub status: Status,
-    /// `lease_token`.
+    /// The `lease_token` column.
     pub token: Option<u128>,
     pub attempts: u32,
-    /// `locked_until`, by the database's clock.
+    /// The end of the lease. This and the next two times use the database's clock.
     pub locked_until: Monotonic,
-    /// `available_at`, by the database's clock.
     pub available_at: Monotonic,
-    /// `created_at`, by the database's clock.
     pub created_at: Monotonic,
-    /// `last_outcome`: how the row last left SENDING, or what an operator did with it.
+    /// The `last_outcome` column: how the row last left SENDING, or the last operator action.
     pub outcome: &'static str,
-    /// It was a suspect when it was last claimed.
+    /// Whether the row was a suspected poison message when it was last claimed.
     pub alone: bool,
-    /// The last settle that was applied, as nobody but the world knows it: its token and the word for where it went.
+    /// The token and transition of the last applied settle. A real database does not store this.
     pub settled: Option<(u128, &'static str)>,
-    /// When the lease ends that its owner counts on, on the world's clock.
+    /// The end of the lease in simulated time, unaffected by jumps of the database's clock.
     pub leased_until: Monotonic,
-    /// An owner has read it and not settled it: the token of that request.
+    /// The request token under which a leader has read the row and not yet settled it.
     pub read: Option<u128>,
-    /// The token under which it was published without the mark of a repeat.
+    /// The token under which the row was published without the duplicate header.
     pub unmarked: Option<u128>,
-    /// Another session has it locked.
+    /// Whether another session has locked the row.
     pub locked: bool,
-    /// Copies that the broker accepted since the row was last given to the relays.
-    pub copies_of_this_life: u32,
-    /// Copies that the broker accepted in all.
+    /// Number of messages that the broker accepted since the last requeue, replay or edit.
+    pub copies_since_reset: u32,
+    /// Total number of messages that the broker accepted.
     pub copies: u32,
-    /// Publishes that relays started.
+    /// Number of publishes that relays started.
     pub publishes: u32,
-    /// It was SENT before.
     pub was_sent: bool,
-    /// It was DEAD or DISCARDED before, so that later events may have gone on without it.
+    /// Whether the row was ever DEAD or DISCARDED, so that later events may have overtaken it.
     pub was_passed: bool,
-    /// Its application changed it while an owner had it.
+    /// Whether the application changed the row after a leader had read it.
     pub was_edited: bool,
-    /// An operator requeued it.
     pub was_requeued: bool,
-    /// An operator replayed it.
     pub was_replayed: bool,
-    /// A message of it came back as unroutable although it is not.
+    /// Whether the broker returned the message because its queue was temporarily unbound.
     pub was_returned: bool,
 }
 
 impl Row {
-    /// A row that its producer has inserted and not committed yet.
-    pub fn new(number: usize, nature: Nature, destination: usize, padding: usize) -> Self {
+    /// Creates a row that is inserted but not yet committed.
+    pub fn new(number: usize, kind: RowKind, destination: usize, padding: usize) -> Self {
         let start = Monotonic::default();
         Self {
             number,
-            nature,
+            kind,
             destination,
             aggregate: None,
             given: None,
@@ -148,7 +132,7 @@ impl Row {
             read: None,
             unmarked: None,
             locked: false,
-            copies_of_this_life: 0,
+            copies_since_reset: 0,
             copies: 0,
             publishes: 0,
             was_sent: false,
@@ -160,8 +144,8 @@ impl Row {
         }
     }
 
-    /// I9: the closed state machine.
-    pub(super) fn turn(&mut self, book: &mut Book, actor: Actor, what: &'static str, to: Status) {
+    /// Changes the status, and checks I9: the state machine allows the transition.
+    pub(super) fn turn(&mut self, log: &mut RunLog, actor: Actor, what: &'static str, to: Status) {
         let from = self.status;
         let allowed = match to {
             Status::Absent => false,
@@ -177,49 +161,53 @@ impl Row {
             Status::Purged => from == Status::Sent && actor == Actor::Operator,
         };
         if !allowed {
-            book.violate("I9", Some(self.number), format!("{} became {}", from.word(), to.word()));
+            log.violate(
+                "I9",
+                Some(self.number),
+                format!("illegal transition from {} to {}", from.word(), to.word()),
+            );
         }
-        book.note_change(actor, what, self.number, (from.word(), to.word()));
+        log.note_change(actor, what, self.number, (from.word(), to.word()));
         self.was_sent |= to == Status::Sent;
         self.was_passed |= matches!(to, Status::Dead | Status::Discarded);
         self.status = to;
         self.read = None;
     }
 
-    /// Its attempts with the one under way, which an owner has not written.
+    /// Returns the number of attempts, including a leader's current attempt, which is not stored yet.
     pub fn attempts_begun(&self) -> u32 {
         self.attempts + u32::from(self.read.is_some())
     }
 
-    /// True when it is to be claimed with nothing beside it: the relay that had it last may have died of it.
+    /// Returns true if the row may have crashed the last relay that held it and must be claimed alone.
     pub fn suspect(&self) -> bool {
         self.attempts >= SUSPECT_ATTEMPTS && self.outcome == SWEPT
     }
 
-    /// True when the broker takes it never.
+    /// Returns true if the broker can never accept this event.
     pub fn is_at_fault(&self) -> bool {
-        match self.nature {
-            Nature::Poison | Nature::Invalid | Nature::Unroutable => true,
-            Nature::Plain | Nature::Malformed | Nature::Stray => false,
+        match self.kind {
+            RowKind::Poison | RowKind::Invalid | RowKind::Unroutable => true,
+            RowKind::Plain | RowKind::Malformed | RowKind::NoRoute => false,
         }
     }
 
-    /// True when nothing more can become of the row.
+    /// Returns true if no relay can make further progress on the row.
     pub fn ended(&self) -> bool {
         match self.status {
             Status::Absent | Status::Sent | Status::Dead | Status::Discarded | Status::Purged => true,
-            Status::New => self.nature == Nature::Stray,
+            Status::New => self.kind == RowKind::NoRoute,
             Status::Sending => false,
         }
     }
 
-    /// The event as a claim reads it.
+    /// Returns the event as a claim would read it.
     pub fn event(&self) -> Event {
         if let Some(given) = &self.given {
             return given.clone();
         }
         let event_type =
-            if self.nature == Nature::Stray { "nowhere" } else { DESTINATIONS[self.destination] };
+            if self.kind == RowKind::NoRoute { "nowhere" } else { DESTINATIONS[self.destination] };
         Event {
             id: EventId::stored(self.number.to_string()),
             aggregate: Aggregate {

@@ -1,4 +1,4 @@
-//! What goes wrong with whole processes, connections, destinations and clocks.
+//! Injects faults into relay processes, connections, destinations and the database's clock.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::situations::Met;
 use super::{Event, World};
 
 impl World {
-    /// One fault, if it is among those of this seed, and the next one later.
+    /// Injects one random fault, if this seed enables it, and schedules the next injection.
     pub(super) fn chaos(&mut self) {
         if self.healed_at.is_some() || self.slots.is_empty() {
             return;
@@ -19,22 +19,22 @@ impl World {
         let relay = self.draw.index(self.slots.len());
         let destination = self.draw.index(self.options.destinations);
         match self.draw.below(14) {
-            0 if self.slots[relay].alive() && self.strikes(Fault::Crashes, 100) => self.crash(relay),
-            1 if self.strikes(Fault::Pauses, 100) => self.pause(relay),
-            2 if self.strikes(Fault::Drains, 100) => self.drain(relay),
-            3 if self.strikes(Fault::LostConnections, 100) => self.disconnect(relay, destination),
-            4 if self.strikes(Fault::Outages, 100) => self.outage(destination),
-            5 if self.strikes(Fault::BlockedBroker, 100) => self.block(destination),
-            6 if self.strikes(Fault::TopologyChanges, 100) => self.unbind(destination),
-            7 if self.strikes(Fault::ClockJumps, 100) => self.jump(),
-            8 if self.strikes(Fault::LockedRows, 100) => self.lock_rows(),
-            9 if self.strikes(Fault::Reconfigurations, 100) => self.reconfigure(relay),
-            10..=12 if self.options.owners.is_some() && self.strikes(Fault::Operators, 30) => {
-                self.store.edit(&mut self.book);
+            0 if self.slots[relay].alive() && self.inject(Fault::Crashes, 100) => self.crash(relay),
+            1 if self.inject(Fault::Pauses, 100) => self.pause(relay),
+            2 if self.inject(Fault::Drains, 100) => self.drain(relay),
+            3 if self.inject(Fault::LostConnections, 100) => self.disconnect(relay, destination),
+            4 if self.inject(Fault::Outages, 100) => self.outage(destination),
+            5 if self.inject(Fault::BlockedBroker, 100) => self.block(destination),
+            6 if self.inject(Fault::TopologyChanges, 100) => self.unbind(destination),
+            7 if self.inject(Fault::ClockJumps, 100) => self.jump(),
+            8 if self.inject(Fault::LockedRows, 100) => self.lock_rows(),
+            9 if self.inject(Fault::Reconfigurations, 100) => self.reconfigure(relay),
+            10..=12 if self.options.owners.is_some() && self.inject(Fault::Operators, 30) => {
+                self.store.edit(&mut self.log);
             }
-            10 if self.strikes(Fault::Operators, 100) => self.operate(),
-            11 | 13 if self.strikes(Fault::Purges, 100) => drop(self.purge()),
-            12 if self.strikes(Fault::Wakeups, 100) => self.feed(relay, Input::Wakeup),
+            10 if self.inject(Fault::Operators, 100) => self.operate(),
+            11 | 13 if self.inject(Fault::Purges, 100) => drop(self.purge()),
+            12 if self.inject(Fault::Wakeups, 100) => self.feed(relay, Input::Wakeup),
             _ => {}
         }
         let delay = self.span(600);
@@ -44,42 +44,42 @@ impl World {
     fn pause(&mut self, relay: usize) {
         let lease = self.options.settings.lease;
         let span = self.span(u64::try_from(lease.as_millis()).unwrap_or(1) * 2);
-        let flying = !self.slots[relay].flights.is_empty();
-        self.book.note(Actor::Relay(relay), "stands still", None, span.as_secs());
-        self.book.met.meet_if(span > lease && flying, Met::PauseBeyondALease);
-        self.pause_ends_later(relay, self.book.now.plus(span));
+        let in_flight = !self.slots[relay].flights.is_empty();
+        self.log.note(Actor::Relay(relay), "is suspended", None, span.as_secs());
+        self.log.met.meet_if(span > lease && in_flight, Met::PauseBeyondALease);
+        self.pause_ends_later(relay, self.log.now.plus(span));
     }
 
-    /// The destination is down for everybody, for a while.
+    /// Takes the destination down for all relays and schedules its recovery.
     fn outage(&mut self, destination: usize) {
         self.go_down(destination);
         let delay = self.span(6_000);
         self.schedule(delay, Event::OutageEnds(destination));
     }
 
-    /// One destination never comes back (L3).
+    /// Takes one destination down permanently (L3).
     pub(super) fn lose_a_destination(&mut self) {
         let destination = self.draw.index(self.options.destinations);
-        self.strikes.count(Fault::GoneDestinations);
+        self.injections.count(Fault::GoneDestinations);
         self.gone = Some(destination);
         self.go_down(destination);
     }
 
     fn go_down(&mut self, destination: usize) {
-        self.book.note(Actor::Broker(destination), "goes down", None, 0);
+        self.log.note(Actor::Broker(destination), "goes down", None, 0);
         self.broker.destinations[destination].down = true;
         for relay in 0..self.slots.len() {
             self.disconnect(relay, destination);
         }
     }
 
-    /// The destination stops reading: it says so, and answers nobody until it goes on.
+    /// Makes the destination block its publishers for a while and notifies the relays.
     fn block(&mut self, destination: usize) {
-        self.book.note(Actor::Broker(destination), "blocks its publishers", None, 0);
+        self.log.note(Actor::Broker(destination), "blocks its publishers", None, 0);
         self.broker.destinations[destination].blocked = true;
-        let flying = self.slots.iter().flat_map(|slot| slot.flights.values());
-        let flying = flying.filter(|flight| flight.destination == destination).count();
-        self.book.met.meet_if(flying > 0, Met::BlockedWithFlights);
+        let in_flight = self.slots.iter().flat_map(|slot| slot.flights.values());
+        let in_flight = in_flight.filter(|flight| flight.destination == destination).count();
+        self.log.met.meet_if(in_flight > 0, Met::BlockedWithFlights);
         for relay in 0..self.slots.len() {
             let incarnation = self.slots[relay].incarnation;
             let delay = self.span(20);
@@ -91,13 +91,13 @@ impl World {
 
     pub(super) fn unblock(&mut self, destination: usize) {
         self.broker.destinations[destination].blocked = false;
-        self.book.note(Actor::Broker(destination), "goes on", None, 0);
-        self.tell_readiness(destination);
+        self.log.note(Actor::Broker(destination), "unblocks its publishers", None, 0);
+        self.notify_readiness(destination);
     }
 
-    /// Nothing is bound for a while: messages come back.
+    /// Unbinds the queue for a while, so that messages are returned as unroutable.
     fn unbind(&mut self, destination: usize) {
-        self.book.note(Actor::Broker(destination), "is unbound", None, 0);
+        self.log.note(Actor::Broker(destination), "queue is unbound", None, 0);
         self.broker.destinations[destination].unbound = true;
         let delay = self.span(3_000);
         self.schedule(delay, Event::Bind(destination));
@@ -108,10 +108,10 @@ impl World {
         self.jump_by(forwards, span);
     }
 
-    /// So a relay loses the head of a chain whose lease lasts by its own clock. Jumps at any moment do that too seldom. Worlds
-    /// without chains are spared, since a jump excuses them from I26 and I29.
+    /// Makes a relay lose the first row of an aggregate while it believes that its lease is valid. Random
+    /// jumps rarely do that. Applies only in ordered mode, because a jump disables the checks I26 and I29.
     pub(super) fn jump_before_a_sweep(&mut self) {
-        if self.options.settings.order != Order::Competing && self.strikes(Fault::EarlySweeps, 60) {
+        if self.options.settings.order != Order::Competing && self.inject(Fault::EarlySweeps, 60) {
             self.jump_by(true, self.options.settings.lease);
         }
     }
@@ -119,11 +119,11 @@ impl World {
     fn jump_by(&mut self, forwards: bool, span: Duration) {
         self.store.jump(forwards, span);
         let what = if forwards { "clock jumps forwards" } else { "clock jumps backwards" };
-        self.book.note(Actor::Store, what, None, span.as_secs());
-        self.book.met.meet_if(!forwards, Met::ClockWentBack);
+        self.log.note(Actor::Store, what, None, span.as_secs());
+        self.log.met.meet_if(!forwards, Met::ClockWentBack);
     }
 
-    /// Another session locks rows for a while.
+    /// Locks random rows from another session for a while.
     fn lock_rows(&mut self) {
         let rows = self.store.rows().len();
         for number in 0..rows {
@@ -133,11 +133,11 @@ impl World {
                 self.schedule(delay, Event::Unlock(number));
             }
         }
-        self.book.note(Actor::Operator, "locks rows", None, 0);
+        self.log.note(Actor::Operator, "locks rows", None, 0);
     }
 
-    /// New limits for a running relay. The lease and the order stay: they are those of the store's rows. So do the numbers of
-    /// rows where relays own the outbox.
+    /// Changes a running relay's limits. The lease and ordering mode stay the same because the stored rows
+    /// depend on them. In exclusive mode the row limits also stay the same.
     fn reconfigure(&mut self, relay: usize) {
         let other = Options::draw(self.draw.number()).settings;
         let mut settings = self.slots[relay].settings.clone();
@@ -147,21 +147,21 @@ impl World {
         (settings.window, settings.window_bytes) = (other.window, other.window_bytes);
         (settings.batch_bytes, settings.held_bytes) = (other.batch_bytes, other.held_bytes);
         settings.publish.deadline = millis(500 + self.draw.below(2_500));
-        self.book.note(Actor::Relay(relay), "gets other settings", None, 0);
+        self.log.note(Actor::Relay(relay), "is reconfigured", None, 0);
         let routes = super::relay::routes(self.options.destinations);
         self.feed(relay, Input::Reconfigure(Box::new(settings), routes));
     }
 
-    /// Some relays stay dead for good, though at least one lives on.
-    pub(super) fn bury_some(&mut self) {
+    /// Stops some relays permanently, leaving at least one.
+    pub(super) fn stop_some_permanently(&mut self) {
         let first = self.draw.index(self.slots.len().max(1));
-        self.strikes.count(Fault::DeadRelays);
+        self.injections.count(Fault::DeadRelays);
         for relay in 0..self.slots.len() {
             if relay != first && !self.cut.relays.contains(&first) && self.draw.chance(50) {
                 if self.slots[relay].alive() {
                     self.crash(relay);
                 }
-                self.slots[relay].buried = true;
+                self.slots[relay].never_restart = true;
             }
         }
     }

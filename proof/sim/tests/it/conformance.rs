@@ -1,4 +1,4 @@
-//! The simulated store passes the suite that the real stores pass, so that it does not drift away from them.
+//! Runs the store conformance suites against the simulated outbox, which must behave like a real one.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -13,22 +13,21 @@ use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::Monotonic;
-use consign_sim::book::Book;
-use consign_sim::store::{Nature, Row, SimStore, Status};
+use consign_sim::log::RunLog;
+use consign_sim::store::{Row, RowKind, SimStore, Status};
 
 consign_conformance::store_suite!(simulated_outbox, SimulatedOutbox, ());
 consign_conformance::ordered_suite!(simulated_ordered_outbox, SimulatedOutbox, ());
 
-/// How far the table's clock goes on with every claim; it stands still otherwise.
+/// The time that each claim adds to the table's clock, which does not advance on its own.
 const TICK: Duration = Duration::from_millis(10);
 
-/// A simulated table, and the book that it writes in.
 struct Table {
     store: SimStore,
-    book: Book,
+    log: RunLog,
 }
 
-/// The table as relays share it.
+/// A handle through which several relays use one table.
 #[derive(Clone)]
 pub struct Shared(Arc<Mutex<Table>>);
 
@@ -40,37 +39,36 @@ impl Shared {
 
 impl OutboxStore for Shared {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        let Table { store, book } = &mut *self.table();
-        book.now = book.now.plus(TICK);
-        Ok(store.claim(book, &request))
+        let Table { store, log } = &mut *self.table();
+        log.now = log.now.plus(TICK);
+        Ok(store.claim(log, &request))
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
-        let Table { store, book } = &mut *self.table();
-        Ok(store.settle(book, batch))
+        let Table { store, log } = &mut *self.table();
+        Ok(store.settle(log, batch))
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
-        let Table { store, book } = &mut *self.table();
-        Ok(store.sweep(book, request))
+        let Table { store, log } = &mut *self.table();
+        Ok(store.sweep(log, request))
     }
 
     async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
-        let Table { store, book } = &mut *self.table();
-        book.now = book.now.plus(TICK);
-        Ok(store.share_trouble(book.now, book.now, notes))
+        let Table { store, log } = &mut *self.table();
+        log.now = log.now.plus(TICK);
+        Ok(store.share_trouble(log.now, log.now, notes))
     }
 }
 
-/// A fresh simulated table.
 pub struct SimulatedOutbox(Shared);
 
 impl SimulatedOutbox {
-    /// Does something with the row of this id, and with what the table's clock shows.
+    /// Calls `act` with the row and the database's time. Returns `None` if the row does not exist.
     fn with_row<T>(&self, id: &str, act: impl FnOnce(&mut Row, Monotonic) -> T) -> Option<T> {
-        let Table { store, book } = &mut *self.0.table();
+        let Table { store, log } = &mut *self.0.table();
         let number = store.find(&EventId::stored(id))?;
-        let clock = store.clock(book.now);
+        let clock = store.clock(log.now);
         let row = store.row_mut(number);
         (row.status != Status::Purged).then(|| act(row, clock))
     }
@@ -78,7 +76,7 @@ impl SimulatedOutbox {
 
 fn status(word: &str) -> Status {
     let all = [Status::New, Status::Sending, Status::Sent, Status::Dead, Status::Discarded];
-    all.into_iter().find(|status| status.word() == word).expect("the word is a status")
+    all.into_iter().find(|status| status.word() == word).expect("the status name is valid")
 }
 
 fn moment(clock: Monotonic, millis: i64) -> Monotonic {
@@ -98,8 +96,8 @@ impl StoreFixture for SimulatedOutbox {
 
     async fn fresh((): ()) -> Self {
         let store = SimStore::new(&RelaySettings::default(), None);
-        let book = Book::new(Monotonic::new(Duration::from_secs(1_000)), false);
-        Self(Shared(Arc::new(Mutex::new(Table { store, book }))))
+        let log = RunLog::new(Monotonic::new(Duration::from_secs(1_000)), false);
+        Self(Shared(Arc::new(Mutex::new(Table { store, log }))))
     }
 
     fn capabilities(&self) -> StoreCapabilities {
@@ -122,10 +120,10 @@ impl StoreFixture for SimulatedOutbox {
     }
 
     async fn insert(&self, new: NewRow) -> Result<(), String> {
-        let Table { store, book } = &mut *self.0.table();
-        let clock = store.clock(book.now);
-        let nature = if new.id.is_empty() { Nature::Malformed } else { Nature::Plain };
-        let mut row = Row::new(store.rows().len(), nature, 0, 0);
+        let Table { store, log } = &mut *self.0.table();
+        let clock = store.clock(log.now);
+        let kind = if new.id.is_empty() { RowKind::Malformed } else { RowKind::Plain };
+        let mut row = Row::new(store.rows().len(), kind, 0, 0);
         row.given = Some(Event {
             id: EventId::stored(new.id),
             aggregate: Aggregate { id: Some(new.aggregate_id.to_string()), ..Aggregate::default() },
@@ -178,7 +176,7 @@ impl StoreFixture for SimulatedOutbox {
     }
 
     async fn open_transactions(&self) -> u32 {
-        // A unit of work is one step: none is ever half done.
+        // Each simulated transaction is one atomic step.
         0
     }
 }
@@ -201,11 +199,11 @@ impl OrderedFixture for SimulatedOutbox {
     }
 
     async fn append(&self, rows: &[OrderedRow]) {
-        let Table { store, book } = &mut *self.0.table();
-        let clock = store.clock(book.now);
+        let Table { store, log } = &mut *self.0.table();
+        let clock = store.clock(log.now);
         for new in rows {
-            let nature = if new.attempts < 0 { Nature::Malformed } else { Nature::Plain };
-            let mut row = Row::new(store.rows().len(), nature, 0, 0);
+            let kind = if new.attempts < 0 { RowKind::Malformed } else { RowKind::Plain };
+            let mut row = Row::new(store.rows().len(), kind, 0, 0);
             row.aggregate = new.aggregate.as_ref().map(|id| id.parse().expect("aggregates are numbers"));
             row.given = Some(Event {
                 id: EventId::stored(new.id.clone()),
@@ -226,7 +224,7 @@ impl OrderedFixture for SimulatedOutbox {
     }
 
     async fn status(&self, id: &str) -> String {
-        self.with_row(id, |row, _| row.status.word().to_owned()).expect("the row is there")
+        self.with_row(id, |row, _| row.status.word().to_owned()).expect("the row exists")
     }
 
     async fn set_status(&self, id: &str, word: &str) {
@@ -234,7 +232,7 @@ impl OrderedFixture for SimulatedOutbox {
     }
 
     async fn due_in_millis(&self, id: &str) -> i64 {
-        self.with_row(id, |row, clock| millis(clock, row.available_at)).expect("the row is there")
+        self.with_row(id, |row, clock| millis(clock, row.available_at)).expect("the row exists")
     }
 
     async fn set_due(&self, id: &str, millis: i64) {

@@ -1,5 +1,4 @@
-//! The simulated inbox store passes the suite that the real ones pass: what the simulator finds is worth something only
-//! while its database behaves like theirs.
+//! Runs the inbox conformance suite against the simulated store, which must behave like a real database.
 
 use consign_conformance::inbox::{ConflictRecord, InboxCapabilities, InboxFixture};
 use consign_sim::inbox::facts::Rule;
@@ -8,7 +7,7 @@ use consign_sim::inbox::store::SimInbox;
 use consign_sim::inbox::transaction::KEY_CHARS_MAX;
 use consign_sim::options::Faults;
 
-/// A database in which nothing goes wrong and nobody schedules.
+/// A simulated database without faults or a scheduler.
 struct SimInboxFixture(Shared);
 
 impl SimInboxFixture {
@@ -70,7 +69,7 @@ impl InboxFixture for SimInboxFixture {
     }
 
     async fn open_transactions(&self) -> u32 {
-        u32::try_from(self.0.state().tables.open_transactions()).expect("a small number")
+        u32::try_from(self.0.state().tables.open_transactions()).expect("the count fits into a u32")
     }
 }
 

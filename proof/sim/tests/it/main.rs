@@ -1,4 +1,4 @@
-//! The simulator's store and broker pass the suites of the real ones.
+//! Conformance suites for the simulated stores, and fixed scenarios with an HTTP provider.
 
 mod conformance;
 mod inbox;

@@ -1,20 +1,20 @@
-//! Chosen scenarios at an HTTP provider, larger than those that seeds draw.
+//! Fixed HTTP provider scenarios that are larger than the randomly generated ones.
 
 use std::time::Duration;
 
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::time::Monotonic;
-use consign_sim::book::Book;
+use consign_sim::log::RunLog;
 use consign_sim::options::millis;
-use consign_sim::provider::{DEADLINE, Fate, Payload, Scenario, Symptom};
+use consign_sim::provider::{DEADLINE, EventResult, Payload, Scenario, Symptom};
 use consign_sim::store::Status;
 
 const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// One relay with the defaults for a provider, and `max_age_seconds = 10`.
+/// Returns a scenario with one relay, the provider defaults and `max_age_seconds = 10`.
 fn scenario(symptom: Symptom, batch: &[(usize, Payload)]) -> Scenario {
     let retry = RetryPolicy { base: seconds(5), max_age: Some(seconds(10)), ..RetryPolicy::default() };
     Scenario {
@@ -29,16 +29,16 @@ fn scenario(symptom: Symptom, batch: &[(usize, Payload)]) -> Scenario {
     }
 }
 
-/// Runs until every event has ended that can; the simulator's invariants hold throughout.
-fn run(scenario: &Scenario) -> Vec<Fate> {
-    let mut book = Book::new(Monotonic::default(), false);
-    let fates = scenario.run(&mut book);
-    assert_eq!(book.violation, None, "{:?}", scenario.symptom);
-    fates
+/// Runs the scenario to completion and asserts that no invariant was violated.
+fn run(scenario: &Scenario) -> Vec<EventResult> {
+    let mut log = RunLog::new(Monotonic::default(), false);
+    let results = scenario.run(&mut log);
+    assert_eq!(log.violation, None, "{:?}", scenario.symptom);
+    results
 }
 
-fn longest(fates: &[Fate], payload: Payload) -> Duration {
-    fates.iter().filter(|fate| fate.payload == payload).map(|fate| fate.took).max().unwrap()
+fn longest(results: &[EventResult], payload: Payload) -> Duration {
+    results.iter().filter(|event| event.payload == payload).map(|event| event.took).max().unwrap()
 }
 
 #[test]
@@ -53,12 +53,12 @@ fn a_batch_of_failing_events_ends_and_does_not_hold_up_later_events() {
         let mut scenario = scenario(symptom, &[(failing, Payload::Failing)]);
         (scenario.healthy_every, scenario.settings.order) = (Some(every), order);
 
-        let fates = run(&scenario);
+        let results = run(&scenario);
 
-        let (delay, end) = (longest(&fates, Payload::Healthy), longest(&fates, Payload::Failing));
+        let (delay, end) = (longest(&results, Payload::Healthy), longest(&results, Payload::Failing));
         assert!(delay <= DEADLINE, "{symptom:?}, {failing}: delayed by {delay:?}");
         assert!(end <= seconds(120), "{symptom:?}, {failing}: ended after {end:?}");
-        assert!(fates[..failing].iter().all(|fate| fate.status == Status::Dead), "{symptom:?}");
+        assert!(results[..failing].iter().all(|event| event.status == Status::Dead), "{symptom:?}");
     }
 }
 
@@ -68,12 +68,12 @@ fn the_probe_finds_healthy_events_behind_many_claims_of_failing_ones() {
         let batch = [(300, Payload::Failing), (healthy, Payload::Healthy), (behind, Payload::Failing)];
         let mut scenario = scenario(Symptom::Status(status), &batch);
         scenario.settings.batch_rows = 50;
-        // An outage of no length lifts the simulator's bound on delays, which is for smaller batches.
+        // An empty outage disables the P2 delay check, whose limit is meant for smaller batches.
         scenario.outages.push(Duration::ZERO..Duration::ZERO);
 
-        let fates = run(&scenario);
+        let results = run(&scenario);
 
-        let delay = longest(&fates, Payload::Healthy);
+        let delay = longest(&results, Payload::Healthy);
         assert!(delay <= seconds(within), "{status}: {delay:?}");
     }
 }
@@ -85,20 +85,23 @@ fn attempts_max_ends_a_failing_event_and_its_error_names_the_answer() {
     scenario.settings.retry =
         RetryPolicy { attempts_max: 5, min_age_before_dead: Duration::ZERO, ..RetryPolicy::default() };
 
-    let fate = &run(&scenario)[0];
+    let event = &run(&scenario)[0];
 
     let answer = "unknown: the provider answered 500, body: no";
-    assert_eq!(fate.errors, [answer.to_owned(), format!("given up after 5 attempts: {answer}")]);
-    assert_eq!(fate.attempts, 5);
-    assert!(fate.calls > fate.attempts, "the first failure does not count");
+    assert_eq!(event.errors, [answer.to_owned(), format!("given up after 5 attempts: {answer}")]);
+    assert_eq!(event.attempts, 5);
+    assert!(event.calls > event.attempts, "the first failure must not count as an attempt");
 }
 
 #[test]
 fn a_lone_decline_is_final() {
     for (status, calls) in [(402, 1), (400, 2), (409, 2), (413, 2), (422, 2)] {
-        let fates = run(&scenario(Symptom::Hang, &[(7, Payload::Declined(status))]));
+        let results = run(&scenario(Symptom::Hang, &[(7, Payload::Declined(status))]));
 
-        assert!(fates.iter().all(|fate| (fate.status, fate.calls) == (Status::Dead, calls)), "{fates:?}");
+        assert!(
+            results.iter().all(|event| (event.status, event.calls) == (Status::Dead, calls)),
+            "{results:?}"
+        );
     }
 }
 
@@ -109,14 +112,17 @@ fn a_long_outage_costs_few_calls_and_no_attempts_and_every_row_names_its_cause()
         scenario.healthy_every = Some(seconds(10));
         scenario.outages.push(Duration::ZERO..seconds(600));
 
-        let fates = run(&scenario);
+        let results = run(&scenario);
 
-        let failed_calls: u32 = fates.iter().map(|fate| fate.calls - 1).sum();
-        // A refusal is tried once for each event, since it leaves nothing in doubt.
+        let failed_calls: u32 = results.iter().map(|event| event.calls - 1).sum();
+        // After a 4xx the outcome is known, so the relay tries each event once.
         let refused = matches!(symptom, Symptom::Status(..500));
         assert!(failed_calls <= if refused { 200 } else { 90 }, "{symptom:?}: {failed_calls}");
-        assert!(fates.iter().all(|fate| (fate.status, fate.attempts) == (Status::Sent, 1)), "{symptom:?}");
-        for Fate { errors, .. } in &fates[..50] {
+        assert!(
+            results.iter().all(|event| (event.status, event.attempts) == (Status::Sent, 1)),
+            "{symptom:?}"
+        );
+        for EventResult { errors, .. } in &results[..50] {
             assert!(
                 !errors.is_empty() && errors.iter().all(|error| error.contains("the provider ")),
                 "{errors:?}"
@@ -139,10 +145,10 @@ fn a_provider_that_flaps_makes_no_dead_letter() {
             let starts = (0..10).map(|flap| flap * (up + down));
             scenario.outages = starts.map(|start| millis(start)..millis(start + down)).collect();
 
-            let fates = run(&scenario);
+            let results = run(&scenario);
 
-            assert!(fates.iter().all(|fate| fate.status == Status::Sent), "{symptom:?}");
-            assert!(fates.iter().any(|fate| fate.calls > 1), "no call met an outage");
+            assert!(results.iter().all(|event| event.status == Status::Sent), "{symptom:?}");
+            assert!(results.iter().any(|event| event.calls > 1), "no call was made during an outage");
         }
     }
 }

@@ -1,5 +1,4 @@
-//! The simulator runs: seeds are safe, drain, and meet every rare situation. `cargo xtask test` optimises this program, and no
-//! other.
+//! Simulator runs over many seeds. `cargo xtask test` builds only this test binary with optimisations.
 
 #[cfg(feature = "mutants")]
 mod mutants;

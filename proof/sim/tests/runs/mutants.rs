@@ -1,9 +1,9 @@
-//! Every guard is needed: without it an invariant breaks.
+//! Checks that disabling any one guard violates an invariant.
 
 use consign_sim::mutants::{SEEDS_MAX, run_mutants, text};
 
 #[test]
-fn every_guard_that_is_taken_away_is_missed_within_ten_thousand_seeds() {
+fn every_disabled_guard_is_detected_within_ten_thousand_seeds() {
     let verdicts = run_mutants(SEEDS_MAX, 2);
 
     println!("{}", text(&verdicts));

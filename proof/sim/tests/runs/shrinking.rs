@@ -1,4 +1,4 @@
-//! Failures are made small, and their traces are readable and the same again.
+//! Checks that shrunk failures are short and reproducible.
 
 use consign_sim::guard::StoreGuard;
 use consign_sim::options::{Cut, Options};
@@ -6,17 +6,17 @@ use consign_sim::render::table;
 use consign_sim::run::run_options;
 use consign_sim::shrink::shrink;
 
-/// The first seed that fails in a store without this guard.
+/// Returns the configuration of the first seed that fails when this guard is disabled.
 fn failing(guard: StoreGuard) -> Options {
     let options = |seed| Options { missing: Some(guard), ..Options::draw(seed) };
     let fails = |options: &Options| run_options(options.clone(), Cut::default(), false).violation.is_some();
-    (0..2_000).map(options).find(fails).expect("the guard is needed")
+    (0..2_000).map(options).find(fails).expect("disabling the guard makes a seed fail")
 }
 
 #[test]
 fn a_failure_shrinks_to_a_table_that_fits_on_a_screen() {
     for guard in [StoreGuard::OrderDead, StoreGuard::SettleToken, StoreGuard::SweepLease] {
-        let shrunk = shrink(&failing(guard)).expect("it fails");
+        let shrunk = shrink(&failing(guard)).expect("the seed fails");
 
         let table = table(&shrunk.outcome, false);
 
@@ -32,16 +32,16 @@ fn a_failure_of_consumers_shrinks_too() {
     let options = failing(StoreGuard::MarkerUnique);
     let whole = run_options(options.clone(), Cut::default(), true);
 
-    let shrunk = shrink(&options).expect("it fails");
+    let shrunk = shrink(&options).expect("the seed fails");
 
-    assert!(shrunk.cut.consumers_strikes.len() + shrunk.cut.messages.len() > 0, "{:?}", shrunk.cut);
+    assert!(shrunk.cut.consumer_injections.len() + shrunk.cut.messages.len() > 0, "{:?}", shrunk.cut);
     assert!(shrunk.outcome.trace.len() < whole.trace.len());
 }
 
 #[test]
-fn a_shrunk_failure_runs_the_same_way_again() {
+fn a_shrunk_failure_is_reproducible() {
     let options = failing(StoreGuard::SettleToken);
-    let shrunk = shrink(&options).expect("it fails");
+    let shrunk = shrink(&options).expect("the seed fails");
 
     let again = run_options(options, shrunk.cut, true);
 
@@ -50,6 +50,6 @@ fn a_shrunk_failure_runs_the_same_way_again() {
 }
 
 #[test]
-fn what_does_not_fail_is_not_shrunk() {
+fn a_passing_seed_is_not_shrunk() {
     assert!(shrink(&Options::draw(0)).is_none());
 }

@@ -1,4 +1,4 @@
-//! What a relay and its brokers say to each other: messages on their way, outcomes, connections that end.
+//! The network between relays and the broker: messages in transit, publish outcomes and broken connections.
 
 use consign_core::lease::{Publish, PublishId};
 use consign_core::outcome::{Outcome, UnknownReason};
@@ -8,15 +8,15 @@ use consign_core::route::DestinationName;
 
 use crate::broker::{self, Copy};
 use crate::options::{Fault, millis};
-use crate::store::{Nature, Status, number};
+use crate::store::{RowKind, Status, number};
 use crate::trace::Actor;
 use crate::world::situations::Met;
 use crate::world::{DESTINATIONS, Event, Sent, Success, World};
 
-use super::{Failures, Flight, Landed, destination};
+use super::{Failures, Flight, PublishResult, destination};
 
-/// So many aggregates whose events fail one after the other pause their way.
-const ALIKE: usize = 5;
+/// Number of distinct aggregates that must fail in a row to open a route circuit.
+const FAILURES_TO_OPEN: usize = 5;
 
 impl World {
     pub(super) fn publish(&mut self, relay: usize, id: PublishId, lane: Lane, publish: &Publish) {
@@ -25,16 +25,16 @@ impl World {
         let Some(token) = self.check_publish(relay, lane, publish) else { return };
         self.check_order(row);
         self.store.row_mut(row).publishes += 1;
-        self.book.note(Actor::Relay(relay), "publishes", Some(row), destination as u64);
-        let now = self.book.now;
+        self.log.note(Actor::Relay(relay), "publishes", Some(row), destination as u64);
+        let now = self.log.now;
         let elsewhere = self.slots.iter().enumerate().any(|(other, slot)| {
             other != relay && slot.alive() && slot.flights.values().any(|flight| flight.row == row)
         });
-        self.book.met.meet_if(elsewhere, Met::PublishedByTwo);
+        self.log.met.meet_if(elsewhere, Met::PublishedByTwo);
         let slot = &mut self.slots[relay];
-        let mut company = false;
+        let mut overlapped = false;
         for beside in slot.flights.values_mut().filter(|flight| flight.destination == destination) {
-            (beside.company, company) = (true, true);
+            (beside.overlapped, overlapped) = (true, true);
         }
         let flight = Flight {
             row,
@@ -42,9 +42,9 @@ impl World {
             destination,
             lane,
             weight: publish.event.weight(),
-            company,
+            overlapped,
             started: now,
-            probe: slot.learnt[destination].open,
+            probe: slot.view[destination].open,
             former: false,
             edition: 0,
             lost: false,
@@ -54,78 +54,84 @@ impl World {
         self.send(relay, id, lane, publish);
     }
 
-    /// What becomes of a message, as far as nothing comes between.
+    /// Schedules the outcome of a publish. A later fault can still override that outcome.
     fn send(&mut self, relay: usize, id: PublishId, lane: Lane, publish: &Publish) {
-        let now = self.book.now;
+        let now = self.log.now;
         let (row, destination) = (number(&publish.event.id), destination(&publish.route.destination));
         let incarnation = self.slots[relay].incarnation;
         let there = &self.broker.destinations[destination];
-        let landing = |outcome| Event::Landing { relay, incarnation, id, edition: 0, outcome };
-        if there.down || !self.slots[relay].learnt[destination].connected {
-            return self.schedule_at(now.plus(millis(1)), landing(broker::not_connected()));
+        let completion = |outcome| Event::Completion { relay, incarnation, id, edition: 0, outcome };
+        if there.down || !self.slots[relay].view[destination].connected {
+            return self.schedule_at(now.plus(millis(1)), completion(broker::not_connected()));
         }
-        // Whoever hears nothing until then gives up.
-        self.schedule_at(publish.deadline, landing(broker::timed_out()));
+        // The publish times out unless another outcome arrives before the deadline.
+        self.schedule_at(publish.deadline, completion(broker::timed_out()));
         let left = publish.deadline.since(now);
-        let slow = self.strikes(Fault::SlowConfirms, 8);
+        let slow = self.inject(Fault::SlowConfirms, 8);
         let longest = if slow { left } else { left.min(millis(40)) };
         let delay = self.span(u64::try_from(longest.as_millis()).unwrap_or(1));
-        let learnt = &mut self.slots[relay].learnt[destination];
-        // What is sent on one connection arrives in its order.
-        let soon = now.plus(delay).max(learnt.sent_until).min(publish.deadline);
-        learnt.sent_until = soon;
+        let view = &mut self.slots[relay].view[destination];
+        // Messages on one connection arrive in order.
+        let soon = now.plus(delay).max(view.sent_until).min(publish.deadline);
+        view.sent_until = soon;
         let arrive = |world: &mut Self, at, confirm| {
             let copy = Copy { event: publish.event.clone(), row, at };
             let token = world.slots[relay].flights.get(&id).map_or(0, |flight| flight.token);
             let sent = Sent { relay, incarnation, id, token, destination, copy, confirm };
             world.schedule_at(at, Event::Accept(sent));
         };
-        let nature = self.store.row(row).nature;
-        match nature {
-            Nature::Plain if self.strikes(Fault::Refusals, 15) => {
+        let kind = self.store.row(row).kind;
+        match kind {
+            RowKind::Plain if self.inject(Fault::Refusals, 15) => {
                 let retry_after = self.draw.chance(20).then(|| millis(500 + self.draw.below(5_000)));
-                self.book.met.meet_if(retry_after.is_some(), Met::RetryAfter);
-                self.schedule_at(soon, landing(broker::refused(retry_after)));
+                self.log.met.meet_if(retry_after.is_some(), Met::RetryAfter);
+                self.schedule_at(soon, completion(broker::refused(retry_after)));
             }
-            Nature::Plain if self.strikes(Fault::LostConfirms, 20) => {
+            RowKind::Plain if self.inject(Fault::LostConfirms, 20) => {
                 let zombie = publish.deadline.plus(millis(self.draw.below(5_000)));
                 if let Some(at) = self.draw.pick(&[Some(soon), Some(zombie), None]) {
                     arrive(self, at, false);
                 }
             }
-            Nature::Plain => arrive(self, soon, true),
-            Nature::Poison if lane == Lane::Window => {
+            RowKind::Plain => arrive(self, soon, true),
+            RowKind::Poison if lane == Lane::Window => {
                 self.schedule_at(soon, Event::ChannelDeath { relay, incarnation, id });
             }
-            Nature::Poison => self.schedule_at(soon, landing(broker::rejected("406 message too large"))),
-            Nature::Invalid => self.schedule_at(soon, landing(broker::rejected("a header with a \0 byte"))),
-            Nature::Unroutable => self.schedule_at(soon, landing(broker::returned())),
-            Nature::Malformed | Nature::Stray => {
-                self.book.violate("I1", Some(row), format!("a {nature:?} event was published"));
+            RowKind::Poison => self.schedule_at(soon, completion(broker::rejected("406 message too large"))),
+            RowKind::Invalid => {
+                self.schedule_at(soon, completion(broker::rejected("a header with a \0 byte")));
+            }
+            RowKind::Unroutable => self.schedule_at(soon, completion(broker::returned())),
+            RowKind::Malformed | RowKind::NoRoute => {
+                self.log.violate(
+                    "I1",
+                    Some(row),
+                    format!("an event that must not be published was published ({kind:?})"),
+                );
             }
         }
     }
 
-    /// A message reaches the broker.
+    /// Handles a message that reaches the broker.
     pub(in crate::world) fn accept(&mut self, mut sent: Sent) {
-        let now = self.book.now;
+        let now = self.log.now;
         let alive = self.slots[sent.relay].is(sent.incarnation);
         let flight = self.slots[sent.relay].flights.get_mut(&sent.id).filter(|_| alive);
-        // What a dead relay had written may still be in a buffer that is lost.
+        // A message from a crashed relay may be lost in a socket buffer.
         if flight.as_ref().is_some_and(|flight| flight.lost) || (!alive && self.draw.chance(30)) {
             return;
         }
         let there = &self.broker.destinations[sent.destination];
         if there.blocked {
-            // It stays in the buffers until the blockade is over.
+            // The message stays buffered until the broker unblocks.
             return self.schedule_at(now.plus(millis(200)), Event::Accept(sent));
         }
         let (relay, incarnation, id) = (sent.relay, sent.incarnation, sent.id);
-        let landing = |outcome| Event::Landing { relay, incarnation, id, edition: 0, outcome };
+        let completion = |outcome| Event::Completion { relay, incarnation, id, edition: 0, outcome };
         let number = sent.copy.row;
         if there.unbound {
             self.store.row_mut(number).was_returned = true;
-            return self.schedule_at(now.plus(millis(1)), landing(broker::returned()));
+            return self.schedule_at(now.plus(millis(1)), completion(broker::returned()));
         }
         let late = flight.is_none();
         if let Some(flight) = flight {
@@ -133,28 +139,28 @@ impl World {
         }
         if sent.confirm {
             let delay = self.span(20);
-            self.schedule(delay, landing(broker::confirmed()));
+            self.schedule(delay, completion(broker::confirmed()));
         }
         sent.copy.at = now;
         self.check_copy(&sent.copy);
         let row = self.store.row_mut(number);
         row.copies += 1;
-        row.copies_of_this_life += 1;
+        row.copies_since_reset += 1;
         let (status, held) = (row.status, row.token == Some(sent.token));
-        let met = &mut self.book.met;
+        let met = &mut self.log.met;
         met.meet_if(!held && status == Status::Sending, Met::CopyAfterTheLeaseWasLost);
         met.meet_if(!held && status == Status::Sent, Met::CopyAfterSent);
         met.meet_if(matches!(status, Status::Dead | Status::Discarded), Met::CopyAfterDead);
-        met.meet_if(!alive, Met::CopyOfTheDead);
+        met.meet_if(!alive, Met::CopyAfterCrash);
         met.meet_if(late && sent.confirm && alive, Met::UnblockedLate);
-        self.book.note(Actor::Broker(sent.destination), "takes", Some(number), u64::from(late));
+        self.log.note(Actor::Broker(sent.destination), "takes", Some(number), u64::from(late));
         self.broker.take(sent.destination, sent.copy);
         if let Some(consumers) = &mut self.consumers {
-            consumers.publish(&mut self.book, number);
+            consumers.publish(&mut self.log, number);
         }
     }
 
-    pub(in crate::world) fn landing(
+    pub(in crate::world) fn completion(
         &mut self,
         relay: usize,
         incarnation: u64,
@@ -166,58 +172,64 @@ impl World {
         if !slot.is(incarnation) || slot.flights.get(&id).is_none_or(|flight| flight.edition != edition) {
             return;
         }
-        if slot.paused_until > self.book.now {
+        if slot.paused_until > self.log.now {
             let until = slot.paused_until;
-            let event = Event::Landing { relay, incarnation, id, edition, outcome };
+            let event = Event::Completion { relay, incarnation, id, edition, outcome };
             return self.schedule_at(until, event);
         }
-        if matches!(outcome, Outcome::Confirmed(_)) && self.dies_here(relay, Some(Met::CrashBeforeSettle)) {
+        if matches!(outcome, Outcome::Confirmed(_)) && self.maybe_crash(relay, Some(Met::CrashBeforeSettle)) {
             return;
         }
-        self.land(relay, id, &outcome);
+        self.record_outcome(relay, id, &outcome);
         self.feed(relay, Input::Outcome(id, outcome));
     }
 
-    /// What the world writes down about an outcome that reaches a process.
-    fn land(&mut self, relay: usize, id: PublishId, outcome: &Outcome) {
-        let now = self.book.now;
+    /// Updates the simulator's view of a process from a publish outcome that the process receives.
+    fn record_outcome(&mut self, relay: usize, id: PublishId, outcome: &Outcome) {
+        let now = self.log.now;
         let slot = &mut self.slots[relay];
         let Some(flight) = slot.flights.remove(&id) else { return };
-        let learnt = &mut slot.learnt[flight.destination];
-        let silent = learnt.answered_at.is_none_or(|at| at <= flight.started);
-        let (landed, word) = match outcome {
-            Outcome::Confirmed(_) => (Landed::Confirmed, "gets a confirm"),
-            Outcome::Unroutable { .. } => (Landed::Unroutable, "gets a return"),
-            Outcome::Declined { .. } | Outcome::Doubtful { .. } => unreachable!("only providers say that"),
-            Outcome::Rejected { .. } => (Landed::Rejected, "gets a rejection"),
-            Outcome::Refused { .. } => (Landed::Refused, "gets a refusal"),
-            Outcome::Unknown(UnknownReason::ConfirmTimedOut) if flight.company && silent => {
-                (Landed::Blameless, "waits in vain")
+        let view = &mut slot.view[flight.destination];
+        let silent = view.answered_at.is_none_or(|at| at <= flight.started);
+        let (result, word) = match outcome {
+            Outcome::Confirmed(_) => (PublishResult::Confirmed, "gets a confirm"),
+            Outcome::Unroutable { .. } => (PublishResult::Unroutable, "gets a return"),
+            Outcome::Declined { .. } | Outcome::Doubtful { .. } => {
+                unreachable!("only HTTP providers return these outcomes")
             }
-            Outcome::Unknown(UnknownReason::ConnectionLost(_)) if flight.company => {
-                (Landed::Blameless, "loses its connection")
+            Outcome::Rejected { .. } => (PublishResult::Rejected, "gets a rejection"),
+            Outcome::Refused { .. } => (PublishResult::Refused, "gets a nack"),
+            Outcome::Unknown(UnknownReason::ConfirmTimedOut) if flight.overlapped && silent => {
+                (PublishResult::UnknownShared, "times out")
             }
-            Outcome::Unknown(UnknownReason::ConfirmTimedOut) => (Landed::Unknown, "waits in vain"),
+            Outcome::Unknown(UnknownReason::ConnectionLost(_)) if flight.overlapped => {
+                (PublishResult::UnknownShared, "loses its connection")
+            }
+            Outcome::Unknown(UnknownReason::ConfirmTimedOut) => (PublishResult::Unknown, "times out"),
             Outcome::Unknown(UnknownReason::ChannelClosed(_)) if flight.lane == Lane::Window => {
-                (Landed::Shared, "loses its channel")
+                (PublishResult::Shared, "loses its channel")
             }
-            Outcome::Unknown(_) => (Landed::Unknown, "loses its channel"),
+            Outcome::Unknown(_) => (PublishResult::Unknown, "loses its channel"),
         };
-        let answers = matches!(landed, Landed::Confirmed | Landed::Unroutable | Landed::Rejected);
+        let answers =
+            matches!(result, PublishResult::Confirmed | PublishResult::Unroutable | PublishResult::Rejected);
         if answers {
-            (learnt.answered_at, learnt.open) = (Some(now), false);
+            (view.answered_at, view.open) = (Some(now), false);
         }
         if let Some(lease) = slot.lease(flight.row, flight.token) {
-            (lease.flying, lease.landed) = (false, Some(landed));
+            (lease.in_flight, lease.result) = (false, Some(result));
         }
-        if landed == Landed::Confirmed {
+        if result == PublishResult::Confirmed {
             self.successes.push(Success { row: flight.row, destination: flight.destination, at: now });
-            slot.memory.alike[flight.destination].clear();
-            slot.memory.sent[flight.destination] = Some(now);
-            slot.memory.table_works |= !slot.memory.unreadable.is_empty();
+            slot.history.failed_in_a_row[flight.destination].clear();
+            slot.history.sent[flight.destination] = Some(now);
+            slot.history.table_works |= !slot.history.unreadable.is_empty();
             self.paused[flight.destination] = false;
-        } else if matches!(landed, Landed::Unroutable | Landed::Rejected | Landed::Unknown) {
-            let (row, memory) = (self.store.row(flight.row), &mut slot.memory);
+        } else if matches!(
+            result,
+            PublishResult::Unroutable | PublishResult::Rejected | PublishResult::Unknown
+        ) {
+            let (row, history) = (self.store.row(flight.row), &mut slot.history);
             let first = Failures {
                 first: flight.started,
                 tries: 0,
@@ -225,43 +237,43 @@ impl World {
                 refused: None,
                 forgotten: false,
             };
-            // People have requeued a row that counts anew.
-            let known = memory
+            // Restart the count for a row that an operator has requeued.
+            let known = history
                 .failures
                 .remove(&flight.row)
                 .filter(|seen| row.attempts_begun() > 1 && !seen.forgotten);
-            let failures = memory.failures.entry(flight.row).or_insert(known.unwrap_or(first));
+            let failures = history.failures.entry(flight.row).or_insert(known.unwrap_or(first));
             (failures.tries, failures.token) = (failures.tries + 1, flight.token);
             let counts = answers && self.healed_at.is_some_and(|healed| flight.started >= healed);
             failures.refused = failures.refused.or(Some(flight.started).filter(|_| counts));
-            let alike = &mut memory.alike[flight.destination];
-            alike.insert(row.aggregate.ok_or(flight.row));
-            self.paused[flight.destination] |= alike.len() >= ALIKE;
+            let failed_in_a_row = &mut history.failed_in_a_row[flight.destination];
+            failed_in_a_row.insert(row.aggregate.ok_or(flight.row));
+            self.paused[flight.destination] |= failed_in_a_row.len() >= FAILURES_TO_OPEN;
         }
-        let met = &mut self.book.met;
-        met.meet_if(flight.probe && landed == Landed::Confirmed, Met::ProbeAnswered);
+        let met = &mut self.log.met;
+        met.meet_if(flight.probe && result == PublishResult::Confirmed, Met::ProbeAnswered);
         met.meet_if(flight.probe && !answers, Met::ProbeFailed);
-        let innocent = flight.lane == Lane::Quarantine && landed == Landed::Confirmed;
+        let innocent = flight.lane == Lane::Quarantine && result == PublishResult::Confirmed;
         let suspect = self.store.row(flight.row).alone;
         met.meet_if(innocent && !suspect, Met::InnocentCleared);
-        self.book.note(Actor::Relay(relay), word, Some(flight.row), 0);
+        self.log.note(Actor::Relay(relay), word, Some(flight.row), 0);
     }
 
-    /// Everything in flight on the shared channel ends with the message that killed it.
+    /// Closes the shared channel because of a poison message, which ends every publish on that channel.
     pub(in crate::world) fn channel_death(&mut self, relay: usize, incarnation: u64, id: PublishId) {
         let slot = &self.slots[relay];
         let killer = slot.flights.get(&id).filter(|flight| slot.is(incarnation) && flight.edition == 0);
         if let Some((destination, row)) = killer.map(|flight| (flight.destination, flight.row)) {
-            self.book.note(Actor::Broker(destination), "closes the channel", Some(row), 0);
+            self.log.note(Actor::Broker(destination), "closes the channel", Some(row), 0);
             self.end_flights(relay, destination, Some(Lane::Window), &broker::channel_closed());
         }
     }
 
-    /// The connection of one relay to one destination breaks. Of what was on it, the first so many had arrived.
+    /// Breaks a relay's connection to a destination. A random prefix of its in-flight messages arrives.
     pub(in crate::world) fn disconnect(&mut self, relay: usize, destination: usize) {
         let arrived = self.draw.index(4);
         let slot = &mut self.slots[relay];
-        slot.learnt[destination].connected = false;
+        slot.view[destination].connected = false;
         let here = slot.flights.values_mut().filter(|flight| flight.destination == destination);
         let (mut taken, mut lost) = (0, 0);
         for flight in here {
@@ -272,8 +284,8 @@ impl World {
                 lost += 1;
             }
         }
-        self.book.met.meet_if(taken > 0 && lost > 0, Met::ConnectionLostPartlyAccepted);
-        self.book.note(Actor::Relay(relay), "loses a connection", None, destination as u64);
+        self.log.met.meet_if(taken > 0 && lost > 0, Met::ConnectionLostPartlyAccepted);
+        self.log.note(Actor::Relay(relay), "loses a connection", None, destination as u64);
         self.end_flights(relay, destination, None, &broker::connection_lost());
         let incarnation = self.slots[relay].incarnation;
         self.schedule(millis(1), Event::Readiness { relay, incarnation, destination });
@@ -295,18 +307,18 @@ impl World {
         for (id, edition) in ended {
             let delay = self.span(3);
             let outcome = outcome.clone();
-            self.schedule(delay, Event::Landing { relay, incarnation, id, edition, outcome });
+            self.schedule(delay, Event::Completion { relay, incarnation, id, edition, outcome });
         }
     }
 
     pub(in crate::world) fn reconnect(&mut self, relay: usize, incarnation: u64, destination: usize) {
         if self.slots[relay].is(incarnation) {
-            self.slots[relay].learnt[destination].connected = true;
+            self.slots[relay].view[destination].connected = true;
             self.readiness(relay, incarnation, destination);
         }
     }
 
-    pub(in crate::world) fn tell_readiness(&mut self, destination: usize) {
+    pub(in crate::world) fn notify_readiness(&mut self, destination: usize) {
         for relay in 0..self.slots.len() {
             let incarnation = self.slots[relay].incarnation;
             self.readiness(relay, incarnation, destination);
@@ -318,12 +330,12 @@ impl World {
         if !slot.is(incarnation) {
             return;
         }
-        if slot.paused_until > self.book.now {
+        if slot.paused_until > self.log.now {
             let until = slot.paused_until;
             return self.schedule_at(until, Event::Readiness { relay, incarnation, destination });
         }
         let there = &self.broker.destinations[destination];
-        let readiness = if there.down || !slot.learnt[destination].connected {
+        let readiness = if there.down || !slot.view[destination].connected {
             Readiness::Unavailable("connection refused".into())
         } else if there.blocked {
             Readiness::Unavailable("blocked: memory".into())

@@ -1,5 +1,4 @@
-//! Exclusive mode: the lease on the outbox, and rows that are read without a write. What the process knows is the shipped
-//! [`Owner`].
+//! The store side of exclusive mode: the leader's lease, and rows that are read without a claim.
 
 use std::time::Duration;
 
@@ -8,26 +7,26 @@ use consign_core::owner::{Held, Owner, Taken, Taking};
 use consign_core::settle::{Settlement, Transition};
 use consign_core::time::Monotonic;
 
-use crate::book::Book;
 use crate::guard::StoreGuard;
+use crate::log::RunLog;
 use crate::trace::Actor;
 use crate::world::situations::Met;
 
 use super::row::SWEPT;
 use super::{Row, SimStore, Status, number};
 
-/// Who claims.
+/// The kind of relay that makes a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claimer {
     Competing,
-    /// A release that knows no lease on an outbox.
+    /// A relay of a release without exclusive mode, which ignores the leader's lease.
     Old,
-    /// Under this token of its lease on the outbox.
+    /// A leader, with the token of its lease on the outbox.
     Owner(u128),
 }
 
 impl Claimer {
-    /// Whether it may take rows while the outbox is owned under this token.
+    /// Returns true if this relay may take rows, given the current leader's token.
     pub(super) fn may_take(self, owner: Option<u128>) -> bool {
         owner.is_none_or(|token| [Self::Owner(token), Self::Old].contains(&self))
     }
@@ -35,27 +34,27 @@ impl Claimer {
 
 fn checksum(row: &Row) -> i64 {
     let due = row.available_at.since(Monotonic::default()).as_micros();
-    i64::try_from(due).expect("the world is young") * 1_000 + i64::from(row.attempts)
+    i64::try_from(due).expect("simulated time fits into an i64") * 1_000 + i64::from(row.attempts)
 }
 
 impl SimStore {
-    /// The token of the lease on the outbox, while that lasts.
+    /// Returns the leader's token if its lease is still valid.
     pub fn owner(&self, now: Monotonic) -> Option<u128> {
         self.ownership.filter(|(_, until)| self.clock(now) < *until).map(|(token, _)| token)
     }
 
-    /// Whether the lease on the outbox lets this relay claim.
+    /// Returns true if the leader's lease does not prevent this relay from claiming.
     pub fn admits(&self, now: Monotonic, by: Claimer) -> bool {
         by.may_take(self.owner(now)) || !self.guards(StoreGuard::OwnerAdmits)
     }
 
-    /// Takes the lease when nobody has it; tells whether the last owner had not taken leave.
+    /// Acquires the lease if it is free. Returns `Some(true)` if the last leader did not resign cleanly.
     pub fn take_over(&mut self, now: Monotonic, token: u128, length: Duration) -> Option<bool> {
         let until = self.clock(now).plus(length);
         self.owner(now).is_none().then(|| self.ownership.replace((token, until)).is_some())
     }
 
-    /// Gives a lease that lasts another end, and unless it stays `named` takes its token away. False when it does not last.
+    /// Sets a new end for the lease, or removes it if `named` is false. Returns false if it has expired.
     pub fn prolong(&mut self, now: Monotonic, token: u128, length: Duration, named: bool) -> bool {
         let lasts = self.owner(now) == Some(token);
         if lasts {
@@ -64,69 +63,74 @@ impl SimStore {
         lasts
     }
 
-    /// Whether claims last that are not the owner's.
-    pub fn has_rivals(&self, now: Monotonic, owner: &Owner) -> bool {
+    /// Returns true if a relay other than the leader holds an unexpired claim.
+    pub fn has_competing_claims(&self, now: Monotonic, owner: &Owner) -> bool {
         let (now, own) = (self.clock(now), owner.claims());
         let lasting = self.rows.iter().filter(|row| row.status == Status::Sending && now < row.locked_until);
         lasting.filter_map(|row| row.token).any(|token| !own.contains(&token))
     }
 
-    /// An owner's claim; `None` when it has to mark rows, and the outbox is another's.
+    /// Fetches rows for a leader. Returns `None` if a row needs a claim and another relay is now the leader.
     pub fn read(
         &mut self,
-        book: &mut Book,
+        log: &mut RunLog,
         request: &ClaimRequest,
         owner: &mut Owner,
-        tenure: u128,
+        leader_token: u128,
     ) -> Option<Taken> {
-        let (now, token, by) = (self.clock(book.now), request.token().bits(), Claimer::Owner(tenure));
-        owner.sweep(book.now);
+        let (now, token, by) = (self.clock(log.now), request.token().bits(), Claimer::Owner(leader_token));
+        owner.sweep(log.now);
         for row in self.rows.iter().filter(|row| row.locked && self.is_due(row, now)) {
             if owner.is_free(&row.number.to_string()) {
-                owner.pass_by(row.number.to_string(), book.now);
+                owner.pass_by(row.number.to_string(), log.now);
             }
         }
-        let plan = self.plan_freely(book, now, request, |row| owner.is_free(&row.number.to_string()));
-        let taking = owner.taking(book.now);
+        let plan = self.plan_freely(log, now, request, |row| owner.is_free(&row.number.to_string()));
+        let taking = owner.taking(log.now);
         let is_read = |row: &Row| taking == Taking::Read && row.outcome != SWEPT;
-        if !self.admits(book.now, by) && plan.rows.iter().any(|&number| !is_read(&self.rows[number])) {
+        if !self.admits(log.now, by) && plan.rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;
         }
-        let (mut held, until) = (Vec::new(), book.now.plus(request.length));
+        let (mut held, until) = (Vec::new(), log.now.plus(request.length));
         for &number in &plan.rows {
             let row = &mut self.rows[number];
             let checksum = is_read(row).then(|| checksum(row));
             if checksum.is_some() {
                 (row.read, row.alone) = (Some(token), false);
-                book.note(Actor::Store, "read", Some(number), 0);
+                log.note(Actor::Store, "read", Some(number), 0);
             } else {
-                self.mark(book, number, (token, request.length), by);
+                self.mark(log, number, (token, request.length), by);
             }
             held.push((number.to_string(), Held { token, until, checksum }));
         }
-        Some((self.give_out(book, request, plan, taking == Taking::Inherit), held))
+        Some((self.build_claims(log, request, plan, taking == Taking::Inherit), held))
     }
 
-    /// Claims a row that was `read` under that lease and with that checksum, in the transaction that settles it.
-    pub fn adopt(&mut self, book: &mut Book, settlement: &Settlement, (tenure, read): (u128, i64)) {
+    /// Claims a row that the leader only read, within its settle, if the lease and the checksum still match.
+    pub fn adopt(&mut self, log: &mut RunLog, settlement: &Settlement, (leader_token, read): (u128, i64)) {
         let row = &self.rows[number(settlement.id())];
-        let (owns, same) = (self.owner(book.now) == Some(tenure), checksum(row) == read);
+        let (owns, same) = (self.owner(log.now) == Some(leader_token), checksum(row) == read);
         let waits = row.status == Status::New;
-        book.met.meet_if(!owns, Met::OwnerFenced);
-        book.met.meet_if(owns && waits && !same, Met::ChangedWhileRead);
+        log.met.meet_if(!owns, Met::OwnerFenced);
+        log.met.meet_if(owns && waits && !same, Met::ChangedWhileRead);
         let fenced = !owns && self.guards(StoreGuard::OwnerFence);
         if waits && !fenced && (same || !self.guards(StoreGuard::OwnerChecksum)) {
-            book.met.meet_if(matches!(settlement.to(), Transition::Sent(_)), Met::SentWithOneWrite);
-            self.mark(book, row.number, (settlement.token().bits(), Duration::ZERO), Claimer::Owner(tenure));
+            log.met.meet_if(matches!(settlement.to(), Transition::Sent(_)), Met::SentWithOneWrite);
+            self.mark(
+                log,
+                row.number,
+                (settlement.token().bits(), Duration::ZERO),
+                Claimer::Owner(leader_token),
+            );
         }
     }
 
-    /// Its application changes a row that an owner has read: what was published of it so far is not the event any more.
-    pub fn edit(&mut self, book: &mut Book) {
+    /// Edits a row that a leader has read. Messages published earlier no longer match the event.
+    pub fn edit(&mut self, log: &mut RunLog) {
         if let Some(row) = self.rows.iter_mut().find(|row| row.read.is_some()) {
-            book.note(Actor::Producer, "edits", Some(row.number), 0);
+            log.note(Actor::Producer, "edits", Some(row.number), 0);
             row.available_at = row.available_at.plus(Duration::from_millis(500));
-            (row.copies_of_this_life, row.was_edited) = (0, true);
+            (row.copies_since_reset, row.was_edited) = (0, true);
         }
     }
 }

@@ -1,44 +1,43 @@
-//! The book of one seed: what was met, what happened, and the first thing that must not have happened.
+//! The log of one simulation run: its trace, the rare situations it reached and its first violation.
 
 use consign_core::time::Monotonic;
 
-use crate::situation::Witness;
+use crate::situation::Coverage;
 use crate::trace::{Actor, Step, Trace};
 
-/// An invariant that does not hold. The ids are those of `docs/internals/proof/simulator.md`.
+/// A violated invariant. The ids are listed in `docs/internals/proof/simulator.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which one, for instance `I2`.
+    /// The id of the invariant, for example `I2`.
     pub invariant: &'static str,
-    /// The event of the outbox concerned.
+    /// The number of the affected event.
     pub row: Option<usize>,
     pub what: String,
     pub at: Monotonic,
 }
 
-/// What is written down while a seed runs.
+/// The simulated time and everything that is recorded while a seed runs.
 #[derive(Debug)]
-pub struct Book {
+pub struct RunLog {
     pub now: Monotonic,
-    pub met: Witness,
-    /// Steps.
+    pub met: Coverage,
     pub trace: Trace,
-    /// The first violation; the seed ends with it.
+    /// The first violation, which ends the run.
     pub violation: Option<Violation>,
 }
 
-impl Book {
-    /// An empty book that begins at `now`.
+impl RunLog {
+    /// Creates an empty log that starts at `now`. With `keep`, the steps are stored for printing.
     pub fn new(now: Monotonic, keep: bool) -> Self {
-        Self { now, met: Witness::default(), trace: Trace::new(keep), violation: None }
+        Self { now, met: Coverage::default(), trace: Trace::new(keep), violation: None }
     }
 
-    /// Writes a step down.
+    /// Adds a step to the trace.
     pub fn note(&mut self, actor: Actor, what: &'static str, row: Option<usize>, detail: u64) {
         self.trace.push(Step { at: self.now, actor, what, row, detail, change: None });
     }
 
-    /// Writes down that a row changed.
+    /// Adds a step to the trace that changed the status of a row.
     pub fn note_change(
         &mut self,
         actor: Actor,
@@ -49,7 +48,7 @@ impl Book {
         self.trace.push(Step { at: self.now, actor, what, row: Some(row), detail: 0, change: Some(change) });
     }
 
-    /// Something is as it must not be.
+    /// Records a violation, unless an earlier one is already recorded.
     pub fn violate(&mut self, invariant: &'static str, row: Option<usize>, what: String) {
         if self.violation.is_none() {
             self.violation = Some(Violation { invariant, row, what, at: self.now });
@@ -57,13 +56,13 @@ impl Book {
     }
 }
 
-/// Checks an invariant: `require!(book, "I2", row, condition, "what was seen {}", …)`.
+/// Checks an invariant: `require!(log, "I2", row, condition, "message {}", …)`.
 #[macro_export]
 macro_rules! require {
-    ($book:expr, $invariant:literal, $row:expr, $condition:expr, $($what:tt)+) => {
+    ($log:expr, $invariant:literal, $row:expr, $condition:expr, $($what:tt)+) => {
         if !$condition {
             let what = format!($($what)+);
-            $book.violate($invariant, $row, what);
+            $log.violate($invariant, $row, what);
         }
     };
 }

@@ -1,4 +1,4 @@
-//! What a simulated process gives its worker, and the filter of repeats that its workers ask.
+//! The environment of a simulated worker (clock, randomness, reporting) and the simulated duplicate filter.
 
 use std::time::Duration;
 
@@ -15,9 +15,9 @@ use super::shared::{Shared, State};
 use super::situations::Met;
 use super::tables::place;
 
-/// The process around a worker.
+/// The environment that one process provides to its worker.
 #[derive(Debug)]
-pub struct Around {
+pub struct Environment {
     pub shared: Shared,
     pub process: usize,
 }
@@ -49,31 +49,31 @@ impl State {
         let was_applied = unknown.map(|(_, applied)| *applied);
         match processed {
             Processed::Applied => {
-                self.book.met.meet(Met::Applied);
-                self.book.met.meet_if(gap, Met::GapResumed);
-                self.book.met.meet_if(retry, Met::RetryApplied);
-                self.book.met.meet_if(held, Met::AppliedAfterAPause);
-                let (now, process) = (self.book.now, self.running.0);
+                self.log.met.meet(Met::Applied);
+                self.log.met.meet_if(gap, Met::GapResumed);
+                self.log.met.meet_if(retry, Met::RetryApplied);
+                self.log.met.meet_if(held, Met::AppliedAfterAPause);
+                let (now, process) = (self.log.now, self.running.0);
                 self.processes[process].applied_at = Some(now);
-                self.book.met.meet_if(was_applied == Some(false), Met::UnknownCommitLost);
+                self.log.met.meet_if(was_applied == Some(false), Met::UnknownCommitLost);
             }
             Processed::Duplicate => {
                 let key = place(&operation.consumer, &operation.key);
                 let id = number.to_string();
                 let marked = self.tables.markers.get(&key).and_then(|marker| marker.event_id.clone());
-                self.book.met.meet(Met::Duplicate);
-                self.book.met.meet_if(marked.is_some_and(|marked| marked != id), Met::Rewrapped);
-                self.book.met.meet_if(was_applied == Some(true), Met::UnknownCommitApplied);
-                self.book.met.meet_if(self.lost_acks.contains(&number), Met::AckLost);
+                self.log.met.meet(Met::Duplicate);
+                self.log.met.meet_if(marked.is_some_and(|marked| marked != id), Met::Rewrapped);
+                self.log.met.meet_if(was_applied == Some(true), Met::UnknownCommitApplied);
+                self.log.met.meet_if(self.lost_acks.contains(&number), Met::AckLost);
             }
-            Processed::Stale => self.book.met.meet(Met::StaleSkipped),
+            Processed::Stale => self.log.met.meet(Met::StaleSkipped),
             Processed::Conflict => {}
         }
     }
 
-    fn put_aside(&mut self, key: Option<&str>, reason: &str) {
-        self.note("was put aside", None, 0);
-        self.book.met.meet(match key {
+    fn dead_lettered(&mut self, key: Option<&str>, reason: &str) {
+        self.note("was dead-lettered", None, 0);
+        self.log.met.meet(match key {
             None => Met::Undecodable,
             Some(_) if reason.starts_with("conflict") => Met::ConflictDeadLettered,
             Some(_) if reason.contains("came before version") => Met::GapOverdue,
@@ -82,13 +82,13 @@ impl State {
     }
 }
 
-impl Surroundings for Around {
+impl Surroundings for Environment {
     async fn pause(&self, span: Duration) -> bool {
         self.shared.pause(span).await
     }
 
     fn now(&self) -> Monotonic {
-        self.shared.state().book.now
+        self.shared.state().log.now
     }
 
     fn fraction(&self) -> f64 {
@@ -101,7 +101,7 @@ impl Surroundings for Around {
 
     fn wake_parked(&self) {
         let mut state = self.shared.state();
-        state.processes[self.process].look_now = true;
+        state.processes[self.process].poll_now = true;
         state.turn_soon(self.process);
     }
 
@@ -112,7 +112,7 @@ impl Surroundings for Around {
 
     fn halt(&self, _: String) {
         let mut state = self.shared.state();
-        state.book.met.meet(Met::ConflictStopped);
+        state.log.met.meet(Met::ConflictStopped);
         state.processes[self.process].halted = true;
         state.turn_soon(self.process);
     }
@@ -121,55 +121,55 @@ impl Surroundings for Around {
         let mut state = self.shared.state();
         match *news {
             News::Processed { operation, processed, .. } => state.processed(operation, processed),
-            // The queue knows which receipts it took, and every message can be read that can be decoded.
+            // Ignored: the queue tracks acks itself, and every decodable message here is also readable.
             News::Acknowledged { .. } | News::Unread { .. } => {}
             News::Refused { operation, error, .. } => {
                 let fact = state.fact_of_operation(operation);
                 if let (ProcessError::Gap { expected, version, .. }, Some(number)) = (error, fact) {
-                    state.note("came too early", fact, 0);
+                    state.note("arrived too early", fact, 0);
                     state.check_early(number, *expected, *version);
                 } else {
-                    state.note("was refused", fact, 0);
+                    state.note("failed in the handler", fact, 0);
                     if let Some(number) = fact {
-                        *state.refusals.entry(number).or_default() += 1;
+                        *state.failures.entry(number).or_default() += 1;
                     }
                 }
             }
             News::InHand { operation, tries, .. } => {
                 let fact = state.fact_of_operation(operation);
-                state.note("stays in hand", fact, u64::from(tries));
+                state.note("stays unacknowledged", fact, u64::from(tries));
             }
-            News::Parking { reason, .. } => state.book.met.meet(match reason {
+            News::Parking { reason, .. } => state.log.met.meet(match reason {
                 ParkReason::Gap => Met::GapParked,
                 ParkReason::Held => Met::HeldParked,
                 ParkReason::Retry | ParkReason::Requeued => Met::RetryParked,
             }),
             News::Pausing { .. } => {
                 state.note("pauses", None, 0);
-                state.book.met.meet(Met::ConsumerPaused);
+                state.log.met.meet(Met::ConsumerPaused);
             }
             News::GoingOn { .. } => {
-                state.note("goes on", None, 0);
-                state.book.met.meet(Met::ConsumerWentOn);
+                state.note("resumes processing", None, 0);
+                state.log.met.meet(Met::ConsumerWentOn);
             }
             News::NotParked { operation, .. } => {
                 let fact = state.fact_of_operation(operation);
                 state.note("was not parked", fact, 0);
             }
-            News::Dead { key, reason } => state.put_aside(key, reason),
+            News::Dead { key, reason } => state.dead_lettered(key, reason),
             News::NotDead { .. } => {
-                state.book.met.meet(Met::DeadLetterRefused);
-                state.note("was not put aside", None, 0);
+                state.log.met.meet(Met::DeadLetterRefused);
+                state.note("was not dead-lettered", None, 0);
             }
         }
     }
 }
 
-/// A filter that may say anything.
+/// A duplicate filter that can give wrong answers.
 #[derive(Debug)]
 pub struct SimFilter {
     pub shared: Shared,
-    /// Whether there is one at all.
+    /// Whether this seed uses a filter.
     pub present: bool,
 }
 
@@ -192,7 +192,11 @@ impl RepeatFilter for SimFilter {
             let fact = state.fact_of_operation(operation);
             let purged = fact.is_some_and(|fact| state.purges.purged.contains(&state.facts[fact].order));
             if !state.tables.markers.contains_key(&key) && !purged {
-                state.book.violate("I23", fact, "the filter was told of what is not committed".into());
+                state.log.violate(
+                    "I23",
+                    fact,
+                    "the duplicate filter received an uncommitted operation".into(),
+                );
             }
             state.filter.insert(key, operation.comparison.text());
         }
@@ -202,7 +206,7 @@ impl RepeatFilter for SimFilter {
 fn hint(state: &mut State, operation: &Operation) -> Hint {
     let key = place(&operation.consumer, &operation.key);
     let marked = state.tables.markers.contains_key(&key);
-    let hint = if state.strikes(Fault::LyingFilter, 40) {
+    let hint = if state.inject(Fault::LyingFilter, 40) {
         state.draw.pick(&[Hint::Unknown, Hint::Repeat, Hint::Contradiction])
     } else {
         match state.filter.get(&key) {
@@ -212,7 +216,7 @@ fn hint(state: &mut State, operation: &Operation) -> Hint {
         }
     };
     let known = hint != Hint::Unknown;
-    state.book.met.meet_if(known && !marked, Met::FilterLied);
-    state.book.met.meet_if(known && marked, Met::FilterHit);
+    state.log.met.meet_if(known && !marked, Met::FilterLied);
+    state.log.met.meet_if(known && marked, Met::FilterHit);
     hint
 }

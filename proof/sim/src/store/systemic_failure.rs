@@ -1,4 +1,4 @@
-//! What relays tell each other when events fail whoever's they are.
+//! The `consign_trouble` table, through which relays share systemic failures.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use consign_core::time::Monotonic;
 
 use super::SimStore;
 
-/// Trouble that nobody spoke of for so long is forgotten.
-const MEMORY: Duration = Duration::from_hours(1);
+/// Time after the last reported failure at which a row is deleted.
+const RETENTION: Duration = Duration::from_hours(1);
 
-/// One row of `consign_trouble`, by the database's clock.
+/// One row of the table. Times use the database's clock.
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct FailureRow {
     reason: String,
     began_at: Monotonic,
     failed_at: Monotonic,
@@ -21,7 +21,7 @@ pub(super) struct Known {
 }
 
 impl SimStore {
-    /// Writes the notes of `asked_at` in one transaction and reads what is known.
+    /// Applies the notes, whose times are relative to `asked_at`, and returns all recorded failures.
     pub fn share_trouble(
         &mut self,
         now: Monotonic,
@@ -29,14 +29,14 @@ impl SimStore {
         notes: &[SystemicFailureNote],
     ) -> Vec<SystemicFailure> {
         let (now, late) = (self.clock(now), now.since(asked_at));
-        self.trouble.retain(|_, known| now.since(known.failed_at) < MEMORY);
+        self.failures.retain(|_, known| now.since(known.failed_at) < RETENTION);
         let mut probes = Vec::new();
         for note in notes {
             if self.write(now, late, note) {
                 probes.push(note.scope());
             }
         }
-        let trouble = |(scope, known): (&String, &Known)| SystemicFailure {
+        let to_failure = |(scope, known): (&String, &FailureRow)| SystemicFailure {
             scope: scope.clone(),
             since: now.since(known.began_at),
             paused: known.paused_until.map(|until| until.since(now)),
@@ -44,18 +44,19 @@ impl SimStore {
             succeeded: known.succeeded_at.map(|at| now.since(at)),
             probe: probes.contains(&scope.as_str()),
         };
-        self.trouble.iter().map(trouble).collect()
+        self.failures.iter().map(to_failure).collect()
     }
 
-    /// True for a wish to probe that is granted.
+    /// Applies one note. Returns true if the note requests a probe and the probe is granted.
     fn write(&mut self, now: Monotonic, late: Duration, note: &SystemicFailureNote) -> bool {
-        let known = self.trouble.get_mut(note.scope());
+        let known = self.failures.get_mut(note.scope());
         match (note, known) {
             (SystemicFailureNote::Failed { scope, ago, reason, pause }, None) => {
                 let paused_until = pause.map(|pause| now.plus(pause));
                 let (began_at, failed_at, succeeded_at) = (now.minus(*ago + late), now, None);
-                let known = Known { reason: reason.clone(), began_at, failed_at, paused_until, succeeded_at };
-                self.trouble.insert(scope.clone(), known);
+                let known =
+                    FailureRow { reason: reason.clone(), began_at, failed_at, paused_until, succeeded_at };
+                self.failures.insert(scope.clone(), known);
             }
             (SystemicFailureNote::Failed { ago, reason, pause, .. }, Some(known)) => {
                 let began_at = now.minus(*ago + late);
