@@ -1,34 +1,34 @@
-//! M3, the ordered chain: two relays, one aggregate, its events in their order, one partition.
+//! Model M3, ordered mode: two relays publish the events of one aggregate in one partition.
 //!
-//! | here | in the product |
+//! | Action or guard | Production code |
 //! |---|---|
-//! | `Look` | `ordered_page.sql` and `ordered_chain.sql`, then `plan` (`store/src/order/plan.rs`) |
-//! | `HeldAggregate` | `held` in both files: a SENDING row of the aggregate holds it up |
-//! | `DeadBlocks` | `dead` in both files, under `on_dead = "block"` |
-//! | `HeadFirst` | `head` is the earliest NEW row, due or not; `Waiting::is_ready` ends the chain at a row that is not due |
-//! | `Lock`, `LockedRowsAreNew` | `ordered_lock.sql` with `status = 'NEW'`, then `claim_mark.sql`, in the transaction of `Look` |
-//! | `UnbrokenChain` | `plan::unbroken`: a chain ends before its first row that it could not lock |
-//! | `ClaimUnanswered` | `Relay::claim_failed` |
-//! | the chain of a relay | `Chains` (`core/src/relay/chains.rs`): `enlist`, `next`, `ending`, `cut`, its `heads` and followers |
-//! | `HeadOfThisClaim` | `Chains::leave` compares the token: what became of an earlier claim of the event is no news of this one |
+//! | `Plan` | `ordered_page.sql` and `ordered_chain.sql`, then `plan` (`store/src/order/plan.rs`) |
+//! | `HeldAggregate` | `held` in both files: a SENDING row blocks its aggregate |
+//! | `DeadBlocks` | `dead` in both files, with `on_dead = "block"` |
+//! | `HeadFirst` | `head` is the earliest NEW row, even if it is not due; the chain ends at a row that is not due |
+//! | `Lock`, `LockedRowsAreNew` | `ordered_lock.sql` with `status = 'NEW'`, then `claim_mark.sql`, in the transaction of `Plan` |
+//! | `UnbrokenChain` | `plan::unbroken`: a chain ends before the first row that could not be locked |
+//! | `LockUnanswered` | `Relay::claim_failed` |
+//! | a relay's chain | `Chains` (`core/src/relay/chains.rs`) |
+//! | `HeadOfThisClaim` | `Chains::leave` compares tokens, so the result of an earlier claim is ignored |
 //! | `Start`, `LeaseCheck` | `Claim::start` |
-//! | `FollowAfterSettle` | `Relay::settled`, then `follow` |
-//! | `FailureCuts`, `DeathCuts` | `Chains::ending`: Retry, Release, and Dead under `block` give the followers back |
-//! | `Settle`, `SettleToken` | `settle_*.sql`, in the order of `Relay::settlements`, one by one; after `Settled::Fenced`, `Relay::cut_chain` |
-//! | `Sweep` | `sweep_return.sql`, `sweep_dead.sql`, row by row |
-//! | `Take`, `Give`, `PartitionLease` | `partition_lock.sql`, `partition_take.sql`, `partition_give.sql`; `Holder` (`store/src/order/share.rs`) |
-//! | `PartitionFence` | `partition_held.sql`, and the compared tokens in `Fence::held` |
-//! | `PartitionLock` | `LOCK IN SHARE MODE` in `partition_held.sql`: no partition changes hands during a claim |
-//! | `SettleSlowly`, `Hear` | the answer to a settle is on its way, while the relay claims again |
+//! | `FollowAfterSettle` | `Relay::settled` starts the next event |
+//! | `FailureCuts`, `DeathCuts` | Retry, Release, and Dead with `block` release the later events of the chain |
+//! | `Settle`, `SettleToken` | `settle_*.sql`, one row at a time; `Settled::Fenced` cuts the chain |
+//! | `Sweep` | `sweep_return.sql` and `sweep_dead.sql`, one row at a time |
+//! | `Take`, `Give`, `PartitionLease` | `partition_lock.sql`, `partition_take.sql`, `partition_give.sql` (`store/src/order/share.rs`) |
+//! | `PartitionFence` | `partition_held.sql` and the token comparison in `Fence::held` |
+//! | `PartitionLock` | `LOCK IN SHARE MODE` in `partition_held.sql`: no partition changes owner during a claim |
+//! | `SettleSlowly`, `ReceiveReply` | the relay claims again while the reply to a settle is in transit |
 //!
-//! A settle is one row in one transaction here, a batch in the product: one by one only allows more to happen in between.
-//! How many rows of a chain one claim takes is left open. Not in the model: several aggregates, which share nothing but relays;
-//! the suspect rule; `available_at` beyond "due or not yet"; replays, which repeat what consumers have had.
+//! Production settles a batch per transaction. The model settles one row, which only allows more
+//! interleavings, and a claim may take any number of rows. Not modelled: several aggregates (which share only
+//! the relays), suspected poison messages, exact due times, and replays.
 //!
-//! One thing this model says about the product: events are *handed over* in order always, but an event that was given up
-//! (DEAD and skipped, or discarded) may still have bytes under way, and they may arrive after later events. That is the situation
-//! "an event that was given up may arrive late". And one about partitions: while they are shared, no other relay can come between
-//! look and lock, so that the locks matter only where nobody shares (`partitions = 0`, SQLite). The model is run both ways.
+//! The model shows two things. Publishes always *start* in order, but a skipped or discarded event may still
+//! be in transit and arrive after later events. And with partitions, no other relay can run between `Plan`
+//! and `Lock`, so the row locks matter only without partitions (`partitions = 0`, SQLite). Both setups are
+//! checked.
 
 mod state;
 mod step;
@@ -40,36 +40,36 @@ pub use step::Action;
 
 use state::{Broken, EVENTS, Status};
 
-/// A guard that a mutation takes away.
+/// A guard that mutation testing can disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Guard {
-    /// A SENDING row holds its aggregate up.
+    /// A SENDING row blocks its aggregate.
     HeldAggregate,
-    /// Under `block` a DEAD row holds up what is behind it.
+    /// With the policy `block`, a DEAD row blocks later events.
     DeadBlocks,
-    /// The earliest NEW row comes first, due or not.
+    /// The earliest NEW row comes first, even if it is not due.
     HeadFirst,
-    /// What is locked must still be NEW.
+    /// A row must still be NEW when the claim locks it.
     LockedRowsAreNew,
-    /// A chain ends before its first row that the claim could not lock.
+    /// A chain ends before the first row that the claim could not lock.
     UnbrokenChain,
-    /// The next event takes off when the settle of the one before was applied.
+    /// The next event is published only after the previous event's settle is applied.
     FollowAfterSettle,
-    /// Followers go back with a head that goes back.
+    /// When an event is retried or released, the later events of its chain are released.
     FailureCuts,
-    /// Under `block` followers go back when their head is DEAD.
+    /// With the policy `block`, the later events are released when an event is marked DEAD.
     DeathCuts,
-    /// Only what became of the claim at the head moves its chain.
+    /// Only the result of the claim at the head of a chain advances the chain.
     HeadOfThisClaim,
-    /// Nothing is published without enough of the lease.
+    /// A publish starts only if enough of the lease is left.
     LeaseCheck,
-    /// A settle needs the row's token.
+    /// A settle requires the row's lease token.
     SettleToken,
-    /// A claim looks only into partitions its relay holds.
+    /// A relay claims only from partitions that it holds.
     PartitionFence,
-    /// No partition changes hands during a claim.
+    /// A partition cannot change owner during a claim.
     PartitionLock,
-    /// A partition is taken only when its lease is over.
+    /// A partition can be taken only after its lease has expired.
     PartitionLease,
 }
 
@@ -92,36 +92,31 @@ impl Guard {
     ];
 }
 
-/// What a DEAD row means for those behind it.
+/// Whether a DEAD row blocks later events or is skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnDead {
-    /// They wait.
     Block,
-    /// They go on.
     Skip,
 }
 
-/// How far the model goes.
+/// The limits of the state space.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// Events of the aggregate, up to three.
+    /// Number of events in the aggregate, at most three.
     pub events: usize,
     pub on_dead: OnDead,
-    /// Relays share the aggregates by a partition; else each claims everything.
+    /// Whether a relay must hold the partition to claim.
     pub partition: bool,
     pub attempts_max: u8,
-    /// How many of each fault.
     pub faults: Faults,
-    /// Take states for one that differ by the names of relays only.
+    /// Whether to merge states that differ only in the numbering of relays.
     pub symmetry: bool,
 }
 
-/// The model, whole or with a guard taken away.
 #[derive(Clone, Copy, Debug)]
 pub struct Chain {
-    /// How far it goes.
     pub bounds: Bounds,
-    /// The guard that is missing.
+    /// The guard that mutation testing has disabled.
     pub removed: Option<Guard>,
 }
 
@@ -150,31 +145,32 @@ impl Model for Chain {
     fn properties(&self) -> Vec<Property<Self>> {
         let mut properties = vec![
             Property::always(
-                "an event is handed over only when all before it are finished",
+                "a publish starts only after all earlier events are finished",
                 |_, state: &State| state.broken != Some(Broken::Overtaken),
             ),
-            Property::always("first copies come in order, but for events given up", |_, state: &State| {
-                state.broken != Some(Broken::Disorder)
-            }),
+            Property::always(
+                "first copies arrive in order, except dead or discarded events",
+                |_, state: &State| state.broken != Some(Broken::Disorder),
+            ),
             Property::always("SENT implies a copy at the broker", |_, state: &State| {
                 state.rows.iter().all(|row| row.status != Status::Sent || row.copied)
             }),
-            Property::always("a settle changes only the row of its own claim", |_, state: &State| {
+            Property::always("a settle changes a row only under its own claim", |_, state: &State| {
                 state.broken != Some(Broken::ForeignSettle)
             }),
             Property::always("a claim takes NEW rows only", |_, state: &State| {
-                state.broken != Some(Broken::Edge)
+                state.broken != Some(Broken::IllegalTransition)
             }),
-            Property::always("a publish begins only inside its lease", |_, state: &State| {
+            Property::always("a publish starts only while its lease is valid", |_, state: &State| {
                 state.broken != Some(Broken::OutsideLease)
             }),
         ];
         if self.bounds.partition {
             properties.extend([
-                Property::always("only the owner of the partition's epoch claims", |_, state: &State| {
+                Property::always("only the current owner of the partition claims", |_, state: &State| {
                     state.broken != Some(Broken::NotOwner)
                 }),
-                Property::always("a partition is taken only when its lease is over", |_, state: &State| {
+                Property::always("a partition is taken only after its lease expired", |_, state: &State| {
                     state.broken != Some(Broken::Stolen)
                 }),
             ]);
@@ -200,13 +196,16 @@ impl Chain {
                     })
                 })
             }),
-            Property::sometimes("an event is DEAD and others wait or went on", |_, state: &State| {
-                (0..EVENTS - 1).any(|event| {
-                    let behind = &state.rows[event + 1];
-                    state.rows[event].status == Status::Dead
-                        && (behind.attempts > 0 || behind.status == Status::New)
-                })
-            }),
+            Property::sometimes(
+                "a DEAD event has later events that wait or were attempted",
+                |_, state: &State| {
+                    (0..EVENTS - 1).any(|event| {
+                        let behind = &state.rows[event + 1];
+                        state.rows[event].status == Status::Dead
+                            && (behind.attempts > 0 || behind.status == Status::New)
+                    })
+                },
+            ),
             Property::sometimes("a settle is about to be fenced", |_, state: &State| {
                 state.relays.iter().any(|relay| {
                     relay
@@ -215,13 +214,13 @@ impl Chain {
                         .is_some_and(|settlement| settlement.held.claim == 0 && !settlement.repeat)
                 })
             }),
-            Property::sometimes("bytes may still arrive after SENT", |_, state: &State| {
+            Property::sometimes("a message is still in transit after SENT", |_, state: &State| {
                 state.rows.iter().any(|row| row.status == Status::Sent && row.late > 0)
             }),
         ];
         if self.bounds.faults.slow > 0 {
             situations.push(Property::sometimes(
-                "an event is claimed again before the answer to its settle comes",
+                "an event is claimed again before the reply to its settle arrives",
                 |_, state: &State| {
                     state.relays.iter().any(|relay| {
                         let event = relay.answer.map(|answer| answer.settlement.held.event);
@@ -232,7 +231,7 @@ impl Chain {
         }
         if self.bounds.faults.unanswered > 0 {
             situations.push(Property::sometimes(
-                "a settle without an answer had been applied",
+                "a settle with a lost reply was applied",
                 |_, state: &State| {
                     state.relays.iter().any(|relay| {
                         relay.settlements.first().is_some_and(|settlement| {
@@ -244,7 +243,7 @@ impl Chain {
         }
         if self.bounds.partition {
             situations.push(Property::sometimes(
-                "the partition changed hands while its rows were under way",
+                "the partition changes owner while a publish is in flight",
                 |_, state: &State| {
                     (0..2).any(|relay| {
                         state.partition.owner == Some(1 - relay)
@@ -253,22 +252,19 @@ impl Chain {
                 },
             ));
         } else {
-            situations.push(Property::sometimes(
-                "two claims have chosen the same row",
-                |_, state: &State| {
-                    let [left, right] = &state.relays;
-                    left.plan.iter().any(|event| right.plan.contains(event))
-                },
-            ));
+            situations.push(Property::sometimes("two claims select the same row", |_, state: &State| {
+                let [left, right] = &state.relays;
+                left.plan.iter().any(|event| right.plan.contains(event))
+            }));
         }
         if self.bounds.faults.operations > 0 || self.bounds.on_dead == OnDead::Skip {
             situations.push(Property::sometimes(
-                "an event that was given up may arrive late",
+                "a dead or discarded event can arrive after later events",
                 |_, state: &State| {
                     (0..EVENTS).any(|event| {
                         let row = &state.rows[event];
                         let overtaken = state.rows[event + 1..].iter().any(|later| later.copied);
-                        row.given_up && row.late > 0 && !row.copied && overtaken
+                        row.was_dead && row.late > 0 && !row.copied && overtaken
                     })
                 },
             ));

@@ -1,4 +1,4 @@
-//! Looks at every state of a model, or for the first thing that breaks.
+//! Runs a checker over a model, either exhaustively or until the first violation.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -10,7 +10,7 @@ use stateright::{Checker, Expectation, Model};
 use crate::report::{Kind, ModelReport, MutantReport, PropertyReport, Trace};
 use crate::search::{self, Compact};
 
-/// Looks at every state with stateright, which remembers each by a fingerprint of 64 bits.
+/// Visits every state with stateright, which identifies states by a 64-bit fingerprint.
 pub fn every_state<M>(id: &'static str, bounds: Value, model: &M) -> ModelReport
 where
     M: Model + Clone + Send + Sync + 'static,
@@ -45,7 +45,7 @@ where
     }
 }
 
-/// Looks at every state of a compact model, which are remembered exactly.
+/// Visits every state of a compact model, identifying states exactly.
 pub fn every_compact_state<M: Compact>(id: &'static str, bounds: Value, model: &M) -> ModelReport {
     let started = Instant::now();
     let exhausted = search::exhaust(model);
@@ -63,7 +63,7 @@ pub fn every_compact_state<M: Compact>(id: &'static str, bounds: Value, model: &
         id,
         checker: "exact",
         bounds,
-        // The search ends when nothing new is reached, and at nothing else.
+        // This search stops only when no new state is reachable.
         exhausted: true,
         states: exhausted.states,
         seconds: started.elapsed().as_secs_f64(),
@@ -72,40 +72,40 @@ pub fn every_compact_state<M: Compact>(id: &'static str, bounds: Value, model: &
     }
 }
 
-/// Looks for the first thing that breaks once a guard is taken away.
+/// Searches for the shortest counterexample in a model that has a guard disabled.
 pub fn mutant<M>(model_id: &'static str, guard: String, model: &M) -> MutantReport
 where
     M: Model,
     M::State: Clone + Hash + Eq,
     M::Action: Clone + Debug,
 {
-    let trace = search::shortest(model).map(|found| told(&found.actions, found.property));
+    let trace = search::shortest(model).map(|found| to_trace(&found.actions, found.property));
     MutantReport { model: model_id, guard, trace }
 }
 
-/// The shortest way to what a whole model breaks.
+/// Returns the shortest counterexample, if the model has one.
 pub fn shortest_trace<M>(model: &M) -> Option<Trace>
 where
     M: Model,
     M::State: Clone + Hash + Eq,
     M::Action: Clone + Debug,
 {
-    search::shortest(model).map(|found| told(&found.actions, found.property))
+    search::shortest(model).map(|found| to_trace(&found.actions, found.property))
 }
 
 fn kind(expectation: &Expectation) -> Kind {
     match expectation {
         Expectation::Always => Kind::Always,
         Expectation::Sometimes => Kind::Sometimes,
-        Expectation::Eventually => unreachable!("no model has such a property"),
+        Expectation::Eventually => unreachable!("no model has an `eventually` property"),
     }
 }
 
-fn told<A: Debug>(actions: &[A], property: &'static str) -> Trace {
+fn to_trace<A: Debug>(actions: &[A], property: &'static str) -> Trace {
     Trace { property, steps: actions.iter().map(|action| words(&format!("{action:?}"))).collect() }
 }
 
-/// `ClaimAnswered { event: 0, place: 1 }` in plain words: `claim answered, event 0, place 1`.
+/// Formats `ClaimAnswered { event: 0, place: 1 }` as `claim answered, event 0, place 1`.
 fn words(action: &str) -> String {
     let (name, fields) = action.split_once(" {").unwrap_or((action, ""));
     let mut words = String::new();
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_are_told_in_words() {
+    fn actions_are_formatted_as_plain_words() {
         assert_eq!(words("ClaimAnswered { event: 0, place: 1 }"), "claim answered, event 0, place 1");
         assert_eq!(words("Age"), "age");
     }

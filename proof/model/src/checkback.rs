@@ -1,32 +1,31 @@
-//! M4, the check-back of transaction messages: a producer with a local transaction, a broker with a half message, two members of
-//! the producer group who are asked what became of it.
+//! Model M4, check-backs for transaction messages. A producer runs a local transaction, the broker holds its
+//! half message, and two members of the producer group answer the broker's questions about the result.
 //!
-//! | here | in the product |
+//! | Action or guard | Production code |
 //! |---|---|
 //! | `Begin`, `Mark`, `Change`, `SendCommit` | `Prepared`, `Marked` (`core/src/transaction/local.rs`), `transaction_mark.sql` |
-//! | `MarkerInTransaction`, `ChangeInTransaction` | `Prepared::mark` takes the caller's own transaction |
+//! | `MarkerInTransaction`, `ChangeInTransaction` | `Prepared::mark` uses the caller's transaction |
 //! | `MarkInTime` | `Prepared::in_time` |
-//! | `Commit`, `CommitUnanswered`, `UnsureSendsNothing` | `Marked::ended`: for a COMMIT without an answer there is no end |
-//! | `SendEnd`, `End`, `LoseEnd` | `HalfMessages::end`, which has no acknowledgement |
-//! | `Ask` | `HalfMessages::next_orphan`: the broker asks any member of the group, and may ask several |
+//! | `Commit`, `CommitUnanswered`, `UnsureSendsNothing` | `Marked::ended`: after a lost COMMIT reply, the producer sends nothing |
+//! | `SendEnd`, `End`, `LoseEnd` | `HalfMessages::end`, which the broker does not acknowledge |
+//! | `Ask` | `HalfMessages::next_orphan`: the broker asks any member of the group, or several |
 //! | `Read`, `AnswersNeedMarkers`, `ReadsCommitted` | `check` (`core/src/transaction/check.rs`) and `transaction_look.sql` |
-//! | `ForeignIsUnknown` | `Doubt::Foreign` |
-//! | `Patience`, `Age` | `Doubt::Young` |
-//! | `ForgottenIsUnknown` | `Doubt::Forgotten` |
-//! | `Fence`, `RollbackIsFenced` | `transaction_fence.sql` |
+//! | `ForeignIsUnknown`, `Patience`, `ForgottenIsUnknown` | the reasons `Foreign`, `Young` and `Forgotten` of `Verdict::Unknown` |
+//! | `Fence`, `RollbackIsFenced` | `transaction_fence.sql`, which inserts a rollback marker |
 //! | `OneKey` | the primary key of `consign_transaction` |
-//! | `TakenIsReadAgain` | the second look behind `Fence::Taken` |
-//! | `Reply`, `LoseReply`, `GiveUp` | answers may come late or never; at last the broker gives up |
-//! | `Find`, `Repair` | `repair` (`core/src/transaction/repair.rs`): found in its topic, or sent again as a half message with a commit after it |
-//! | `EndIsNoProof` | `Evidence`: neither the producer's commit nor that of a repair is one |
+//! | `TakenIsReadAgain` | the second read after `Fence::Taken` |
+//! | `Reply`, `LoseReply`, `GiveUp` | answers can be late or lost, and the broker eventually stops asking |
+//! | `Find`, `Repair` | `repair` (`core/src/transaction/repair.rs`) finds the message in its topic, or resends and commits it |
+//! | `EndIsNoProof` | `Evidence`: a commit sent by the producer or by a repair does not prove delivery |
 //! | `RepairsCommitted` | `state = 'COMMITTED'` in `transaction_unconfirmed.sql` |
-//! | `Forget`, `KeptBeyondHorizon` | `transaction_ended.sql`, and `Spans::new`, which refuses to keep markers for less than the broker asks |
+//! | `Purge`, `KeptBeyondHorizon` | `transaction_ended.sql`; `Spans::new` requires markers to be kept for as long as the broker asks |
 //!
-//! That a member waits until a transaction is old keeps nothing safe: the fence does. It spares healthy transactions, and has a
-//! property of its own, since its mutation would break no other. Of repairs there is one: each further one is like it.
+//! Safety comes from the rollback marker. Waiting until a transaction is old only avoids aborting healthy
+//! transactions, so that guard has its own property. One repair is modelled, because further repairs behave
+//! the same way.
 //!
-//! Not in the model: a committed message that is found nowhere for so long that its marker is forgotten all the same
-//! (`keep_unconfirmed`). What a repair sent shortly before would be rolled back by a check-back after it.
+//! Not modelled: a committed message that stays missing until its marker is purged anyway
+//! (`keep_unconfirmed`). A check-back after that purge would roll back a repair that was sent just before it.
 
 mod state;
 mod step;
@@ -36,40 +35,40 @@ use stateright::{Model, Property};
 pub use state::{Faults, State};
 pub use step::Action;
 
-use state::{AGAIN, Age, Answer, Broken, FIRST, Half, Marker, Member, Producer, Standing};
+use state::{AGAIN, Age, Answer, Broken, FIRST, Half, HalfState, Marker, Member, Producer};
 
-/// A guard that a mutation takes away.
+/// A guard that mutation testing can disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Guard {
-    /// The marker is written in the transaction of the change.
+    /// The marker is written in the business transaction.
     MarkerInTransaction,
-    /// The change is made in the transaction of the marker.
+    /// The business change is made in the marker's transaction.
     ChangeInTransaction,
-    /// A transaction has one marker.
+    /// A transaction has at most one marker.
     OneKey,
-    /// No marker, no COMMIT.
+    /// A member answers COMMIT only if a marker exists.
     AnswersNeedMarkers,
-    /// ROLLBACK is answered behind a rollback marker.
+    /// A member answers ROLLBACK only after a rollback marker is stored.
     RollbackIsFenced,
-    /// A key that is taken is read again.
+    /// If inserting the rollback marker hits a duplicate key, the marker is read again.
     TakenIsReadAgain,
-    /// Only committed markers are believed.
+    /// Members read only committed markers.
     ReadsCommitted,
-    /// A member without this database knows nothing.
+    /// A member that uses another database answers "unknown".
     ForeignIsUnknown,
-    /// A young transaction is left alone.
+    /// A member does not roll back a transaction that may still be running.
     Patience,
-    /// A producer that is unsure says nothing.
+    /// A producer whose COMMIT reply was lost sends no result to the broker.
     UnsureSendsNothing,
-    /// A final commit is no evidence that consumers get the message.
+    /// Sending the final commit does not count as proof that the message is visible.
     EndIsNoProof,
-    /// A transaction whose time is over gets no marker.
+    /// A transaction that has exceeded its time limit cannot insert a marker.
     MarkInTime,
-    /// The broker asks about what is older than markers are kept for: nobody knows.
+    /// A member answers "unknown" if the marker may already have been purged.
     ForgottenIsUnknown,
     /// Markers are kept for longer than the broker asks.
     KeptBeyondHorizon,
-    /// Only the messages of committed transactions are sent again.
+    /// Only messages of committed transactions are resent.
     RepairsCommitted,
 }
 
@@ -93,19 +92,16 @@ impl Guard {
     ];
 }
 
-/// How far the model goes: one transaction, two members asked at a time.
+/// The limits of the state space. There is always one transaction and at most two concurrent check-backs.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// How many of each fault, and how often the broker asks.
     pub faults: Faults,
 }
 
-/// The model, whole or with a guard taken away.
 #[derive(Clone, Copy, Debug)]
 pub struct CheckBack {
-    /// How far it goes.
     pub bounds: Bounds,
-    /// The guard that is missing.
+    /// The guard that mutation testing has disabled.
     pub removed: Option<Guard>,
 }
 
@@ -120,12 +116,12 @@ impl Model for CheckBack {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let half = |standing| Half { standing, age: Age::Young, end: None };
+        let half = |status| Half { status, age: Age::Young, end: None };
         vec![State {
             producer: Producer::Ready,
-            halves: [half(Standing::Undecided), half(Standing::Absent)],
+            halves: [half(HalfState::Undecided), half(HalfState::Absent)],
             marker: None,
-            forgotten: false,
+            purged: false,
             changed: false,
             members: [Member::Idle; 2],
             found: false,
@@ -144,30 +140,30 @@ impl Model for CheckBack {
 
     fn properties(&self) -> Vec<Property<Self>> {
         let mut properties = vec![
-            Property::always("COMMIT is answered only behind a committed marker", |_, state: &State| {
+            Property::always("COMMIT is answered only after the marker is committed", |_, state: &State| {
                 let commits = state.members.iter().any(|member| member.replies(Answer::Commit));
-                let was_there = state.forgotten && state.changed;
+                let was_there = state.purged && state.changed;
                 !commits || was_there || state.marker == Some(Marker::Committed)
             }),
-            Property::always("what was rolled back never commits", |_, state: &State| {
+            Property::always("a transaction reported as rolled back never commits", |_, state: &State| {
                 let answered = state.members.iter().any(|member| member.replies(Answer::Rollback));
-                !((answered || state.any(Standing::RolledBack)) && state.changed)
+                !((answered || state.any(HalfState::RolledBack)) && state.changed)
             }),
-            Property::always("a visible message has its business change", |_, state: &State| {
-                !state.any(Standing::Visible) || state.changed
+            Property::always("a visible message implies a committed business change", |_, state: &State| {
+                !state.any(HalfState::Visible) || state.changed
             }),
             Property::always(
-                "a commit marker is there when the change is, until it is forgotten",
+                "until it is purged, a commit marker exists exactly when the change does",
                 |_, state: &State| {
                     let there = state.marker == Some(Marker::Committed);
-                    there == state.changed || state.forgotten && !there
+                    there == state.changed || state.purged && !there
                 },
             ),
-            Property::always("a young transaction is not fenced", |_, state: &State| {
+            Property::always("no rollback marker is inserted before the time limit", |_, state: &State| {
                 state.broken != Some(Broken::Impatient)
             }),
-            Property::always("evidence implies a visible message", |_, state: &State| {
-                !state.found || state.any(Standing::Visible)
+            Property::always("a message recorded as found is visible", |_, state: &State| {
+                !state.found || state.any(HalfState::Visible)
             }),
         ];
         properties.extend(situations());
@@ -178,24 +174,24 @@ impl Model for CheckBack {
 fn situations() -> Vec<Property<CheckBack>> {
     let mut situations = producers_situations();
     situations.extend([
-        Property::sometimes("two members answer at once", |_, state: &State| {
+        Property::sometimes("two members answer concurrently", |_, state: &State| {
             state.members.iter().all(|member| member.replies(Answer::Commit))
         }),
-        Property::sometimes("the broker gives up on a committed transaction", |_, state: &State| {
-            state.halves[FIRST].standing == Standing::GivenUp && state.changed
+        Property::sometimes("the broker stops asking about a committed transaction", |_, state: &State| {
+            state.halves[FIRST].status == HalfState::GivenUp && state.changed
         }),
-        Property::sometimes("a message is sent again and visible", |_, state: &State| {
-            state.halves[FIRST].standing == Standing::GivenUp
-                && state.halves[AGAIN].standing == Standing::Visible
+        Property::sometimes("a resent message becomes visible", |_, state: &State| {
+            state.halves[FIRST].status == HalfState::GivenUp
+                && state.halves[AGAIN].status == HalfState::Visible
         }),
-        Property::sometimes("the broker asks about a message that was sent again", |_, state: &State| {
+        Property::sometimes("the broker asks about a resent message", |_, state: &State| {
             state.members.contains(&Member::Asked { home: true, half: AGAIN })
         }),
         Property::sometimes("a message is visible twice", |_, state: &State| {
-            state.halves.iter().all(|half| half.standing == Standing::Visible)
+            state.halves.iter().all(|half| half.status == HalfState::Visible)
         }),
-        Property::sometimes("the broker asks about a transaction that is forgotten", |_, state: &State| {
-            state.forgotten && state.members.iter().any(|member| member.replies(Answer::Unknown))
+        Property::sometimes("the broker asks after the marker was purged", |_, state: &State| {
+            state.purged && state.members.iter().any(|member| member.replies(Answer::Unknown))
         }),
     ]);
     situations
@@ -206,30 +202,27 @@ fn producers_situations() -> Vec<Property<CheckBack>> {
         Property::sometimes(
             "the final commit makes the message visible",
             |model: &CheckBack, state: &State| {
-                state.halves[FIRST].standing == Standing::Visible
+                state.halves[FIRST].status == HalfState::Visible
                     && state.left.asks == model.bounds.faults.asks
             },
         ),
         Property::sometimes(
-            "a check-back makes the message of a dead producer visible",
+            "a check-back makes the message of a crashed producer visible",
             |_, state: &State| {
-                state.halves[FIRST].standing == Standing::Visible && state.producer == Producer::Gone
+                state.halves[FIRST].status == HalfState::Visible && state.producer == Producer::Gone
             },
         ),
-        Property::sometimes(
-            "a rollback marker is there while the transaction is open",
-            |_, state: &State| {
-                state.marker == Some(Marker::RolledBack)
-                    && matches!(state.producer, Producer::Ready | Producer::Open)
-            },
-        ),
+        Property::sometimes("a rollback marker exists while the transaction is open", |_, state: &State| {
+            state.marker == Some(Marker::RolledBack)
+                && matches!(state.producer, Producer::Ready | Producer::Open)
+        }),
         Property::sometimes("a member waits for the marker of an open transaction", |_, state: &State| {
             state.members.contains(&Member::Fencing { half: FIRST }) && state.producer.has_mark()
         }),
-        Property::sometimes("an unknown answer is given", |_, state: &State| {
+        Property::sometimes("a member answers unknown", |_, state: &State| {
             state.members.iter().any(|member| member.replies(Answer::Unknown))
         }),
-        Property::sometimes("a COMMIT without an answer had been applied", |_, state: &State| {
+        Property::sometimes("a COMMIT with a lost reply was applied", |_, state: &State| {
             state.producer == Producer::Unsure && state.changed
         }),
     ]

@@ -1,33 +1,33 @@
-//! M2, the inbox: two processes of one consumer take deliveries from one queue; keys come in two contents each.
+//! Model M2, the idempotent consumer: two processes share one queue, and each key arrives with two different
+//! contents.
 //!
-//! | here | in the product |
+//! | Action or guard | Production code |
 //! |---|---|
-//! | `Take` | the broker delivers; `Delivery` with its receipt (`core/src/delivery.rs`) |
-//! | `Begin` | `InboxStore::begin` in `unit::apply` (`core/src/inbox/unit.rs`) |
-//! | `Look`, `FilterIsAHint` | `Batch::look` before the first transaction (`core/src/inbox/batch.rs`): the filter only decides whether to look, the marker decides |
-//! | `Mark`, `UniqueKey` | `marker_insert.sql`: a plain INSERT, the primary key waits for its holder and then refuses |
-//! | `MarkerInTransaction`, `ChangeInTransaction` | `steps` in `unit.rs`: marker and handler in one transaction |
-//! | `TakenRollsBack` | `Halt::Taken`, then `roll_back` |
+//! | `Take` | the broker delivers a `Delivery` with its receipt (`core/src/delivery.rs`) |
+//! | `Begin` | `InboxStore::begin`, called from `core/src/inbox` |
+//! | `ReadMarker`, `FilterIsAHint` | the marker query before the first transaction (`core/src/inbox/batch.rs`); the filter only decides whether to run it |
+//! | `Mark`, `UniqueKey` | `marker_insert.sql`: a plain INSERT, which waits for a concurrent writer and then fails on the primary key |
+//! | `MarkerInTransaction`, `ChangeInTransaction` | the marker and the handler share one transaction |
+//! | `TakenRollsBack` | `Halt::Taken`, followed by a rollback |
 //! | `Change` | `Handler::apply_each` |
-//! | `Refuse` | `HandlerError::Refused`: everything is rolled back |
-//! | `RollBack` | a deadlock, a lost connection, `CommitError::RolledBack`: `Halt::Whole(Contended)`, run again |
+//! | `Fail` | `HandlerError::Refused`: the transaction is rolled back |
+//! | `RollBack` | a deadlock, a lost connection or `CommitError::RolledBack`: the transaction is retried |
 //! | `Commit` | `InboxTransaction::commit` |
-//! | `CommitUnanswered`, `UnansweredCommitIsNotAcked` | `CommitError::Unknown` becomes `Failed`, which has no `ack` |
+//! | `CommitUnanswered`, `UnansweredCommitIsNotAcked` | `CommitError::Unknown` becomes `Failed`, which has no `ack` method |
 //! | `Compare`, `SameKeyIsCompared` | `markers`, then `Operation::same_as` |
 //! | `LookReadsCommitted` | `marker_select.sql` at READ COMMITTED or with `LOCK IN SHARE MODE` |
 //! | `RecordConflict`, `ConflictIsRecorded` | `conflict_record.sql`, committed before `Processed::Conflict` |
-//! | `RecordDead`, `DeadIsRecorded` | `Failed::record_dead`: acknowledged after the record is committed |
-//! | `HandBack` | `Failed::retry` |
-//! | `Acknowledge`, `AckAfterCommit` | `Committed::ack`: only core makes an `AckPermit`, after a commit |
-//! | `LoseChannel`, `ReceiptOfItsChannel` | the receipt owns its channel's incarnation: `ReceiptLost` on any other |
-//! | `Crash`, `CrashInCommit` | the process dies; an open transaction is rolled back, one in COMMIT is or is not |
-//! | `RecordCutoff`, `Purge`, `CutoffBeforeDelete` | `cutoff::announce`, then `marker_purge.sql`; every event is older than the cut-off |
-//! | `HoldOld`, `CutoffAfterMarker` | `check_cutoff` in `unit.rs`, after the marker is inserted: rolled back, and recorded as dead |
-//! | `Copy` | the relay publishes again; a new event id around the same operation is the same here |
+//! | `RecordDead`, `DeadIsRecorded` | `Failed::record_dead`: the ack follows the commit of the record |
+//! | `Requeue` | `Failed::retry` |
+//! | `Acknowledge`, `AckAfterCommit` | `Committed::ack`: only core creates an `AckPermit`, after a commit |
+//! | `LoseChannel`, `ReceiptOfItsChannel` | a receipt is bound to its channel, and fails with `ReceiptLost` on any other |
+//! | `Crash`, `CrashInCommit` | a crash rolls back an open transaction; a pending COMMIT may or may not be applied |
+//! | `RecordCutoff`, `Purge`, `CutoffBeforeDelete` | `cutoff::announce`, then `marker_purge.sql`; here every event is older than the cut-off |
+//! | `HoldOld`, `CutoffAfterMarker` | `check_cutoff`, after the marker insert: the delivery is rolled back and dead-lettered |
+//! | `Copy` | the relay publishes a duplicate, with the same or a new event id |
 //!
-//! What is left out: consumers of other names (their markers have other keys, they share nothing); batches (each delivery
-//! comes to what it would have come to alone, which property tests of the engine check); guards and parked deliveries;
-//! whose fault a refusal is.
+//! Not modelled: other consumers (whose markers use other keys), batches (property tests check that batching
+//! does not change results), version guards, parked deliveries and failure attribution.
 
 mod state;
 mod step;
@@ -39,32 +39,32 @@ pub use step::Action;
 
 use state::{Broken, Key, Phase, Processed, Worker};
 
-/// A guard that a mutation takes away.
+/// A guard that mutation testing can disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Guard {
-    /// The marker is written in the transaction of the change.
+    /// The marker is written in the business transaction.
     MarkerInTransaction,
-    /// The change is made in the transaction of the marker.
+    /// The business change is made in the marker's transaction.
     ChangeInTransaction,
-    /// A key has one marker; a second writer waits for the first.
+    /// A key has at most one marker, and a second writer waits for the first.
     UniqueKey,
-    /// A taken key rolls back before anything is changed.
+    /// If the marker exists, the transaction rolls back before changing anything.
     TakenRollsBack,
-    /// The same key is compared by content.
+    /// A message with a known key is compared with the stored content.
     SameKeyIsCompared,
-    /// Only committed markers are believed.
+    /// Only committed markers are read.
     LookReadsCommitted,
-    /// A conflict is recorded before it is acknowledged.
+    /// A conflict is recorded before the delivery is acknowledged.
     ConflictIsRecorded,
-    /// A dead delivery is recorded before it is acknowledged.
+    /// A dead letter is recorded before the delivery is acknowledged.
     DeadIsRecorded,
-    /// Acknowledged after the commit.
+    /// A delivery is acknowledged only after the commit.
     AckAfterCommit,
-    /// A COMMIT without an answer is not acknowledged.
+    /// A delivery is not acknowledged if its COMMIT reply was lost.
     UnansweredCommitIsNotAcked,
-    /// A filter's hit does not decide.
+    /// A hit in the duplicate filter is verified against the marker.
     FilterIsAHint,
-    /// A receipt acknowledges on its own channel only.
+    /// A receipt is valid only on the channel that delivered it.
     ReceiptOfItsChannel,
     /// A purge records its cut-off before it deletes a marker.
     CutoffBeforeDelete,
@@ -91,23 +91,20 @@ impl Guard {
     ];
 }
 
-/// How far the model goes.
+/// The limits of the state space.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// Keys, one or two, with two contents each.
+    /// Number of keys, one or two. Each key has two possible contents.
     pub keys: usize,
-    /// How many of each fault.
     pub faults: Faults,
-    /// Take states for one that differ by the names of processes, keys and contents only.
+    /// Whether to merge states that differ only in the numbering of processes, keys and contents.
     pub symmetry: bool,
 }
 
-/// The model, whole or with a guard taken away.
 #[derive(Clone, Copy, Debug)]
 pub struct Inbox {
-    /// How far it goes.
     pub bounds: Bounds,
-    /// The guard that is missing.
+    /// The guard that mutation testing has disabled.
     pub removed: Option<Guard>,
 }
 
@@ -144,7 +141,7 @@ impl Model for Inbox {
 
     fn properties(&self) -> Vec<Property<Self>> {
         let mut properties = vec![
-            Property::always("a marker is there exactly when its effect is", |_, state: &State| {
+            Property::always("a marker exists exactly when its effect does", |_, state: &State| {
                 state.keys.iter().all(Key::is_whole)
             }),
             Property::always("at most one effect per key", |_, state: &State| {
@@ -153,11 +150,11 @@ impl Model for Inbox {
             Property::always("nothing is acknowledged before its result is committed", |_, state: &State| {
                 state.broken != Some(Broken::EarlyAck)
             }),
-            Property::always("no conflict is silent", |_, state: &State| {
+            Property::always("every conflict is recorded", |_, state: &State| {
                 state.broken != Some(Broken::SilentConflict)
             }),
             Property::always(
-                "every delivery waits, is in hand, or is decided",
+                "every delivery is queued, in progress or has a result",
                 |model: &Inbox, state: &State| state.is_conserved(model.bounds.keys),
             ),
         ];
@@ -176,7 +173,7 @@ impl Model for Inbox {
 
 fn situations() -> Vec<Property<Inbox>> {
     vec![
-        Property::sometimes("every delivery is decided and acknowledged", |_, state: &State| {
+        Property::sometimes("every delivery is processed and acknowledged", |_, state: &State| {
             state.queue == [[0; 2]; 2] && state.workers.iter().all(|worker| worker.phase == Phase::Idle)
         }),
         Property::sometimes("a delivery is a duplicate", |_, state: &State| {
@@ -185,22 +182,22 @@ fn situations() -> Vec<Property<Inbox>> {
         Property::sometimes("a conflict is recorded", |_, state: &State| {
             state.workers.iter().any(|worker| worker.phase == Phase::Done(Processed::Conflict))
         }),
-        Property::sometimes("a delivery is recorded as dead", |_, state: &State| {
+        Property::sometimes("a delivery is dead-lettered", |_, state: &State| {
             state.keys.iter().any(|key| key.dead.contains(&true))
         }),
-        Property::sometimes("a COMMIT without an answer had been applied", |_, state: &State| {
+        Property::sometimes("a COMMIT with a lost reply was applied", |_, state: &State| {
             state.workers.iter().any(|worker| {
                 worker.phase == Phase::Failed && state.keys[worker.key].marker == Some(worker.content)
             })
         }),
-        Property::sometimes("a process waits for another one's marker", |_, state: &State| {
+        Property::sometimes("a process waits for the other's marker lock", |_, state: &State| {
             let waits = |one: &Worker, other: &Worker| {
                 one.phase == Phase::Begun && other.has_mark() && one.key == other.key
             };
             let [left, right] = &state.workers;
             waits(left, right) || waits(right, left)
         }),
-        Property::sometimes("a delivery comes again after its effect", |_, state: &State| {
+        Property::sometimes("a message is redelivered after it was applied", |_, state: &State| {
             (0..2).any(|key| {
                 (0..2).any(|content| state.queue[key][content] > 0 && state.keys[key].marker == Some(content))
             })
@@ -210,7 +207,7 @@ fn situations() -> Vec<Property<Inbox>> {
             let busy = |worker: &Worker| worker.has_mark() || worker.phase == Phase::Begun;
             busy(left) && busy(right) && left.same(right) && left.connected != right.connected
         }),
-        Property::sometimes("a result is committed and its channel is gone", |_, state: &State| {
+        Property::sometimes("a result is committed but its channel is closed", |_, state: &State| {
             state
                 .workers
                 .iter()

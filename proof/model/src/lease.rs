@@ -1,51 +1,55 @@
-//! M1, the lease: two relays compete for the rows of one outbox, leases end under them, relays die, answers get lost.
+//! Model M1, leases: two relays compete for the rows of one outbox while leases expire, relays crash and
+//! replies are lost.
 //!
-//! | here | in the product |
+//! | Action or guard | Production code |
 //! |---|---|
-//! | `Claim` | `claim_select.sql` and `claim_mark.sql` in one transaction (`store/src/outbox/claim.rs`); a fresh token from `ClaimRequest::new` |
-//! | `ClaimStatus` | `status = 'NEW'` in both files, and the compared row count |
-//! | `ClaimAnswered`, `LeaseFromBeforeTheClaim` | `ClaimRequest::lease`: the end is counted from `asked_at`, before the claim was sent |
-//! | `ClaimUnanswered`, `UnansweredClaimIsNotOwned` | `Relay::claim_failed`: nothing is owned |
+//! | `Claim` | `claim_select.sql` and `claim_mark.sql` in one transaction, with a new token from `ClaimRequest::new` |
+//! | `ClaimStatus` | `status = 'NEW'` in both files, and the check of the row count |
+//! | `ClaimAnswered`, `LeaseFromBeforeTheClaim` | `ClaimRequest::lease`: the lease is measured from before the claim was sent |
+//! | `ClaimUnanswered`, `UnansweredClaimIsNotOwned` | `Relay::claim_failed`: the relay assumes that it holds no rows |
 //! | `Start`, `LeaseCheck` | `Claim::start` and `Pending::publish` (`core/src/lease.rs`) |
-//! | `Withdraw` | `Relay::withdraw`, `Claim::release`: too little lease, a closed circuit, a drain |
-//! | `Write`, `Accept`, `Confirm` | the AMQP client; `Outcome::Confirmed` in `Relay::landed` |
+//! | `Withdraw` | `Claim::release`, for a lease that is nearly over, an open circuit or a shutdown |
+//! | `Write`, `Accept`, `Confirm` | the AMQP client and `Outcome::Confirmed` |
 //! | `Refuse`, `ReleaseRefunds` | `Outcome::Refused`; `attempts - 1` in `settle_release.sql` |
-//! | `Return`, `ReturnBeforeAck` | `Outcome::Unroutable`; `amqp/src/confirms.rs` pairs a return with the ack behind it |
+//! | `Return`, `ReturnBeforeAck` | `Outcome::Unroutable`; `amqp/src/confirms.rs` pairs a return with the ack that follows it |
 //! | `Reject` | `Outcome::Rejected` |
-//! | `Doubt`, `UnknownIsNotSent` | `Outcome::Unknown`, judged by `Relay::unknown`: the attempt counts or does not |
-//! | `JudgeCap` | `RetryPolicy::exhausted` in `Relay::count_attempt` |
-//! | `ChannelClosed` | `Relay::quarantine`, then `Pending::publish` under the same lease |
-//! | `OneLayerRetries` | the client sends nothing again by itself |
+//! | `UnknownOutcome`, `UnknownIsNotSent` | `Outcome::Unknown`, which may or may not count as an attempt |
+//! | `JudgeCap` | `RetryPolicy::exhausted` |
+//! | `ChannelClosed` | quarantine, then `Pending::publish` under the same lease |
+//! | `OneLayerRetries` | the broker client never resends on its own |
 //! | `Settle`, `SettleToken` | `settle_{sent,retry,release,dead}.sql`: `status = 'SENDING' AND lease_token = ?` |
-//! | `TokenPerClaim` | 128 random bits for every claim, not a name |
-//! | `SettleUnanswered` | `Relay::settle_failed` with `CommitUnknown`: the batch goes out again with `repeat` |
-//! | `Crash` | the process dies |
+//! | `TokenPerClaim` | each claim has 128 random bits as its token, not the relay's name |
+//! | `SettleUnanswered` | `Relay::settle_failed` with `CommitUnknown`: the batch is retried with `repeat` |
 //! | `Expire` | `locked_until <= NOW(6)` |
 //! | `Sweep`, `SweepStatus`, `SweepLeaseEnd` | `sweep_select.sql`, `sweep_return.sql` |
 //! | `SweepCap` | `attempts >= attempts_max` before `sweep_dead.sql` (`store/src/outbox/sweep.rs`) |
-//! | `Requeue`, `Discard`, `Replay` | `dead_event_requeue.sql`, `event_discard.sql`, `event_replay.sql`, each with its status |
+//! | `Requeue`, `Discard`, `Replay` | `dead_event_requeue.sql`, `event_discard.sql`, `event_replay.sql`, each with a status check |
 //!
-//! What is left out, and why nothing is lost by it: `available_at` (here a NEW row is always due, which only allows more);
-//! batches (every row of a batch is guarded by its own columns); the minimum age before DEAD, whose fault it is and the suspect
-//! rule (they only make DEAD rarer). That `status = 'SENDING'` is not needed beside the token is a finding of this model: a row that is not
-//! SENDING has no token. So only the two together have a mutation.
+//! Safely omitted: `available_at` (a NEW row is always due, which only allows more behaviour), batches (each
+//! row is guarded by its own columns), and the minimum age, failure attribution and poison message rules
+//! (which only make DEAD rarer). The model shows that the token check makes `status = 'SENDING'` redundant,
+//! because other rows have no token. The status check is therefore disabled only together with the token
+//! check.
 //!
 //! # Merged steps
 //!
-//! Three events with every step by itself are too many states. In merged steps a relay's attempt is either held or on its way, and
-//! an outcome and its settle are one step. Nothing is lost by it: an answer on the way to a relay is a row it holds and does
-//! nothing with; a message not written yet is one on its way that takes long; an outcome that waits for its settle is an
-//! outcome that comes late, since nobody but its relay sees it before; a copy the broker has before its confirm arrives only
-//! counts later, and the properties ask for more copies at SENT, never for fewer. A settle whose answer is lost is
-//! a settle: the relay would have its hands full for longer, which allows less. A test compares both for one event: whatever
-//! rows, copies and late bytes come about in single steps while no relay holds anything, come about in merged ones with no
-//! more faults. Rows of different events meet in nothing but their relays.
+//! Three events with separate steps give too many states. With merged steps, an attempt is either held or in
+//! flight, and an outcome and its settle are one step. This hides no violation:
+//!
+//! - A claim reply in transit is equivalent to a row that the relay holds but does not use.
+//! - An unwritten message is equivalent to a slow message in transit.
+//! - An unsettled outcome is equivalent to a late outcome, because only its relay can see it.
+//! - A copy is counted at its confirm, which is stricter because the properties require a copy at SENT.
+//! - A lost settle reply only keeps the relay busy for longer, which allows less behaviour.
+//!
+//! A test checks this for one event: merged steps reach every idle state of separate steps, with no more
+//! faults. One event suffices because rows interact only through their relays.
 //!
 //! # Clocks
 //!
-//! Clocks are not modelled. A lease may end at any moment after its claim. The one assumption is that a relay's own
-//! clock calls a lease over no later than the database does, which is what counting from before the claim, and the
-//! margin, are for.
+//! Clocks are not modelled, so a lease can expire at any time. The only assumption is that a relay considers
+//! its lease expired no later than the database does. Measuring from before the claim and keeping a margin
+//! ensure that.
 
 pub mod code;
 mod property;
@@ -60,38 +64,38 @@ pub use step::Action;
 
 use state::{Event, Faults, State};
 
-/// A guard that a mutation takes away.
+/// A guard that mutation testing can disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Guard {
     /// A claim takes NEW rows only.
     ClaimStatus,
-    /// A claim whose COMMIT got no answer is not owned.
+    /// A relay does not use a claim whose COMMIT reply was lost.
     UnansweredClaimIsNotOwned,
-    /// The lease is counted from before the claim was sent.
+    /// The lease is measured from before the claim was sent.
     LeaseFromBeforeTheClaim,
-    /// Nothing is published without enough of the lease.
+    /// A publish starts only if enough of the lease is left.
     LeaseCheck,
-    /// A settle needs the row's token.
+    /// A settle requires the row's lease token.
     SettleToken,
-    /// A settle needs the row's token and SENDING.
+    /// A settle requires the row's lease token and the status SENDING.
     SettleTokenAndStatus,
-    /// Every claim has a token of its own.
+    /// Every claim has a unique token.
     TokenPerClaim,
-    /// A publish without an answer is not SENT.
+    /// A publish with an unknown outcome is not marked SENT.
     UnknownIsNotSent,
-    /// An ack behind a return is no proof.
+    /// An ack that follows a return does not count as a confirm.
     ReturnBeforeAck,
-    /// Only the relay publishes again.
+    /// Only the relay retries a publish, never the broker client.
     OneLayerRetries,
-    /// A release gives the attempt back.
+    /// A release does not count as an attempt.
     ReleaseRefunds,
-    /// The judge gives up at the cap.
+    /// The relay marks an event DEAD only at the attempt limit.
     JudgeCap,
     /// A sweep takes SENDING rows only.
     SweepStatus,
-    /// A sweep takes ended leases only.
+    /// A sweep takes only rows whose lease has expired.
     SweepLeaseEnd,
-    /// A sweep gives up at the cap.
+    /// A sweep marks an event DEAD only at the attempt limit.
     SweepCap,
     /// Only DEAD events are requeued.
     RequeueStatus,
@@ -124,41 +128,37 @@ impl Guard {
     ];
 }
 
-/// How much one step does.
+/// The granularity of the model's steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Steps {
-    /// Each step of the protocol by itself.
+    /// Each protocol step is a separate action.
     Fine,
-    /// What a relay does without anybody seeing it is one step with what follows.
+    /// Steps that only the relay can observe are merged with the following step.
     Merged,
 }
 
-/// How far the model goes.
+/// The limits of the state space.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// Events, up to three.
+    /// Number of events, at most three.
     pub events: usize,
-    /// Rows one relay has in its hands at a time.
+    /// Maximum number of rows that one relay holds.
     pub hold: usize,
-    /// Attempts at one event that a relay may have at a time, one or two: its lease was lost, and it claimed again.
-    pub hands: usize,
-    /// How much one step does.
+    /// Concurrent attempts per relay and event. With two, a relay can reclaim a row whose lease it lost.
+    pub concurrent: usize,
     pub steps: Steps,
     pub attempts_max: u8,
-    /// How many of each fault.
     pub faults: Faults,
-    /// Count copies and publishes per event, rather than whether there is a copy.
+    /// Whether to count copies and publishes per event, instead of only tracking whether a copy exists.
     pub counts: bool,
-    /// Take states for one that differ by the names of relays or events only.
+    /// Whether to merge states that differ only in the numbering of relays or events.
     pub symmetry: bool,
 }
 
-/// The model, whole or with a guard taken away.
 #[derive(Clone, Copy, Debug)]
 pub struct Lease {
-    /// How far it goes.
     pub bounds: Bounds,
-    /// The guard that is missing.
+    /// The guard that mutation testing has disabled.
     pub removed: Option<Guard>,
 }
 

@@ -1,12 +1,12 @@
-//! The protocols of consign as models, every state of which is looked at, up to bounds that are told.
+//! Models of consign's protocols, checked exhaustively within stated bounds.
 //!
-//! - [`lease`]: claims, leases, settles, sweeps. [`inbox`]: markers, effects, acknowledgements. [`chain`]: the order of an
-//!   aggregate. [`checkback`]: transaction messages. [`owner`]: exclusive mode. Each begins with what its steps stand for in
-//!   the product.
-//! - [`plan`]: which bounds are exhausted, and with which mutations. [`check`]: what looks at the states.
-//! - [`search`]: an exact search for the largest bound, and shortest traces. [`report`]: what is printed.
+//! - Models: `lease` (claims, settles, sweeps), `inbox` (the idempotent consumer), `chain` (ordered mode),
+//!   `checkback` (transaction messages), `owner` (exclusive mode). Each starts with a map to the production
+//!   code.
+//! - [`plan`] lists the bounds and mutants, `check` and `search` explore the states, and [`report`] prints
+//!   results.
 //!
-//! A model proves nothing about code it does not mirror: the simulator runs the engines themselves.
+//! A model is only as accurate as that map. The simulator complements it by running the real engines.
 
 mod chain;
 mod check;

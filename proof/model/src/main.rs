@@ -1,4 +1,4 @@
-//! `cargo xtask model`: exhausts the models within their bounds and takes each guard away once.
+//! `cargo xtask model`: checks every model, then checks that disabling each guard causes a violation.
 
 use std::process::ExitCode;
 
@@ -8,10 +8,10 @@ use consign_model::report::Report;
 const USAGE: &str = "\
 usage: consign-model [--ci | --full] [--json] [--trace GUARD]
 
-  --ci           what every change is checked with, in about a minute (default)
-  --full         larger bounds, in minutes
-  --json         one JSON document instead of the table
-  --trace GUARD  only takes this guard away, and prints the steps that break something
+  --ci           use the bounds for CI; takes about a minute (default)
+  --full         use larger bounds; takes minutes
+  --json         print JSON instead of a table
+  --trace GUARD  disable this guard and print the steps that violate an invariant
 ";
 
 struct Options {
@@ -34,7 +34,7 @@ fn main() -> ExitCode {
     let plan = if options.extent == Extent::Ci { "ci" } else { "full" };
     let mutants = plan::mutants(|mutant| {
         let steps = mutant.trace.as_ref().map_or(0, |trace| trace.steps.len());
-        eprintln!("{} without {}: {steps} steps", mutant.model, mutant.guard);
+        eprintln!("{} without {}: counterexample length {steps}", mutant.model, mutant.guard);
     });
     let report = Report { plan, models, mutants };
     if options.json {
@@ -45,18 +45,18 @@ fn main() -> ExitCode {
     if report.passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// The steps that break something without the guard.
+/// Prints the counterexample for the model with this guard disabled.
 fn trace(guard: &str) -> ExitCode {
     let mutants = plan::mutants(|_| ());
     let mut wanted = mutants.iter().filter(|mutant| mutant.guard == guard).peekable();
     if wanted.peek().is_none() {
-        eprintln!("consign-model: no model has a guard `{guard}`; the table lists all of them");
+        eprintln!("consign-model: unknown guard `{guard}`; run without --trace to list the guards");
         return ExitCode::from(2);
     }
     for mutant in wanted {
         match &mutant.trace {
             Some(trace) => print!("{} without {}: {}", mutant.model, mutant.guard, trace.text()),
-            None => println!("{} without {}: nothing breaks", mutant.model, mutant.guard),
+            None => println!("{} without {}: no property is violated", mutant.model, mutant.guard),
         }
     }
     ExitCode::SUCCESS

@@ -1,19 +1,20 @@
-//! M5, the lease on an outbox: relays of which one reads rows without claiming them, one that competes, and one event.
+//! Model M5, exclusive mode: two relays take turns as the leader, which reads rows without claiming them,
+//! while a third relay runs in competing mode. There is one event.
 //!
-//! | here | in the product |
+//! | Action or guard | Production code |
 //! |---|---|
 //! | `TakeOver`, `LeaseIsFree` | `owner_change.sql` |
-//! | `Expire` | the lease is over, for its owner no later than for the database; what that one has in its hands goes on, as after a pause |
+//! | `Expire` | the lease expires, for the leader no later than for the database; the leader's pending work continues, as after a pause |
 //! | `Read`, `SkipsLocked` | `claim_select.sql` for rows that are `listed` |
-//! | `FirstClaims` | `Taking::Inherit` (`core/src/owner.rs`); `TakeOthers` uses an inheritance up with rows that the model does not have |
-//! | `Claim`, `Admits` | `Ownership::admit` in `mark` (`store/src/outbox/claim.rs`) |
-//! | `Write`, `StillNew`, `Checksum` | the `unclaimed` lines of `settle_sent.sql` and `claim_mark.sql`; the row is locked from here on |
-//! | `Ask`, `Fence`, `FenceAfterLock` | `Unclaimed::owns` (`store/src/outbox/exclusive/unclaimed.rs`), which locks nothing |
-//! | `Commit`, `CommitUnanswered` | the end of the settle; after no answer it goes out again |
+//! | `FirstClaims`, `TakeOthers` | `Taking::Inherit` (`core/src/owner.rs`): a new leader claims its first rows, which may be other events |
+//! | `Claim`, `Admits` | `Ownership::admit` (`store/src/outbox/claim.rs`) |
+//! | `Write`, `StillNew`, `Checksum` | the `unclaimed` lines of `settle_sent.sql` and `claim_mark.sql`, which lock the row |
+//! | `CheckLeader`, `Fence`, `FenceAfterLock` | `Unclaimed::owns` (`store/src/outbox/exclusive/unclaimed.rs`), which takes no lock |
+//! | `Commit`, `CommitUnanswered` | the settle commits, and is retried if the reply is lost |
 //! | `Leave`, `LeavesIdle` | `ExclusiveOutbox::release` |
-//! | `Edit`, `Discard`, `Revive` | the application, `consign dead discard`, and `requeue` or `replay` |
+//! | `Edit`, `Discard`, `Revive` | an application update, `consign dead discard`, and `requeue` or `replay` |
 //!
-//! A row that is claimed goes the way of [`lease`](crate::lease), of which no more is here than it takes to go on.
+//! Claimed rows are covered by [`lease`](crate::lease) and are modelled only minimally here.
 
 mod step;
 
@@ -21,29 +22,29 @@ use stateright::{Model, Property};
 
 use step::Action;
 
-/// Relays 0 and 1 are in exclusive mode, and this one competes.
+/// The index of the relay in competing mode. Relays 0 and 1 run in exclusive mode.
 const COMPETING: usize = 2;
 
-/// A guard that a mutation takes away.
+/// A guard that mutation testing can disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Guard {
-    /// A lease that lasts is not taken over.
+    /// A valid lease cannot be taken over.
     LeaseIsFree,
-    /// A settle asks whether its relay owns the outbox.
+    /// A settle checks that its relay is still the leader.
     Fence,
-    /// It asks when it has locked the row.
+    /// That check happens after the row is locked.
     FenceAfterLock,
-    /// A row that a settle has locked is not read.
+    /// A leader skips a row that a settle has locked.
     SkipsLocked,
-    /// A row that was only read is settled only while it is NEW.
+    /// An unclaimed row is settled only while it is NEW.
     StillNew,
-    /// And only as it was read.
+    /// An unclaimed row is settled only if it is unchanged since it was read.
     Checksum,
-    /// After a lease that expired the first rows are claimed.
+    /// After a lease has expired, the new leader claims its first rows instead of only reading them.
     FirstClaims,
-    /// Nobody else claims while the outbox has an owner.
+    /// No other relay claims while there is a leader.
     Admits,
-    /// An owner takes leave only with empty hands.
+    /// A leader releases its lease only when it holds no rows.
     LeavesIdle,
 }
 
@@ -61,11 +62,11 @@ impl Guard {
     ];
 }
 
-/// How often each of these may still happen.
+/// The number of times each fault or event may occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Faults {
     pub crashes: u8,
-    /// Of the lease on the outbox, and of claims.
+    /// Expiries of the leader's lease and of claims.
     pub expiries: u8,
     pub unanswered: u8,
     pub operations: u8,
@@ -75,46 +76,46 @@ pub struct Faults {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Status {
     New,
-    /// Claimed by this relay.
+    /// Claimed by the given relay.
     Sending(usize),
     Sent,
     Dead,
     Discarded,
 }
 
-/// What a relay does with the event.
+/// The progress of a relay's attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Stage {
     Taken,
-    /// Its publish has come to this end.
+    /// The publish has finished, and the row should get this status.
     Judged(Status),
-    /// The settle has passed the fence, and has not locked the row yet.
+    /// The settle has passed the leader check but has not locked the row.
     Early(Status),
-    /// It has changed the row, and not committed.
+    /// The settle has updated the row but not committed.
     Written(Status),
-    /// The fence is behind it, too.
+    /// The settle has updated the row and passed the leader check.
     Passed(Status),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Hand {
+struct Attempt {
     stage: Stage,
-    /// The token of the lease on the outbox under which the row was only read.
+    /// The leader token under which the row was read, or `None` if the row was claimed.
     read: Option<u8>,
-    /// The row's version then.
+    /// The row's version when it was read.
     version: u8,
     marked: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Relay {
-    /// The token of the lease that it has.
-    tenure: Option<u8>,
+    /// The relay's leader token.
+    leader_token: Option<u8>,
     inherits: bool,
-    hand: Option<Hand>,
+    attempt: Option<Attempt>,
 }
 
-/// What a step did that it must not.
+/// The invariant that a step violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Broken {
     Overwritten,
@@ -124,31 +125,30 @@ enum Broken {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states of one thing")]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags, not states")]
 pub struct State {
     status: Status,
-    /// Stands for the checksum: people raise it.
+    /// Represents the checksum. An edit, requeue or replay increments it.
     version: u8,
-    /// A claim of it has ended, which marks its later copies.
+    /// Whether the row was claimed before, so that later messages are flagged as duplicates.
     tried: bool,
-    /// The token in the lease's row, and whether that lease lasts.
+    /// The leader token stored in the database. `live` is true while that lease is valid.
     token: Option<u8>,
     live: bool,
     relays: [Relay; 3],
-    /// The broker has a copy of this version, and one without the mark of a repeat.
+    /// Whether the broker has a copy of this version. `unmarked` is true if a copy lacks the duplicate flag.
     copy: bool,
     unmarked: bool,
-    /// The event was passed by, by an heir or by a relay that competes: nothing tells any more that it is a repeat.
+    /// A new leader or a competing relay took other rows first, so a duplicate can no longer be recognised.
     unknown: bool,
     left: Faults,
     broken: Option<Broken>,
 }
 
-/// The model, whole or with a guard taken away.
 #[derive(Clone, Copy, Debug)]
 pub struct Ownership {
     pub faults: Faults,
-    /// The guard that is missing.
+    /// The guard that mutation testing has disabled.
     pub removed: Option<Guard>,
 }
 
@@ -157,16 +157,16 @@ impl State {
         self.live && token.is_some() && token == self.token
     }
 
-    /// Who has changed the row and not committed.
+    /// Returns the relay that has updated the row and not committed.
     fn locker(&self) -> Option<usize> {
-        let locks = |hand: Hand| matches!(hand.stage, Stage::Written(_) | Stage::Passed(_));
-        self.relays.iter().position(|relay| relay.hand.is_some_and(locks))
+        let locks = |attempt: Attempt| matches!(attempt.stage, Stage::Written(_) | Stage::Passed(_));
+        self.relays.iter().position(|relay| relay.attempt.is_some_and(locks))
     }
 
-    /// The owner, if it has read the row as it is now.
+    /// Returns the leader if it has read the current version of the row.
     fn reader(&self) -> Option<usize> {
-        let has = |hand: Hand| self.owns(hand.read) && hand.version == self.version;
-        self.relays.iter().position(|relay| relay.hand.is_some_and(has))
+        let has = |attempt: Attempt| self.owns(attempt.read) && attempt.version == self.version;
+        self.relays.iter().position(|relay| relay.attempt.is_some_and(has))
     }
 }
 
@@ -203,37 +203,38 @@ impl Model for Ownership {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("SENT implies a copy of the row as it is", |_, state: &State| {
+            Property::always("SENT implies a copy of the row's current version", |_, state: &State| {
                 state.status != Status::Sent || state.copy
             }),
-            Property::always("a settle undoes no claim and no decision", |_, state: &State| {
+            Property::always("a settle overwrites no claim and no final status", |_, state: &State| {
                 state.broken != Some(Broken::Overwritten)
             }),
-            Property::always("no relay changes a row that the owner has read", |_, state: &State| {
+            Property::always("no other relay changes a row that the leader has read", |_, state: &State| {
                 state.broken != Some(Broken::TakenFromOwner)
             }),
-            Property::always("a repeat among the first rows is marked", |_, state: &State| {
+            Property::always("a duplicate among a new leader's first rows is flagged", |_, state: &State| {
                 state.broken != Some(Broken::UnmarkedRepeat)
             }),
-            Property::always("there is no second copy without a fault", |_, state: &State| {
+            Property::always("there is no duplicate without a fault", |_, state: &State| {
                 state.broken != Some(Broken::CopyWithoutFault)
             }),
             Property::sometimes("the event is SENT without a claim", |_, state: &State| {
                 state.status == Status::Sent && !state.tried
             }),
             Property::sometimes("another relay takes over in the middle of a settle", |_, state: &State| {
-                let late = |hand: Hand| matches!(hand.stage, Stage::Passed(_)) && !state.owns(hand.read);
-                state.live && state.relays.iter().any(|relay| relay.hand.is_some_and(late))
+                let late =
+                    |attempt: Attempt| matches!(attempt.stage, Stage::Passed(_)) && !state.owns(attempt.read);
+                state.live && state.relays.iter().any(|relay| relay.attempt.is_some_and(late))
             }),
             Property::sometimes(
-                "a paused owner and the new one have both read the row",
+                "a paused leader and its successor have both read the row",
                 |_, state: &State| {
                     state.relays[..COMPETING]
                         .iter()
-                        .all(|relay| relay.hand.is_some_and(|hand| hand.read.is_some()))
+                        .all(|relay| relay.attempt.is_some_and(|attempt| attempt.read.is_some()))
                 },
             ),
-            Property::sometimes("a row is discarded and published all the same", |_, state: &State| {
+            Property::sometimes("a row is discarded but still published", |_, state: &State| {
                 state.status == Status::Discarded && state.copy
             }),
         ]

@@ -1,4 +1,4 @@
-//! Which bounds are exhausted, and which guards are taken away.
+//! The bounds and mutants that each kind of run checks.
 
 use serde_json::json;
 
@@ -10,18 +10,18 @@ use crate::lease::{self, Lease, Steps};
 use crate::owner::{self, Ownership};
 use crate::report::{ModelReport, MutantReport};
 
-/// How much is looked at.
+/// The size of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// What the tests of this crate look at without an optimiser, in seconds. Not every situation can come about in it.
+    /// For this crate's unoptimised tests. Takes seconds and does not reach every situation.
     Test,
-    /// What every change is checked with, in about a minute.
+    /// For every change. Takes about a minute.
     Ci,
-    /// What is run by hand.
+    /// For manual runs with larger bounds.
     Full,
 }
 
-/// Every model within the bounds of an extent; `done` gets each as it ends.
+/// Checks every model within the bounds of `extent`, and calls `done` after each.
 pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelReport> {
     let full = extent == Extent::Full;
     let mut reports = Vec::new();
@@ -40,7 +40,7 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     }
     add(lease_events(if full { 3 } else { 1 }));
     add(lease_steps("lease-steps", LEASE_ONE));
-    add(lease_steps("lease-hands", LEASE_HANDS));
+    add(lease_steps("lease-hands", LEASE_TWO_ATTEMPTS));
     add(lease_steps("lease-pair", if full { LEASE_PAIR_FULL } else { LEASE_PAIR }));
     add(inbox("inbox", 2, if full { INBOX_FULL } else { INBOX }));
     add(inbox("inbox-purge", 1, INBOX_PURGE));
@@ -55,7 +55,7 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     reports
 }
 
-/// Every guard taken away, one at a time.
+/// Checks each model with one guard disabled at a time, and calls `done` after each.
 pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
     let mut reports = Vec::new();
     let mut add = |report: MutantReport| {
@@ -63,9 +63,9 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
         reports.push(report);
     };
     for guard in lease::Guard::ALL {
-        // Only a relay with two attempts at one event can take its own name for the token of a claim.
+        // Using the relay's name as the token fails only if one relay has two attempts at an event.
         let two = guard == lease::Guard::TokenPerClaim;
-        let bounds = if two { LEASE_HANDS } else { LEASE_ONE };
+        let bounds = if two { LEASE_TWO_ATTEMPTS } else { LEASE_ONE };
         let bounds = lease::Bounds { symmetry: false, ..bounds };
         add(mutant("lease", format!("{guard:?}"), &Lease { bounds, removed: Some(guard) }));
     }
@@ -74,9 +74,9 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
         add(mutant("inbox", format!("{guard:?}"), &Inbox { bounds, removed: Some(guard) }));
     }
     for guard in chain::Guard::ALL {
-        // Nobody comes between look and lock while a partition is shared.
+        // These guards matter only without partitions, where another relay can run between plan and lock.
         let alone = matches!(guard, chain::Guard::LockedRowsAreNew | chain::Guard::UnbrokenChain);
-        // A claim of an event whose settle is not answered yet, behind which others wait, takes a requeue.
+        // This violation needs a requeue, so that an event is claimed while its settle reply is pending.
         let faults = if guard == chain::Guard::HeadOfThisClaim { CHAIN_REQUEUE } else { CHAIN };
         let bounds = chain_bounds(OnDead::Block, !alone, faults);
         let bounds = chain::Bounds { symmetry: false, ..bounds };
@@ -93,13 +93,13 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
 }
 
 const LEASE_FAULTS: lease::state::Faults =
-    lease::state::Faults { crashes: 2, expiries: 2, doubts: 2, unanswered: 2, operations: 1 };
+    lease::state::Faults { crashes: 2, expiries: 2, unknown: 2, unanswered: 2, operations: 1 };
 
-/// Every step of the protocol, one event.
+/// Separate steps for one event.
 const LEASE_ONE: lease::Bounds = lease::Bounds {
     events: 1,
     hold: 1,
-    hands: 1,
+    concurrent: 1,
     steps: Steps::Fine,
     attempts_max: 2,
     faults: LEASE_FAULTS,
@@ -108,29 +108,29 @@ const LEASE_ONE: lease::Bounds = lease::Bounds {
 };
 
 const LEASE_TEST: lease::Bounds = lease::Bounds {
-    faults: lease::state::Faults { crashes: 1, expiries: 1, doubts: 1, unanswered: 1, operations: 0 },
+    faults: lease::state::Faults { crashes: 1, expiries: 1, unknown: 1, unanswered: 1, operations: 0 },
     ..LEASE_ONE
 };
 
-/// One event, of which a relay may have two attempts in its hands.
-const LEASE_HANDS: lease::Bounds = lease::Bounds {
+/// One event, for which a relay can have two concurrent attempts.
+const LEASE_TWO_ATTEMPTS: lease::Bounds = lease::Bounds {
     hold: 2,
-    hands: 2,
-    faults: lease::state::Faults { crashes: 1, expiries: 2, doubts: 1, unanswered: 1, operations: 0 },
+    concurrent: 2,
+    faults: lease::state::Faults { crashes: 1, expiries: 2, unknown: 1, unanswered: 1, operations: 0 },
     ..LEASE_ONE
 };
 
-/// Every step of the protocol, two events.
+/// Separate steps for two events.
 const LEASE_PAIR: lease::Bounds = lease::Bounds {
     events: 2,
-    faults: lease::state::Faults { crashes: 1, expiries: 1, doubts: 1, unanswered: 1, operations: 0 },
+    faults: lease::state::Faults { crashes: 1, expiries: 1, unknown: 1, unanswered: 1, operations: 0 },
     ..LEASE_ONE
 };
 
 const LEASE_PAIR_FULL: lease::Bounds =
     lease::Bounds { events: 2, faults: LEASE_FAULTS, counts: false, ..LEASE_ONE };
 
-/// Three events in merged steps; a relay has up to `hold` of them in its hands.
+/// Checks three events with merged steps. A relay holds up to `hold` of them.
 fn lease_events(hold: usize) -> ModelReport {
     let bounds = lease::Bounds { events: 3, hold, steps: Steps::Merged, counts: false, ..LEASE_ONE };
     let model = Lease { bounds, removed: None };
@@ -144,37 +144,37 @@ fn lease_steps(id: &'static str, bounds: lease::Bounds) -> ModelReport {
 }
 
 fn lease_json(bounds: &lease::Bounds) -> serde_json::Value {
-    let lease::state::Faults { crashes, expiries, doubts, unanswered, operations } = bounds.faults;
+    let lease::state::Faults { crashes, expiries, unknown, unanswered, operations } = bounds.faults;
     json!({
         "relays": lease::state::RELAYS,
         "events": bounds.events,
         "rows_per_relay": bounds.hold,
-        "attempts_per_relay_and_event": bounds.hands,
+        "attempts_per_relay_and_event": bounds.concurrent,
         "steps": if bounds.steps == Steps::Fine { "fine" } else { "merged" },
         "attempts_max": bounds.attempts_max,
         "crashes": crashes,
         "lease_expiries": expiries,
-        "unknown_outcomes": doubts,
+        "unknown_outcomes": unknown,
         "lost_commit_replies": unanswered,
         "operator_actions": operations,
     })
 }
 
 const INBOX: inbox::Faults =
-    inbox::Faults { crashes: 2, unanswered: 1, copies: 1, channels: 1, refusals: 1, purges: 0 };
+    inbox::Faults { crashes: 2, unanswered: 1, copies: 1, channels: 1, failures: 1, purges: 0 };
 
 const INBOX_PURGE: inbox::Faults = inbox::Faults { purges: 1, ..INBOX };
 
 const INBOX_TEST: inbox::Faults =
-    inbox::Faults { crashes: 1, unanswered: 1, copies: 1, channels: 0, refusals: 1, purges: 1 };
+    inbox::Faults { crashes: 1, unanswered: 1, copies: 1, channels: 0, failures: 1, purges: 1 };
 
 const INBOX_FULL: inbox::Faults =
-    inbox::Faults { crashes: 2, unanswered: 2, copies: 1, channels: 1, refusals: 1, purges: 0 };
+    inbox::Faults { crashes: 2, unanswered: 2, copies: 1, channels: 1, failures: 1, purges: 0 };
 
 fn inbox(id: &'static str, keys: usize, faults: inbox::Faults) -> ModelReport {
-    // Two keys can be exchanged when both are in use.
+    // Keys are interchangeable only when both are in use.
     let bounds = inbox::Bounds { keys, faults, symmetry: keys == 2 };
-    let told = json!({
+    let bounds_json = json!({
         "consumers": 2,
         "keys": bounds.keys,
         "payloads_per_key": 2,
@@ -182,28 +182,32 @@ fn inbox(id: &'static str, keys: usize, faults: inbox::Faults) -> ModelReport {
         "lost_commit_replies": faults.unanswered,
         "further_copies": faults.copies,
         "lost_channels": faults.channels,
-        "refusals": faults.refusals,
+        "refusals": faults.failures,
         "purges": faults.purges,
     });
-    let report = every_state(id, told, &Inbox { bounds, removed: None });
+    let report = every_state(id, bounds_json, &Inbox { bounds, removed: None });
     with_trace(report, &Inbox { bounds: inbox::Bounds { symmetry: false, ..bounds }, removed: None })
 }
 
-const CHAIN: chain::Faults =
-    chain::Faults { crashes: 1, expiries: 1, doubts: 1, unanswered: 1, slow: 0, handovers: 1, operations: 0 };
+const CHAIN: chain::Faults = chain::Faults {
+    crashes: 1,
+    expiries: 1,
+    unknown: 1,
+    unanswered: 1,
+    slow: 0,
+    handovers: 1,
+    operations: 0,
+};
 
-/// Where nobody shares, two claims can cross; they need little more for it.
-const CHAIN_UNSHARED: chain::Faults =
-    chain::Faults { crashes: 0, expiries: 1, doubts: 1, unanswered: 0, slow: 0, handovers: 0, operations: 0 };
+/// Without partitions, two claims can overlap, which needs only a few faults.
+const CHAIN_UNSHARED: chain::Faults = chain::Faults { crashes: 0, unanswered: 0, handovers: 0, ..CHAIN };
 
-/// Where the answer to a settle may come after the next claim.
+/// Allows the reply to a settle to arrive after the next claim.
 const CHAIN_SLOW: chain::Faults = chain::Faults { slow: 1, ..CHAIN_UNSHARED };
 
-const CHAIN_REQUEUE: chain::Faults =
-    chain::Faults { crashes: 0, expiries: 0, doubts: 0, unanswered: 0, slow: 1, handovers: 0, operations: 1 };
+const CHAIN_REQUEUE: chain::Faults = chain::Faults { expiries: 0, unknown: 0, operations: 1, ..CHAIN_SLOW };
 
-const CHAIN_FULL: chain::Faults =
-    chain::Faults { crashes: 1, expiries: 1, doubts: 1, unanswered: 1, slow: 0, handovers: 1, operations: 1 };
+const CHAIN_FULL: chain::Faults = chain::Faults { operations: 1, ..CHAIN };
 
 fn chain_bounds(on_dead: OnDead, partition: bool, faults: chain::Faults) -> chain::Bounds {
     chain::Bounds { events: 3, on_dead, partition, attempts_max: 2, faults, symmetry: true }
@@ -211,7 +215,7 @@ fn chain_bounds(on_dead: OnDead, partition: bool, faults: chain::Faults) -> chai
 
 fn chain(id: &'static str, bounds: chain::Bounds) -> ModelReport {
     let faults = bounds.faults;
-    let told = json!({
+    let bounds_json = json!({
         "relays": 2,
         "aggregates": 1,
         "events": bounds.events,
@@ -220,24 +224,24 @@ fn chain(id: &'static str, bounds: chain::Bounds) -> ModelReport {
         "attempts_max": bounds.attempts_max,
         "crashes": faults.crashes,
         "lease_expiries": faults.expiries,
-        "unknown_outcomes": faults.doubts,
+        "unknown_outcomes": faults.unknown,
         "lost_commit_replies": faults.unanswered,
         "slow_commit_replies": faults.slow,
         "partition_handovers": if bounds.partition { faults.handovers } else { 0 },
         "operator_actions": faults.operations,
     });
-    let report = every_state(id, told, &Chain { bounds, removed: None });
+    let report = every_state(id, bounds_json, &Chain { bounds, removed: None });
     with_trace(report, &Chain { bounds: chain::Bounds { symmetry: false, ..bounds }, removed: None })
 }
 
 const CHECK_BACK: checkback::Faults = checkback::Faults { crashes: 1, unanswered: 1, asks: 2, losses: 1 };
 
-/// Without some guards it takes more until something breaks.
+/// Some mutants need a larger fault budget to cause a violation.
 const CHECK_BACK_UNGUARDED: checkback::Faults =
     checkback::Faults { crashes: 1, unanswered: 2, asks: 4, losses: 2 };
 
 fn check_back(faults: checkback::Faults) -> ModelReport {
-    let told = json!({
+    let bounds_json = json!({
         "transactions": 1,
         "repairs": 1,
         "members_asked_at_once": 2,
@@ -247,7 +251,7 @@ fn check_back(faults: checkback::Faults) -> ModelReport {
         "lost_messages": faults.losses,
     });
     let model = CheckBack { bounds: checkback::Bounds { faults }, removed: None };
-    with_trace(every_state("check-back", told, &model), &model)
+    with_trace(every_state("check-back", bounds_json, &model), &model)
 }
 
 const OWNER: owner::Faults =
@@ -257,7 +261,7 @@ const OWNER_TEST: owner::Faults =
     owner::Faults { crashes: 1, expiries: 1, unanswered: 1, operations: 1, takeovers: 2 };
 
 fn ownership(faults: owner::Faults) -> ModelReport {
-    let told = json!({
+    let bounds_json = json!({
         "exclusive_relays": 2,
         "competing_relays": 1,
         "events": 1,
@@ -268,10 +272,10 @@ fn ownership(faults: owner::Faults) -> ModelReport {
         "operator_actions": faults.operations,
     });
     let model = Ownership { faults, removed: None };
-    with_trace(every_state("owner", told, &model), &model)
+    with_trace(every_state("owner", bounds_json, &model), &model)
 }
 
-/// When something is broken: how that comes, by the shortest way and without symmetry.
+/// If an invariant is violated, adds the shortest counterexample. `model` must not use symmetry reduction.
 fn with_trace<M>(report: ModelReport, model: &M) -> ModelReport
 where
     M: stateright::Model,
@@ -287,7 +291,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_state_within_small_bounds_breaks_anything() {
+    fn every_invariant_holds_within_small_bounds() {
         let reports = models(Extent::Test, |_| ());
 
         for report in reports {
@@ -312,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn every_guard_that_is_taken_away_breaks_something() {
+    fn disabling_any_guard_violates_an_invariant() {
         let reports = mutants(|_| ());
 
         let kept: Vec<_> = reports.iter().filter(|mutant| mutant.trace.is_none()).collect();

@@ -1,4 +1,4 @@
-//! What is printed: a readable table, or one JSON document for programs.
+//! Formats the results as a table or as JSON.
 
 use std::fmt::Write;
 
@@ -7,9 +7,8 @@ use serde_json::{Value, json};
 /// Whether a property must hold in every state or in some state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// In every state.
     Always,
-    /// In at least one, so that the others hold of something.
+    /// The property must hold in at least one state, which shows that the invariants are not vacuous.
     Sometimes,
 }
 
@@ -22,76 +21,71 @@ impl Kind {
     }
 }
 
-/// One property of one model.
+/// The result for one property of a model.
 #[derive(Debug)]
 pub struct PropertyReport {
     pub name: &'static str,
-    /// Of which states.
     pub kind: Kind,
-    /// Whether it is so.
     pub holds: bool,
 }
 
-/// A way from the beginning to a state that breaks something.
+/// A counterexample: the steps from the initial state to a state that violates a property.
 #[derive(Debug)]
 pub struct Trace {
     pub property: &'static str,
-    /// The steps, in words.
     pub steps: Vec<String>,
 }
 
-/// One model within its bounds.
+/// The result of checking one model.
 #[derive(Debug)]
 pub struct ModelReport {
     pub id: &'static str,
-    /// What looked at its states.
+    /// The name of the checker that was used.
     pub checker: &'static str,
     pub bounds: Value,
-    /// Every state within the bounds was looked at.
+    /// Whether every state within the bounds was visited.
     pub exhausted: bool,
-    /// How many there are.
+    /// Number of distinct states.
     pub states: u64,
-    /// How long it took.
     pub seconds: f64,
     pub properties: Vec<PropertyReport>,
-    /// When something that must always hold does not: how that comes.
+    /// A counterexample, if an invariant is violated.
     pub trace: Option<Trace>,
 }
 
 impl ModelReport {
-    /// Whether everything is as it should be.
+    /// Returns true if the search was complete and every property holds.
     pub fn passed(&self) -> bool {
         self.exhausted && self.properties.iter().all(|property| property.holds)
     }
 
-    /// Whether something is broken that must always hold.
+    /// Returns true if an invariant is violated.
     pub fn is_broken(&self) -> bool {
         self.properties.iter().any(|property| property.kind == Kind::Always && !property.holds)
     }
 }
 
-/// One model without one of its guards.
+/// The result of checking a model with one guard disabled.
 #[derive(Debug)]
 pub struct MutantReport {
     pub model: &'static str,
-    /// What was taken away.
+    /// The name of the disabled guard.
     pub guard: String,
-    /// What that broke; `None` when it broke nothing.
+    /// The counterexample, or `None` if no property was violated.
     pub trace: Option<Trace>,
 }
 
-/// Everything of one run.
+/// The results of one run.
 #[derive(Debug)]
 pub struct Report {
     /// `ci` or `full`.
     pub plan: &'static str,
     pub models: Vec<ModelReport>,
-    /// The mutations.
     pub mutants: Vec<MutantReport>,
 }
 
 impl Report {
-    /// Whether everything is as it should be.
+    /// Returns true if every model passed and every mutant was caught.
     pub fn passed(&self) -> bool {
         self.models.iter().all(ModelReport::passed)
             && self.mutants.iter().all(|mutant| mutant.trace.is_some())
@@ -101,7 +95,6 @@ impl Report {
         self.mutants.iter().filter(|mutant| mutant.trace.is_some()).count()
     }
 
-    /// The whole of it.
     pub fn json(&self) -> Value {
         let models: Vec<Value> = self.models.iter().map(model_json).collect();
         let each: Vec<Value> = self
@@ -125,30 +118,29 @@ impl Report {
         })
     }
 
-    /// The report as a text for the terminal.
     pub fn text(&self) -> String {
         let mut text = String::new();
         for model in &self.models {
-            tell_model(&mut text, model);
+            write_model(&mut text, model);
         }
-        let _ = writeln!(text, "\nguards taken away, one at a time:");
+        let _ = writeln!(text, "\nresults with one guard disabled:");
         for mutant in &self.mutants {
             let verdict = mutant.trace.as_ref().map_or_else(
                 || "NOT CAUGHT".to_owned(),
-                |trace| format!("{} steps break \"{}\"", trace.steps.len(), trace.property),
+                |trace| format!("violates \"{}\" at step {}", trace.property, trace.steps.len()),
             );
             let _ = writeln!(text, "  {:<11} {:<28} {verdict}", mutant.model, mutant.guard);
         }
         let _ = writeln!(text, "caught {} of {}", self.caught(), self.mutants.len());
-        let _ = writeln!(text, "{}", if self.passed() { "all as it should be" } else { "FAILED" });
+        let _ = writeln!(text, "{}", if self.passed() { "PASSED" } else { "FAILED" });
         text
     }
 }
 
 impl Trace {
-    /// One line for each step.
+    /// Formats the counterexample with one line per step.
     pub fn text(&self) -> String {
-        let mut text = format!("\"{}\" is broken by\n", self.property);
+        let mut text = format!("\"{}\" is violated by these steps:\n", self.property);
         for (number, step) in self.steps.iter().enumerate() {
             let _ = writeln!(text, "  {:>3}  {step}", number + 1);
         }
@@ -174,7 +166,7 @@ fn model_json(model: &ModelReport) -> Value {
     })
 }
 
-fn tell_model(text: &mut String, model: &ModelReport) {
+fn write_model(text: &mut String, model: &ModelReport) {
     let ModelReport { id, checker, states, seconds, .. } = model;
     let end = if model.exhausted { "exhausted" } else { "NOT EXHAUSTED" };
     let _ = writeln!(text, "{id}: {end}, {states} states, {seconds:.1} s ({checker})");

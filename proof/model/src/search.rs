@@ -1,7 +1,7 @@
-//! Two breadth-first searches of our own: one for very many states, one for the shortest way to what breaks.
+//! Two breadth-first searches: one for very large state spaces, and one for the shortest counterexample.
 //!
-//! Both remember states exactly, the first by their codes and nothing else, so that a state takes about twelve bytes; a
-//! fingerprint, as stateright keeps it, may be that of another state.
+//! Both identify states exactly, whereas stateright's fingerprints can collide. The first stores only a
+//! 64-bit code per state, which takes about twelve bytes.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -10,22 +10,22 @@ use stateright::{Expectation, Model};
 
 /// A model whose states fit into 64 bits.
 pub trait Compact: Model {
-    /// The state's number; no other state has it.
+    /// Encodes a state as a unique number.
     fn code(&self, state: &Self::State) -> u64;
-    /// The state of a number.
+    /// Decodes a state.
     fn state(&self, code: u64) -> Self::State;
 }
 
-/// What an exhaustive search found.
+/// The result of an exhaustive search.
 #[derive(Debug)]
 pub struct Exhausted {
-    /// Different states.
+    /// Number of distinct states.
     pub states: u64,
     /// Whether each property holds, in the model's order.
     pub holds: Vec<bool>,
 }
 
-/// Looks at every state that can be reached.
+/// Visits every reachable state.
 pub fn exhaust<M: Compact>(model: &M) -> Exhausted {
     let properties = model.properties();
     let mut seen = Codes::new();
@@ -65,15 +65,14 @@ pub fn exhaust<M: Compact>(model: &M) -> Exhausted {
     Exhausted { states: seen.len as u64, holds }
 }
 
-/// What broke, and how.
+/// A violated property and the steps that lead to the violation.
 #[derive(Debug)]
 pub struct Found<A> {
     pub property: &'static str,
-    /// The steps from the beginning.
     pub actions: Vec<A>,
 }
 
-/// The shortest way to a state in which something that must always hold does not; `None` when there is no such state.
+/// Returns the shortest path to a state that violates an invariant, or `None` if there is no such state.
 pub fn shortest<M>(model: &M) -> Option<Found<M::Action>>
 where
     M: Model,
@@ -89,46 +88,46 @@ where
         seen.insert(state.clone());
         reached.push((state, None));
     }
-    let mut place = 0;
+    let mut index = 0;
     let mut actions = Vec::new();
-    while place < reached.len() {
-        let state = reached[place].0.clone();
+    while index < reached.len() {
+        let state = reached[index].0.clone();
         if let Some(broken) = always.iter().find(|property| !(property.condition)(model, &state)) {
-            return Some(Found { property: broken.name, actions: way(&reached, place) });
+            return Some(Found { property: broken.name, actions: path_to(&reached, index) });
         }
         model.actions(&state, &mut actions);
         for action in actions.drain(..) {
             let Some(next) = model.next_state(&state, action.clone()) else { continue };
             if seen.insert(next.clone()) {
-                reached.push((next, Some((place, action))));
+                reached.push((next, Some((index, action))));
             }
         }
-        place += 1;
+        index += 1;
     }
     None
 }
 
-/// A state, with the place of the one before it and the step between them.
+/// A state, with the index of its predecessor and the action between them.
 type Reached<S, A> = (S, Option<(usize, A)>);
 
-fn way<S, A: Clone>(reached: &[Reached<S, A>], place: usize) -> Vec<A> {
+fn path_to<S, A: Clone>(reached: &[Reached<S, A>], index: usize) -> Vec<A> {
     let mut actions = Vec::new();
-    let mut place = place;
-    while let Some((before, action)) = &reached[place].1 {
+    let mut index = index;
+    while let Some((before, action)) = &reached[index].1 {
         actions.push(action.clone());
-        place = *before;
+        index = *before;
     }
     actions.reverse();
     actions
 }
 
-/// A set of codes in one array, with linear probing.
+/// A hash set of state codes that uses linear probing.
 struct Codes {
     slots: Vec<u64>,
     len: usize,
 }
 
-/// No code is this large.
+/// Marks an empty slot. No state has this code.
 const FREE: u64 = u64::MAX;
 
 impl Codes {
@@ -136,9 +135,9 @@ impl Codes {
         Self { slots: vec![FREE; 1 << 16], len: 0 }
     }
 
-    /// True when it is new.
+    /// Inserts a code and returns true if it was not present.
     fn insert(&mut self, code: u64) -> bool {
-        assert_ne!(code, FREE, "a code marks free slots");
+        assert_ne!(code, FREE, "the code u64::MAX is reserved for empty slots");
         if (self.len + 1) * 4 > self.slots.len() * 3 {
             self.grow();
         }
@@ -159,15 +158,15 @@ impl Codes {
 fn put(slots: &mut [u64], code: u64) -> bool {
     let mask = slots.len() - 1;
     let mixed = (code ^ code >> 32).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let mut place = usize::try_from(mixed >> 20).expect("64-bit machines") & mask;
+    let mut index = usize::try_from(mixed >> 20).expect("usize has 64 bits") & mask;
     loop {
-        if slots[place] == FREE {
-            slots[place] = code;
+        if slots[index] == FREE {
+            slots[index] = code;
             return true;
         }
-        if slots[place] == code {
+        if slots[index] == code {
             return false;
         }
-        place = (place + 1) & mask;
+        index = (index + 1) & mask;
     }
 }

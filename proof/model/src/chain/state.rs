@@ -1,172 +1,161 @@
-//! The state of the chain model: the rows of one aggregate, two relays with their chains, one partition.
+//! The state of the chain model: the rows of one aggregate, two relays and one partition.
 
-/// More events than this have no place in a state.
+/// Maximum number of events.
 pub const EVENTS: usize = 3;
 
-/// `status` of a row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Status {
-    /// Waiting.
     #[default]
     New,
-    /// Claimed.
     Sending,
-    /// Proved to be at the broker.
     Sent,
-    /// Given up.
     Dead,
-    /// Put aside by a person.
     Discarded,
 }
 
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own, and all of them are states")]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags, not states")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Row {
     pub status: Status,
-    /// `available_at` has come.
+    /// Whether `available_at` has passed.
     pub due: bool,
-    /// `locked_until` has not.
+    /// Whether `locked_until` is in the future.
     pub live: bool,
-    /// `lease_token`: 0 for NULL.
+    /// The `lease_token` column, with 0 for NULL.
     pub claim: u8,
     pub attempts: u8,
-    /// The broker has a copy.
+    /// Whether the broker has a copy.
     pub copied: bool,
-    /// Bytes on their way whose sender waits no more.
+    /// Number of messages still in transit after their relay stopped waiting.
     pub late: u8,
-    /// It was DEAD or DISCARDED once.
-    pub given_up: bool,
+    /// Whether the row was ever DEAD or DISCARDED.
+    pub was_dead: bool,
 }
 
-/// A claimed row in a relay's hands.
+/// A claimed row that a relay holds in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Held {
     pub event: usize,
-    /// The claim; 0 once the row has lost it.
+    /// The claim's token, or 0 once the row no longer has that token.
     pub claim: u8,
-    /// The relay's own clock says that too little of the lease is left.
+    /// Whether too little of the lease is left, by the relay's clock.
     pub over: bool,
 }
 
-/// An event on its way.
+/// The event at the head of a chain, which is ready to publish or in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Flight {
-    /// The row.
     pub held: Held,
-    /// The message was handed to the client; before that it waits.
+    /// Whether the message was passed to the broker client.
     pub started: bool,
 }
 
-/// Where a settlement takes its row.
+/// The transition that a settlement applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum To {
     Sent,
-    /// NEW, the attempt counts.
+    /// Back to NEW, counting the attempt.
     Retry,
-    /// NEW, the attempt is given back.
+    /// Back to NEW without counting the attempt.
     Release,
     Dead,
 }
 
-/// A settlement that waits for the store.
+/// A publish result that is waiting to be recorded in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Settlement {
-    /// The row.
     pub held: Held,
     pub to: To,
-    /// One try may have been applied.
+    /// Whether an earlier try of this settle may have been applied.
     pub repeat: bool,
 }
 
-/// A settlement that was carried out, and whose answer is on its way.
+/// The reply to a settle, while it is in transit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Answer {
     pub settlement: Settlement,
-    /// The row changed, or is where an earlier try put it.
+    /// Whether this try or an earlier one changed the row.
     pub applied: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Relay {
-    /// It knows the token under which it owns the partition.
+    /// Whether the relay knows the token under which it owns the partition.
     pub knows: bool,
-    /// What its claim, now open, has chosen.
+    /// The events that the relay's open claim transaction has selected.
     pub plan: Vec<usize>,
-    /// `Chains::followers` has the aggregate.
+    /// Whether the relay has a chain for the aggregate (`Chains::followers`).
     pub chained: bool,
-    /// `Chains::heads`, by event: the claim that leads, 0 once the row has lost it.
+    /// For each event, the token of the chain's head (`Chains::heads`), or 0 if that token is outdated.
     pub heads: [Option<u8>; EVENTS],
-    /// Those that wait for another one, in order.
+    /// Claimed events that wait for an earlier event, in order.
     pub followers: Vec<Held>,
-    /// Those on their way.
     pub flights: Vec<Flight>,
-    /// Those to settle, in order.
+    /// Pending settlements, in order.
     pub settlements: Vec<Settlement>,
-    /// What it will hear of its last settle.
+    /// The reply to the last settle, if it is still in transit.
     pub answer: Option<Answer>,
 }
 
-/// The partition's row.
+/// The partition's row in the database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Partition {
-    /// `relay`.
     pub owner: Option<usize>,
-    /// `lease_until` has not come.
+    /// Whether `lease_until` is in the future.
     pub live: bool,
 }
 
-/// What may still go wrong.
+/// The number of times each fault may occur.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Faults {
-    /// A relay dies.
+    /// Relay crashes.
     pub crashes: u8,
-    /// The lease of a claim ends.
+    /// Claim leases that expire.
     pub expiries: u8,
-    /// A publish ends as Unknown.
-    pub doubts: u8,
-    /// A COMMIT has no answer.
+    /// Publishes with an unknown outcome.
+    pub unknown: u8,
+    /// Lost COMMIT replies.
     pub unanswered: u8,
-    /// The answer to a settle takes its time.
+    /// Delayed settle replies.
     pub slow: u8,
-    /// The lease of the partition ends, or it is given away.
+    /// Partition leases that expire or are released.
     pub handovers: u8,
-    /// Somebody requeues or discards an event.
+    /// Requeues and discards by an operator.
     pub operations: u8,
 }
 
-/// A property that a step broke.
+/// The invariant that a step violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Broken {
-    /// A publish began before an earlier event was finished.
+    /// A publish started before an earlier event was finished.
     Overtaken,
-    /// A first copy came after one of a later event.
+    /// An event's first copy arrived after a copy of a later event.
     Disorder,
-    /// A settle changed a row that another claim had.
+    /// A settle changed a row that belonged to another claim.
     ForeignSettle,
     /// A row that was not NEW was claimed.
-    Edge,
-    /// A publish began without a lease.
+    IllegalTransition,
+    /// A publish started without a valid lease.
     OutsideLease,
-    /// A claim of a relay without the partition.
+    /// A relay claimed without holding the partition.
     NotOwner,
-    /// A live partition was taken away.
+    /// A partition was taken while its lease was valid.
     Stolen,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct State {
-    /// The rows, in the order of the aggregate.
+    /// The rows, in aggregate order.
     pub rows: [Row; EVENTS],
     pub relays: [Relay; 2],
     pub partition: Partition,
-    /// Faults still to come.
+    /// The remaining fault budget.
     pub left: Faults,
-    /// What the last step broke.
     pub broken: Option<Broken>,
 }
 
 impl State {
-    /// Nothing is claimed, nobody has the partition.
+    /// Returns the initial state, with no claims and no partition owner.
     pub fn new(faults: Faults) -> Self {
         let row = Row {
             status: Status::New,
@@ -176,7 +165,7 @@ impl State {
             attempts: 0,
             copied: false,
             late: 0,
-            given_up: false,
+            was_dead: false,
         };
         Self {
             rows: [row; EVENTS],
@@ -187,7 +176,7 @@ impl State {
         }
     }
 
-    /// Every claimed row in a relay's hands.
+    /// Returns every claimed row that a relay holds.
     pub fn holds(&mut self) -> impl Iterator<Item = &mut Held> {
         self.relays.iter_mut().flat_map(|relay| {
             let flights = relay.flights.iter_mut().map(|flight| &mut flight.held);
@@ -197,7 +186,7 @@ impl State {
         })
     }
 
-    /// Calls claims by the first row that has them, and forgets those no row has.
+    /// Normalises tokens: numbers each claim by its first row, and sets tokens that no row has to 0.
     pub fn rename(&mut self) {
         let mut names = [0; EVENTS];
         let old = self.rows.map(|row| row.claim);
@@ -207,7 +196,7 @@ impl State {
         }
         for held in self.holds() {
             held.claim = if held.claim == old[held.event] { names[held.event] } else { 0 };
-            // Without its claim a row's lease is over by every clock.
+            // If the row no longer has this token, the lease is also over by the relay's clock.
             held.over |= held.claim == 0;
         }
         for heads in self.relays.iter_mut().map(|relay| &mut relay.heads) {
@@ -220,7 +209,7 @@ impl State {
         }
     }
 
-    /// The smaller of this state and the one with the relays' names exchanged.
+    /// Returns the smaller of this state and the state with the two relays swapped.
     pub fn representative(self) -> Self {
         let mut other = self.clone();
         other.relays.swap(0, 1);

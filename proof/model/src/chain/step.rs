@@ -1,58 +1,57 @@
-//! What can happen, and what it does.
+//! The actions of the chain model and their state transitions.
 
 use super::state::{Answer, Broken, EVENTS, Flight, Held, Relay, Row, Settlement, State, Status, To};
 use super::{Chain, Guard, OnDead};
 
-/// One step of somebody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    /// A relay takes the partition.
+    /// A relay acquires the partition.
     Take { relay: usize },
-    /// A relay takes the partition and is not told.
+    /// A relay acquires the partition, but the reply is lost.
     TakeUnanswered { relay: usize },
-    /// A relay gives the partition away.
+    /// A relay releases the partition.
     Give { relay: usize },
-    /// The partition's lease ends.
+    /// The partition owner's lease expires.
     PartitionExpires,
-    /// A claim begins: it checks the partition and chooses so many rows.
-    Look { relay: usize, rows: usize },
-    /// The claim locks and marks what it can have, and commits.
+    /// A claim checks the partition and selects this number of rows.
+    Plan { relay: usize, rows: usize },
+    /// The claim locks and marks the selected rows that are still available, and commits.
     Lock { relay: usize },
-    /// The same, and the relay is not told.
+    /// Like `Lock`, but the reply is lost.
     LockUnanswered { relay: usize },
-    /// A flight takes off.
+    /// A publish starts.
     Start { relay: usize, flight: usize },
-    /// It goes back unpublished.
+    /// The relay releases the row without publishing it.
     Withdraw { relay: usize, flight: usize },
-    /// The broker takes the message and confirms.
+    /// The broker accepts and confirms the message.
     Confirm { relay: usize, flight: usize },
-    /// The broker does not take it, and the attempt counts.
+    /// The broker returns the message, which counts as a failed attempt.
     Return { relay: usize, flight: usize },
-    /// The broker refuses the message for good.
+    /// The broker rejects the message permanently.
     Reject { relay: usize, flight: usize },
-    /// No answer comes.
-    Doubt { relay: usize, flight: usize },
-    /// The first settlement commits and is answered.
+    /// The publish ends with an unknown outcome.
+    UnknownOutcome { relay: usize, flight: usize },
+    /// The first pending settlement commits, and the reply arrives.
     Settle { relay: usize },
-    /// It commits, and its answer takes its time.
+    /// The settlement commits, but the reply is delayed.
     SettleSlowly { relay: usize },
-    /// The answer comes.
-    Hear { relay: usize },
-    /// It commits, and its answer is lost.
+    /// The delayed reply arrives.
+    ReceiveReply { relay: usize },
+    /// The settlement commits, but the reply is lost.
     SettleUnanswered { relay: usize },
-    /// A relay dies.
+    /// A relay crashes and loses all rows that it holds.
     Crash { relay: usize },
-    /// The lease of the claim that has this row ends.
+    /// The lease of this row's claim expires.
     Expire { event: usize },
-    /// Somebody sweeps the row.
+    /// A sweep recovers the row after its lease has expired.
     Sweep { event: usize },
-    /// Its `available_at` comes.
+    /// The row's `available_at` passes.
     Due { event: usize },
-    /// Bytes arrive although their sender waits no more.
+    /// A message arrives after its relay has stopped waiting for it.
     Arrive { event: usize },
-    /// `consign dead requeue`.
+    /// An operator runs `consign dead requeue`.
     Requeue { event: usize },
-    /// `consign dead discard`.
+    /// An operator runs `consign dead discard`.
     Discard { event: usize },
 }
 
@@ -95,7 +94,7 @@ impl Chain {
             return;
         }
         let partition = state.partition;
-        // A claim reads the partition under a shared lock until it commits.
+        // A claim holds a shared lock on the partition until it commits.
         if state.relays.iter().any(|relay| !relay.plan.is_empty()) && !self.lacks(Guard::PartitionLock) {
             return;
         }
@@ -123,7 +122,7 @@ impl Chain {
             let owns = state.partition.owner == Some(number) && state.partition.live && relay.knows;
             if owns || !self.bounds.partition || self.lacks(Guard::PartitionFence) {
                 for rows in 1..=self.ready(state).len() {
-                    actions.push(Action::Look { relay: number, rows });
+                    actions.push(Action::Plan { relay: number, rows });
                 }
             }
         } else {
@@ -137,8 +136,8 @@ impl Chain {
                 actions.push(Action::Confirm { relay: number, flight });
                 actions.push(Action::Return { relay: number, flight });
                 actions.push(Action::Reject { relay: number, flight });
-                if state.left.doubts > 0 {
-                    actions.push(Action::Doubt { relay: number, flight });
+                if state.left.unknown > 0 {
+                    actions.push(Action::UnknownOutcome { relay: number, flight });
                 }
                 continue;
             }
@@ -148,9 +147,9 @@ impl Chain {
             }
             actions.push(Action::Withdraw { relay: number, flight });
         }
-        // One settle at a time.
+        // A relay has at most one settle pending.
         if relay.answer.is_some() {
-            actions.push(Action::Hear { relay: number });
+            actions.push(Action::ReceiveReply { relay: number });
         } else if !relay.settlements.is_empty() {
             actions.push(Action::Settle { relay: number });
             if state.left.slow > 0 {
@@ -162,7 +161,7 @@ impl Chain {
         }
     }
 
-    /// The rows an ordered claim may choose from now: the earliest NEW ones, up to the first that is not ready.
+    /// Returns the rows that a claim may select: the earliest NEW rows, up to the first that is not ready.
     fn ready(&self, state: &State) -> Vec<usize> {
         let rows = &state.rows[..self.bounds.events];
         if rows.iter().any(|row| row.status == Status::Sending) && !self.lacks(Guard::HeldAggregate) {
@@ -199,14 +198,14 @@ impl Chain {
                 next.left.handovers -= 1;
                 next.partition.live = false;
             }
-            Action::Look { relay, rows } => {
+            Action::Plan { relay, rows } => {
                 let mut plan = self.ready(&next);
                 plan.truncate(rows);
                 next.relays[relay].plan = plan;
             }
             Action::Lock { relay } => {
                 for held in self.lock(&mut next, relay) {
-                    enlist(&mut next, relay, held);
+                    add_to_chain(&mut next, relay, held);
                 }
             }
             Action::LockUnanswered { relay } => {
@@ -214,34 +213,34 @@ impl Chain {
                 self.lock(&mut next, relay);
             }
             Action::Start { relay, flight } => self.start(&mut next, relay, flight),
-            Action::Withdraw { relay, flight } => self.land(&mut next, relay, flight, To::Release),
+            Action::Withdraw { relay, flight } => self.finish_publish(&mut next, relay, flight, To::Release),
             Action::Confirm { relay, flight } => {
                 let held = next.relays[relay].flights[flight].held;
-                take_copy(&mut next, held.event);
-                self.land(&mut next, relay, flight, To::Sent);
+                accept_copy(&mut next, held.event);
+                self.finish_publish(&mut next, relay, flight, To::Sent);
                 if self.lacks(Guard::FollowAfterSettle) {
                     self.follow(&mut next, relay, held);
                 }
             }
-            Action::Return { relay, flight } => self.count(&mut next, relay, flight),
-            Action::Reject { relay, flight } => self.land(&mut next, relay, flight, To::Dead),
-            Action::Doubt { relay, flight } => {
-                next.left.doubts -= 1;
+            Action::Return { relay, flight } => self.fail_attempt(&mut next, relay, flight),
+            Action::Reject { relay, flight } => self.finish_publish(&mut next, relay, flight, To::Dead),
+            Action::UnknownOutcome { relay, flight } => {
+                next.left.unknown -= 1;
                 let event = next.relays[relay].flights[flight].held.event;
                 next.rows[event].late += 1;
-                self.count(&mut next, relay, flight);
+                self.fail_attempt(&mut next, relay, flight);
             }
             Action::Settle { relay } => {
                 let answer = self.settle(&mut next, relay);
-                self.hear(&mut next, relay, answer);
+                self.handle_reply(&mut next, relay, answer);
             }
             Action::SettleSlowly { relay } => {
                 next.left.slow -= 1;
                 next.relays[relay].answer = Some(self.settle(&mut next, relay));
             }
-            Action::Hear { relay } => {
+            Action::ReceiveReply { relay } => {
                 if let Some(answer) = next.relays[relay].answer.take() {
-                    self.hear(&mut next, relay, answer);
+                    self.handle_reply(&mut next, relay, answer);
                 }
             }
             Action::SettleUnanswered { relay } => {
@@ -260,31 +259,31 @@ impl Chain {
             Action::Expire { event } => expire(&mut next, event),
             Action::Sweep { event } => {
                 let exhausted = next.rows[event].attempts >= self.bounds.attempts_max;
-                leave(&mut next.rows[event], if exhausted { Status::Dead } else { Status::New });
-                // A swept row is due at once in ordered mode.
+                end_lease(&mut next.rows[event], if exhausted { Status::Dead } else { Status::New });
+                // In ordered mode, a swept row is due immediately.
                 next.rows[event].due = true;
             }
             Action::Due { event } => next.rows[event].due = true,
             Action::Arrive { event } => {
                 next.rows[event].late -= 1;
-                take_copy(&mut next, event);
+                accept_copy(&mut next, event);
             }
             Action::Requeue { event } => {
                 next.left.operations -= 1;
-                leave(&mut next.rows[event], Status::New);
+                end_lease(&mut next.rows[event], Status::New);
                 next.rows[event].attempts = 0;
                 next.rows[event].due = true;
             }
             Action::Discard { event } => {
                 next.left.operations -= 1;
-                leave(&mut next.rows[event], Status::Discarded);
+                end_lease(&mut next.rows[event], Status::Discarded);
             }
         }
         next.rename();
         if self.bounds.symmetry && self.removed.is_none() { next.representative() } else { next }
     }
 
-    /// Locks and marks the planned rows, and returns those it could lock.
+    /// Locks and marks the selected rows, and returns those that were claimed.
     fn lock(&self, next: &mut State, relay: usize) -> Vec<Held> {
         let plan = std::mem::take(&mut next.relays[relay].plan);
         let owns = next.partition.owner == Some(relay) && next.relays[relay].knows;
@@ -292,8 +291,8 @@ impl Chain {
             next.broken = Some(Broken::NotOwner);
         }
         let claim = 1 + next.rows.iter().map(|row| row.claim).max().unwrap_or(0);
-        // Later than any name in use, so that nothing else has it.
-        let claim = claim.max(1 + u8::try_from(EVENTS).expect("events are few"));
+        // Choose a token above all tokens in use.
+        let claim = claim.max(1 + u8::try_from(EVENTS).expect("EVENTS fits into a u8"));
         let mut had = Vec::new();
         for event in plan {
             let row = &mut next.rows[event];
@@ -305,7 +304,7 @@ impl Chain {
                 break;
             }
             if !is_new {
-                next.broken = Some(Broken::Edge);
+                next.broken = Some(Broken::IllegalTransition);
             }
             row.status = Status::Sending;
             row.live = true;
@@ -327,23 +326,23 @@ impl Chain {
         let skips = self.bounds.on_dead == OnDead::Skip;
         let finished = |row: &Row| match row.status {
             Status::Sent | Status::Discarded => true,
-            // An event that was skipped once may be requeued later: this policy allows it.
-            Status::Dead | Status::New | Status::Sending => skips && row.given_up,
+            // The skip policy allows an event that was skipped to be requeued later.
+            Status::Dead | Status::New | Status::Sending => skips && row.was_dead,
         };
         if !next.rows[..event].iter().all(finished) {
             next.broken = Some(Broken::Overtaken);
         }
     }
 
-    /// An attempt that counts has failed.
-    fn count(&self, next: &mut State, relay: usize, flight: usize) {
+    /// Ends a publish as a failed attempt: retries the event, or marks it DEAD at the limit.
+    fn fail_attempt(&self, next: &mut State, relay: usize, flight: usize) {
         let event = next.relays[relay].flights[flight].held.event;
         let exhausted = next.rows[event].attempts >= self.bounds.attempts_max;
-        self.land(next, relay, flight, if exhausted { To::Dead } else { To::Retry });
+        self.finish_publish(next, relay, flight, if exhausted { To::Dead } else { To::Retry });
     }
 
-    /// A flight is over: its settlement waits, and with it what `Chains::ending` gives back.
-    fn land(&self, next: &mut State, relay: usize, flight: usize, to: To) {
+    /// Ends a publish and queues its settlement. After a failure, also releases the rest of the chain.
+    fn finish_publish(&self, next: &mut State, relay: usize, flight: usize, to: To) {
         let Flight { held, .. } = next.relays[relay].flights.remove(flight);
         next.relays[relay].settlements.push(Settlement { held, to, repeat: false });
         let cuts = match to {
@@ -359,12 +358,13 @@ impl Chain {
     fn settle(&self, next: &mut State, relay: usize) -> Answer {
         let settlement = next.relays[relay].settlements.remove(0);
         let before = next.rows[settlement.held.event].status;
-        let applied = self.change(next, settlement) || settlement.repeat && before == destined(settlement.to);
+        let applied =
+            self.change(next, settlement) || settlement.repeat && before == target_status(settlement.to);
         Answer { settlement, applied }
     }
 
-    /// `Relay::settled`.
-    fn hear(&self, next: &mut State, relay: usize, Answer { settlement, applied }: Answer) {
+    /// Handles the reply to a settle, like `Relay::settled`.
+    fn handle_reply(&self, next: &mut State, relay: usize, Answer { settlement, applied }: Answer) {
         if !applied {
             self.cut(next, relay, settlement.held);
             return;
@@ -378,7 +378,7 @@ impl Chain {
         }
     }
 
-    /// `Chains::leave`: whether the claim was at the head of the chain, which has none from here on.
+    /// Clears the head of the chain if this claim is the head, and returns whether it was (`Chains::end_lease`).
     fn leave_chain(&self, relay: &mut Relay, held: Held) -> bool {
         let head = &mut relay.heads[held.event];
         let own = *head == Some(held.claim) || head.is_some() && self.lacks(Guard::HeadOfThisClaim);
@@ -388,7 +388,7 @@ impl Chain {
         own
     }
 
-    /// `Chains::next`, and the flight waits to take off.
+    /// Makes the next event of the chain ready to publish, like `Chains::next`.
     fn follow(&self, next: &mut State, relay: usize, finished: Held) {
         let relay = &mut next.relays[relay];
         if !self.leave_chain(relay, finished) {
@@ -403,7 +403,7 @@ impl Chain {
         relay.flights.push(Flight { held, started: false });
     }
 
-    /// `Chains::cut`: what follows goes back.
+    /// Releases the rest of the chain, like `Chains::cut`.
     fn cut(&self, next: &mut State, relay: usize, lost: Held) {
         let relay = &mut next.relays[relay];
         if !self.leave_chain(relay, lost) {
@@ -415,7 +415,7 @@ impl Chain {
         }
     }
 
-    /// `settle_*.sql`; whether the row changed.
+    /// Applies a settlement like `settle_*.sql`, and returns whether the row changed.
     fn change(&self, next: &mut State, settlement: Settlement) -> bool {
         let Settlement { held, to, .. } = settlement;
         let row = &mut next.rows[held.event];
@@ -431,12 +431,12 @@ impl Chain {
             row.attempts = row.attempts.saturating_sub(1);
         }
         row.due = !matches!(to, To::Retry | To::Release);
-        leave(row, destined(to));
+        end_lease(row, target_status(to));
         true
     }
 }
 
-fn destined(to: To) -> Status {
+fn target_status(to: To) -> Status {
     match to {
         To::Sent => Status::Sent,
         To::Retry | To::Release => Status::New,
@@ -465,29 +465,29 @@ fn expire(next: &mut State, event: usize) {
     }
 }
 
-/// Out of SENDING.
-fn leave(row: &mut Row, status: Status) {
+/// Sets the row's status and clears its lease.
+fn end_lease(row: &mut Row, status: Status) {
     row.status = status;
     row.live = false;
     row.claim = 0;
-    row.given_up |= matches!(status, Status::Dead | Status::Discarded);
+    row.was_dead |= matches!(status, Status::Dead | Status::Discarded);
     if status != Status::New {
         row.attempts = 0;
         row.due = true;
     }
 }
 
-fn take_copy(next: &mut State, event: usize) {
+fn accept_copy(next: &mut State, event: usize) {
     let row = &next.rows[event];
     let overtaken = next.rows[event + 1..].iter().any(|later| later.copied);
-    if !row.copied && overtaken && !row.given_up {
+    if !row.copied && overtaken && !row.was_dead {
         next.broken = Some(Broken::Disorder);
     }
     next.rows[event].copied = true;
 }
 
-/// `Chains::enlist`.
-fn enlist(next: &mut State, relay: usize, held: Held) {
+/// Adds a claimed row to the relay's chain.
+fn add_to_chain(next: &mut State, relay: usize, held: Held) {
     let relay = &mut next.relays[relay];
     if relay.chained {
         relay.followers.push(held);

@@ -1,173 +1,159 @@
 //! The state of the check-back model.
 
-/// How far the producer is.
+/// The producer's progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Producer {
     /// The broker has the half message.
     Ready,
     /// The local transaction is open.
     Open,
-    /// Its marker is inserted.
+    /// The marker is inserted but not committed.
     Marked,
-    /// Its business change is made.
+    /// The business change is made but not committed.
     Changed,
-    /// Its COMMIT is on the way.
+    /// The COMMIT is in transit.
     Committing,
-    /// It is committed.
     Committed,
-    /// It is rolled back.
     RolledBack,
-    /// Its COMMIT has no answer.
+    /// The COMMIT reply was lost.
     Unsure,
-    /// The producer has nothing more to do.
+    /// The producer has finished.
     Over,
-    /// The producer died.
+    /// The producer crashed.
     Gone,
 }
 
 impl Producer {
-    /// Whether it holds an uncommitted marker.
+    /// Returns true if the producer holds an uncommitted marker.
     pub fn has_mark(self) -> bool {
         matches!(self, Self::Marked | Self::Changed | Self::Committing)
     }
 }
 
-/// What the broker does with a half message.
+/// The state of a half message at the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Standing {
-    /// It has none.
+pub enum HalfState {
+    /// The message has not been sent.
     Absent,
-    /// Nobody sees it yet.
+    /// The message is stored but not visible to consumers.
     Undecided,
-    /// Consumers get it.
     Visible,
-    /// It is dropped.
     RolledBack,
-    /// The broker asks no more, and drops it.
+    /// The broker has stopped asking and dropped the message.
     GivenUp,
 }
 
-/// How long ago a half message says that its transaction began.
+/// The age of a transaction, according to its half message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Age {
-    /// Not as long as a local transaction may take.
+    /// Within the time limit of a local transaction.
     Young,
-    /// Longer than that.
+    /// Beyond that time limit.
     Old,
-    /// Longer than the broker asks, which is less than markers are kept.
+    /// Beyond the period in which the broker asks, which is shorter than the retention of markers.
     Past,
 }
 
-/// A half message.
+/// A half message, which the broker stores but hides until its transaction commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Half {
-    /// What the broker does with it.
-    pub standing: Standing,
+    pub status: HalfState,
     pub age: Age,
-    /// The final commit or rollback on its way.
+    /// The final commit or rollback, while it is in transit to the broker.
     pub end: Option<Answer>,
 }
 
-/// The half message of the producer.
+/// The index of the producer's half message.
 pub const FIRST: usize = 0;
-/// The one that a repair sends.
+/// The index of the half message that a repair sends.
 pub const AGAIN: usize = 1;
 
 /// A row in `consign_transaction`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Marker {
-    /// The transaction is committed.
     Committed,
-    /// Rolled back for good.
     RolledBack,
 }
 
-/// What the broker is told.
+/// A transaction result that is sent to the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Answer {
-    /// Make it visible.
     Commit,
-    /// Drop it.
     Rollback,
-    /// Ask again.
+    /// The broker should ask again later.
     Unknown,
 }
 
-/// A member of the producer group, and the half message it is asked about.
+/// The state of a member of the producer group. `half` is the index of the message it was asked about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Member {
-    /// It was not asked.
     Idle,
-    /// It was asked, and has this database or another one.
+    /// The member has received a check-back.
     Asked {
-        /// The producer's database is its own.
+        /// Whether the member uses the producer's database.
         home: bool,
-        /// The half message.
         half: usize,
     },
-    /// It found no marker and inserts one.
+    /// The member found no marker and is inserting a rollback marker.
     Fencing {
-        /// The half message.
         half: usize,
     },
-    /// Its answer is on the way.
+    /// The member's answer is in transit.
     Replying {
         answer: Answer,
-        /// The half message.
         half: usize,
     },
 }
 
 impl Member {
-    /// Whether this answer of it is on the way.
+    /// Returns true if the member is sending this answer.
     pub fn replies(self, wanted: Answer) -> bool {
         matches!(self, Self::Replying { answer, .. } if answer == wanted)
     }
 }
 
-/// What may still go wrong, and how often the broker asks.
+/// The number of times each fault or check-back may occur.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Faults {
-    /// The producer dies.
+    /// Producer crashes.
     pub crashes: u8,
-    /// A COMMIT has no answer.
+    /// Lost COMMIT replies.
     pub unanswered: u8,
-    /// The broker asks.
+    /// Check-backs from the broker.
     pub asks: u8,
-    /// A final commit or an answer is lost.
+    /// Final commits and answers that are lost on the way to the broker.
     pub losses: u8,
 }
 
-/// A property that a step broke.
+/// The invariant that a step violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Broken {
-    /// A transaction was fenced before its time was over.
+    /// A rollback marker was inserted before the transaction's time limit.
     Impatient,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct State {
     pub producer: Producer,
-    /// The half message of the producer, and the one of a repair.
+    /// The producer's half message and the one that a repair sends.
     pub halves: [Half; 2],
     /// The committed marker.
     pub marker: Option<Marker>,
-    /// There was one, and it was forgotten.
-    pub forgotten: bool,
-    /// The committed business change.
+    /// Whether a marker has been purged.
+    pub purged: bool,
+    /// Whether the business change is committed.
     pub changed: bool,
     pub members: [Member; 2],
-    /// The marker says that the message was found in its topic.
+    /// Whether the marker records that the message was found in its topic.
     pub found: bool,
-    /// What is still to come.
+    /// The remaining fault budget.
     pub left: Faults,
-    /// What the last step broke.
     pub broken: Option<Broken>,
 }
 
 impl State {
-    /// Whether a half message stands so.
-    pub fn any(&self, standing: Standing) -> bool {
-        self.halves.iter().any(|half| half.standing == standing)
+    /// Returns true if any half message is in this state.
+    pub fn any(&self, status: HalfState) -> bool {
+        self.halves.iter().any(|half| half.status == status)
     }
 }

@@ -1,57 +1,56 @@
-//! What can happen, and what it does.
+//! The actions of the check-back model and their state transitions.
 
-use super::state::{AGAIN, Age, Answer, Broken, FIRST, Half, Marker, Member, Producer, Standing, State};
+use super::state::{AGAIN, Age, Answer, Broken, FIRST, Half, HalfState, Marker, Member, Producer, State};
 use super::{CheckBack, Guard};
 
-/// One step of somebody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
     /// The producer begins its local transaction.
     Begin,
-    /// It inserts the marker, or finds it taken and rolls back.
+    /// The producer inserts the marker, or rolls back if a marker exists.
     Mark,
-    /// It makes the business change.
+    /// The producer makes the business change.
     Change,
-    /// It sends COMMIT.
+    /// The producer sends COMMIT to its database.
     SendCommit,
-    /// COMMIT succeeds and is answered.
+    /// The COMMIT succeeds, and the reply arrives.
     Commit,
-    /// COMMIT has no answer.
+    /// The COMMIT reply is lost.
     CommitUnanswered { applied: bool },
-    /// The transaction is rolled back.
+    /// The local transaction is rolled back.
     RollBack,
-    /// The producer tells the broker how it ended.
+    /// The producer sends the final commit or rollback to the broker.
     SendEnd,
-    /// The broker hears how the transaction of a half message ended.
+    /// The final commit or rollback reaches the broker.
     End { half: usize },
-    /// The broker never hears it.
+    /// The final commit or rollback is lost.
     LoseEnd { half: usize },
-    /// The producer dies.
+    /// The producer crashes, which rolls back an open transaction.
     Crash,
-    /// The producer dies, and its COMMIT is applied all the same.
+    /// The producer crashes, but its COMMIT is applied.
     CrashInCommit,
-    /// Time passes.
+    /// The message moves to the next age.
     Age { half: usize },
-    /// The broker asks a member.
+    /// The broker sends a check-back to a member.
     Ask { member: usize, home: bool, half: usize },
     /// The member reads the marker.
     Read { member: usize },
-    /// It inserts a rollback marker, or finds the key taken.
+    /// The member inserts a rollback marker, or finds that a marker exists.
     Fence { member: usize },
-    /// It inserts a rollback marker, and its COMMIT has no answer.
+    /// Like `Fence`, but the COMMIT reply is lost.
     FenceUnanswered { member: usize },
-    /// Its answer arrives.
+    /// The member's answer reaches the broker.
     Reply { member: usize },
-    /// Its answer is lost.
+    /// The member's answer does not reach the broker.
     LoseReply { member: usize },
-    /// The broker asks no more.
+    /// The broker stops asking and drops the message.
     GiveUp { half: usize },
-    /// The message is found in its topic, which the marker notes.
+    /// The message is found in its topic, and the marker records that.
     Find,
-    /// It is not there: it is sent once more as a half message, and a commit after it.
+    /// The message is missing, so it is resent as a half message and committed.
     Repair,
     /// The marker is deleted.
-    Forget,
+    Purge,
 }
 
 impl CheckBack {
@@ -63,10 +62,10 @@ impl CheckBack {
         for half in [FIRST, AGAIN] {
             offer_half(state, half, actions);
         }
-        for (member, standing) in state.members.iter().enumerate() {
-            match standing {
+        for (member, status) in state.members.iter().enumerate() {
+            match status {
                 Member::Idle | Member::Asked { .. } => {}
-                // The key waits for the transaction that holds it.
+                // The insert waits for the open transaction that holds the key.
                 Member::Fencing { .. } if state.producer.has_mark() && !self.lacks(Guard::OneKey) => {}
                 Member::Fencing { .. } => {
                     actions.push(Action::Fence { member });
@@ -81,7 +80,7 @@ impl CheckBack {
                     }
                 }
             }
-            if matches!(standing, Member::Asked { .. }) {
+            if matches!(status, Member::Asked { .. }) {
                 actions.push(Action::Read { member });
             }
         }
@@ -119,23 +118,23 @@ impl CheckBack {
         }
     }
 
-    /// What looks after committed transactions, and forgets those that are over.
+    /// Offers the actions of the background service: finding and repairing messages, and purging markers.
     fn offer_service(self, state: &State, actions: &mut Vec<Action>) {
         let committed = state.marker == Some(Marker::Committed);
         let rolled_back = state.marker == Some(Marker::RolledBack);
-        if committed && !state.found && state.any(Standing::Visible) {
+        if committed && !state.found && state.any(HalfState::Visible) {
             actions.push(Action::Find);
         }
         let open = committed && !state.found || rolled_back && self.lacks(Guard::RepairsCommitted);
-        if open && !state.any(Standing::Visible) && state.halves[AGAIN].standing == Standing::Absent {
+        if open && !state.any(HalfState::Visible) && state.halves[AGAIN].status == HalfState::Absent {
             actions.push(Action::Repair);
         }
-        let past = state.halves.iter().all(|half| half.standing == Standing::Absent || half.age == Age::Past);
-        // No statement takes as long as a marker is kept.
+        let past = state.halves.iter().all(|half| half.status == HalfState::Absent || half.age == Age::Past);
+        // No purge happens during an insert, because no statement lasts as long as a marker is kept.
         let at_work = state.members.iter().any(|member| matches!(member, Member::Fencing { .. }));
         let over = rolled_back || state.found;
         if state.marker.is_some() && over && (past || self.lacks(Guard::KeptBeyondHorizon)) && !at_work {
-            actions.push(Action::Forget);
+            actions.push(Action::Purge);
         }
     }
 
@@ -215,16 +214,16 @@ impl CheckBack {
                 next.left.losses -= 1;
                 next.members[member] = Member::Idle;
             }
-            Action::GiveUp { half } => next.halves[half].standing = Standing::GivenUp,
+            Action::GiveUp { half } => next.halves[half].status = HalfState::GivenUp,
             Action::Find => next.found = true,
             Action::Repair => {
                 next.halves[AGAIN] =
-                    Half { standing: Standing::Undecided, age: Age::Young, end: Some(Answer::Commit) };
+                    Half { status: HalfState::Undecided, age: Age::Young, end: Some(Answer::Commit) };
                 next.found |= self.lacks(Guard::EndIsNoProof);
             }
-            Action::Forget => {
+            Action::Purge => {
                 next.marker = None;
-                next.forgotten = true;
+                next.purged = true;
             }
         }
         next
@@ -269,10 +268,10 @@ impl CheckBack {
 
 fn offer_half(state: &State, number: usize, actions: &mut Vec<Action>) {
     let half = &state.halves[number];
-    if half.standing == Standing::Absent {
+    if half.status == HalfState::Absent {
         return;
     }
-    // The later one is never the older one.
+    // The resent message is never older than the original.
     let may_age = number == FIRST || half.age < state.halves[FIRST].age;
     if half.age != Age::Past && may_age {
         actions.push(Action::Age { half: number });
@@ -283,10 +282,10 @@ fn offer_half(state: &State, number: usize, actions: &mut Vec<Action>) {
             actions.push(Action::LoseEnd { half: number });
         }
     }
-    if half.standing != Standing::Undecided {
+    if half.status != HalfState::Undecided {
         return;
     }
-    // Members are alike: the first one that is idle is asked.
+    // Members are interchangeable, so the broker always asks the first idle one.
     let idle = state.members.iter().position(|member| *member == Member::Idle);
     match idle.filter(|_| state.left.asks > 0) {
         Some(member) => {
@@ -298,7 +297,7 @@ fn offer_half(state: &State, number: usize, actions: &mut Vec<Action>) {
     }
 }
 
-/// Marker and change, as a whole.
+/// Commits the marker and the business change atomically.
 fn commit(next: &mut State) {
     next.marker = Some(Marker::Committed);
     next.changed = true;
@@ -309,12 +308,12 @@ fn older(age: Age) -> Age {
 }
 
 fn decide(half: &mut Half, answer: Answer) {
-    if half.standing != Standing::Undecided {
+    if half.status != HalfState::Undecided {
         return;
     }
-    half.standing = match answer {
-        Answer::Commit => Standing::Visible,
-        Answer::Rollback => Standing::RolledBack,
-        Answer::Unknown => Standing::Undecided,
+    half.status = match answer {
+        Answer::Commit => HalfState::Visible,
+        Answer::Rollback => HalfState::RolledBack,
+        Answer::Unknown => HalfState::Undecided,
     };
 }

@@ -1,147 +1,134 @@
-//! The state of the inbox model: a queue, two processes, what the database has committed.
+//! The state of the inbox model: a queue, two processes and the committed database rows.
 
-/// What a delivery came to.
+/// The committed result of a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Processed {
-    /// The change is committed.
     Applied,
-    /// It had been committed before.
     Duplicate,
-    /// Another content has the key; that is recorded.
+    /// The key exists with different content, and the conflict is recorded.
     Conflict,
-    /// It cannot be processed; that is recorded.
+    /// The delivery cannot be processed and is recorded as a dead letter.
     Dead,
 }
 
-/// How far a process is with its delivery.
+/// The progress of a process with its current delivery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Phase {
-    /// It has none.
     #[default]
     Idle,
-    /// It has one.
+    /// The process has received a delivery.
     Got,
-    /// Its transaction is open.
+    /// The transaction is open.
     Begun,
-    /// Its marker is inserted.
+    /// The marker is inserted but not committed.
     Marked,
-    /// Its change is made.
+    /// The business change is made but not committed.
     Changed,
-    /// Its COMMIT is on the way.
+    /// The COMMIT is in transit.
     Committing,
-    /// Its key is taken; its transaction is rolled back.
+    /// The marker already existed, and the transaction was rolled back.
     Taken,
-    /// Another content has the key.
+    /// The existing marker has different content.
     Conflicting,
-    /// The handler refused it.
+    /// The handler failed.
     Refused,
-    /// Nothing of it is known to be committed: it will be handed back.
+    /// No result is known to be committed, so the delivery will be requeued.
     Failed,
-    /// Its result is committed, and it is to be acknowledged.
+    /// The result is committed, and the ack is next.
     Done(Processed),
 }
 
-/// One process of the consumer.
+/// One consumer process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Worker {
-    /// How far it is.
     pub phase: Phase,
-    /// The delivery's key.
     pub key: usize,
-    /// The delivery's content.
     pub content: usize,
-    /// The channel it came on is still there.
+    /// Whether the delivery's channel is still open.
     pub connected: bool,
-    /// Its transaction has read the cut-off of a purge.
+    /// Whether the transaction has read a purge cut-off.
     pub saw_cutoff: bool,
 }
 
 impl Worker {
-    /// Whether it holds an uncommitted marker.
+    /// Returns true if the process holds an uncommitted marker.
     pub fn has_mark(&self) -> bool {
         matches!(self.phase, Phase::Marked | Phase::Changed | Phase::Committing)
     }
 
-    /// Whether both are about the same operation.
+    /// Returns true if both processes have a delivery with the same key and content.
     pub fn same(&self, other: &Self) -> bool {
         (self.key, self.content) == (other.key, other.content)
     }
 }
 
-/// What is committed about a key.
+/// The committed rows for one business key. The arrays are indexed by content.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Key {
-    /// The content of its marker.
+    /// The content stored in the marker.
     pub marker: Option<usize>,
-    /// Its marker was purged.
     pub purged: bool,
-    /// Effects by content.
     pub effects: [u8; 2],
-    /// Conflicts recorded, by content.
     pub conflicts: [bool; 2],
-    /// Dead deliveries recorded, by content.
     pub dead: [bool; 2],
 }
 
 impl Key {
-    /// Whether marker and effects agree.
+    /// Returns true if the marker and the effects agree.
     pub fn is_whole(&self) -> bool {
         self.purged || (0..2).all(|content| (self.marker == Some(content)) == (self.effects[content] > 0))
     }
 
-    /// Whether what became of a content is committed.
+    /// Returns true if a result for this content is committed.
     pub fn decided(&self, content: usize) -> bool {
         let applied = self.marker == Some(content) || self.purged && self.effects[content] > 0;
         applied || self.dead[content] || (self.marker.is_some() || self.purged) && self.conflicts[content]
     }
 }
 
-/// What may still go wrong.
+/// The number of times each fault may occur.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Faults {
-    /// A process dies.
+    /// Process crashes.
     pub crashes: u8,
-    /// A COMMIT has no answer.
+    /// Lost COMMIT replies.
     pub unanswered: u8,
-    /// The relay publishes once more.
+    /// Duplicate publishes.
     pub copies: u8,
-    /// A channel is lost.
+    /// Lost channels.
     pub channels: u8,
-    /// The handler refuses.
-    pub refusals: u8,
-    /// A marker is purged.
+    /// Handler failures.
+    pub failures: u8,
+    /// Marker purges.
     pub purges: u8,
 }
 
-/// A property that a step broke.
+/// The invariant that a step violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Broken {
-    /// Acknowledged with nothing committed.
+    /// A delivery was acknowledged without a committed result.
     EarlyAck,
-    /// Acknowledged though another content has the key, and no record says so.
+    /// A conflicting delivery was acknowledged without recording the conflict.
     SilentConflict,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct State {
-    /// Deliveries that wait, by key and content.
+    /// Number of queued messages, by key and content.
     pub queue: [[u8; 2]; 2],
-    /// The processes.
     pub workers: [Worker; 2],
-    /// The database.
     pub keys: [Key; 2],
-    /// A purge has recorded its cut-off.
+    /// Whether a purge has recorded its cut-off.
     pub cutoff: bool,
-    /// Faults still to come.
+    /// The remaining fault budget.
     pub left: Faults,
-    /// What the last step broke.
     pub broken: Option<Broken>,
 }
 
 impl State {
-    /// Whether every delivery waits, is in hand on a live channel, or is decided.
+    /// Returns true if every delivery is queued, is held on an open channel, or has a committed result.
     pub fn is_conserved(&self, keys: usize) -> bool {
-        let in_hand = |key, content| {
+        let in_progress = |key, content| {
             self.workers.iter().any(|worker| {
                 worker.phase != Phase::Idle
                     && worker.connected
@@ -150,12 +137,12 @@ impl State {
         };
         (0..keys).all(|key| {
             (0..2).all(|content| {
-                self.queue[key][content] > 0 || in_hand(key, content) || self.keys[key].decided(content)
+                self.queue[key][content] > 0 || in_progress(key, content) || self.keys[key].decided(content)
             })
         })
     }
 
-    /// The smallest of the states that differ from this one by names only.
+    /// Returns the smallest state that differs from this one only in numbering.
     pub fn representative(&self) -> Self {
         let mut smallest = *self;
         for names in 1..16_u8 {
@@ -181,7 +168,7 @@ impl State {
         smallest
     }
 
-    /// Gives the contents of a key each other's name.
+    /// Swaps the two contents of a key.
     fn flip(&mut self, key: usize) {
         self.queue[key].swap(0, 1);
         let committed = &mut self.keys[key];

@@ -1,56 +1,55 @@
-//! What can happen, and what it does.
+//! The actions of the inbox model and their state transitions.
 
 use super::state::{Broken, Phase, Processed, State, Worker};
 use super::{Guard, Inbox};
 
-/// One step of somebody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    /// A process gets a delivery.
+    /// A process receives a delivery.
     Take { process: usize, key: usize, content: usize },
-    /// It reads the markers before any transaction, since a filter or its settings say so.
-    Look { process: usize },
-    /// A filter says that it has seen this (believed only by a mutation).
-    Believe { process: usize },
-    /// It begins a transaction.
+    /// The process reads the marker before its transaction, as a filter or a setting can request.
+    ReadMarker { process: usize },
+    /// The process trusts a filter hit without checking. Only a mutant does this.
+    TrustFilter { process: usize },
+    /// The process starts a transaction.
     Begin { process: usize },
-    /// It inserts the marker, or finds the key taken.
+    /// The process inserts the marker, or finds that it exists.
     Mark { process: usize },
-    /// The handler makes the change.
+    /// The handler makes the business change.
     Change { process: usize },
-    /// The handler refuses.
-    Refuse { process: usize },
-    /// The event is older than the cut-off: the transaction is rolled back.
+    /// The handler fails.
+    Fail { process: usize },
+    /// The event is older than the purge cut-off, so the transaction is rolled back.
     HoldOld { process: usize },
-    /// The transaction is rolled back for the database's sake.
+    /// The database rolls the transaction back, for example after a deadlock.
     RollBack { process: usize },
-    /// It sends COMMIT.
+    /// The process sends COMMIT to the database.
     SendCommit { process: usize },
-    /// COMMIT succeeds and is answered.
+    /// The COMMIT succeeds, and the reply arrives.
     Commit { process: usize },
-    /// COMMIT has no answer.
+    /// The COMMIT reply is lost.
     CommitUnanswered { process: usize, applied: bool },
-    /// It reads the marker that took its key, and compares.
+    /// The process reads the existing marker and compares its content.
     Compare { process: usize },
-    /// It commits the record of a conflict.
+    /// The process commits a conflict record.
     RecordConflict { process: usize },
-    /// It commits the record of a dead delivery.
+    /// The process commits a dead letter.
     RecordDead { process: usize },
-    /// The record is committed, and its COMMIT has no answer.
+    /// A conflict or dead letter is recorded, but the COMMIT reply is lost.
     RecordUnanswered { process: usize },
-    /// It hands the delivery back.
-    HandBack { process: usize },
-    /// It acknowledges.
+    /// The process returns the delivery to the queue.
+    Requeue { process: usize },
+    /// The process sends the ack to the broker.
     Acknowledge { process: usize },
-    /// Its channel is lost: the broker will deliver again.
+    /// The channel closes, so the broker will redeliver the message.
     LoseChannel { process: usize },
-    /// It dies.
+    /// The process crashes, which rolls back an open transaction.
     Crash { process: usize },
-    /// It dies, and its COMMIT is applied all the same.
+    /// The process crashes, but its COMMIT is applied.
     CrashInCommit { process: usize },
-    /// The relay publishes once more.
+    /// The relay publishes a duplicate.
     Copy { key: usize, content: usize },
-    /// A purge records its cut-off.
+    /// A purge stores its cut-off in the database.
     RecordCutoff,
     /// A purge deletes a marker.
     Purge { key: usize },
@@ -107,9 +106,9 @@ impl Inbox {
             Phase::Idle => {}
             Phase::Got => {
                 actions.push(Action::Begin { process });
-                actions.push(Action::Look { process });
+                actions.push(Action::ReadMarker { process });
                 if self.lacks(Guard::FilterIsAHint) {
-                    actions.push(Action::Believe { process });
+                    actions.push(Action::TrustFilter { process });
                 }
             }
             Phase::Begun => {
@@ -122,8 +121,8 @@ impl Inbox {
             Phase::Marked if worker.saw_cutoff => actions.push(Action::HoldOld { process }),
             Phase::Marked => {
                 actions.push(Action::Change { process });
-                if state.left.refusals > 0 {
-                    actions.push(Action::Refuse { process });
+                if state.left.failures > 0 {
+                    actions.push(Action::Fail { process });
                 }
             }
             Phase::Changed => {
@@ -150,13 +149,13 @@ impl Inbox {
                 }
             }
             Phase::Refused => {
-                actions.push(Action::HandBack { process });
+                actions.push(Action::Requeue { process });
                 actions.push(Action::RecordDead { process });
                 if unanswered {
                     actions.push(Action::RecordUnanswered { process });
                 }
             }
-            Phase::Failed => actions.push(Action::HandBack { process }),
+            Phase::Failed => actions.push(Action::Requeue { process }),
             Phase::Done(_) => actions.push(Action::Acknowledge { process }),
         }
     }
@@ -170,8 +169,8 @@ impl Inbox {
                 next.workers[process] =
                     Worker { phase: Phase::Got, key, content, connected: true, saw_cutoff };
             }
-            Action::Look { process } => self.look(&mut next, process, Phase::Begun),
-            Action::Believe { process } => {
+            Action::ReadMarker { process } => self.read_marker(&mut next, process, Phase::Begun),
+            Action::TrustFilter { process } => {
                 next.workers[process].phase = Phase::Done(Processed::Duplicate);
             }
             Action::Begin { process } => next.workers[process].phase = Phase::Begun,
@@ -182,8 +181,8 @@ impl Inbox {
                     apply_effect(&mut next, process);
                 }
             }
-            Action::Refuse { process } => {
-                next.left.refusals -= 1;
+            Action::Fail { process } => {
+                next.left.failures -= 1;
                 next.workers[process].phase = Phase::Refused;
             }
             Action::HoldOld { process } => next.workers[process].phase = Phase::Refused,
@@ -207,34 +206,34 @@ impl Inbox {
                 next.workers[process].phase =
                     if acknowledges { Phase::Done(Processed::Applied) } else { Phase::Failed };
             }
-            Action::Compare { process } => self.look(&mut next, process, Phase::Got),
+            Action::Compare { process } => self.read_marker(&mut next, process, Phase::Got),
             Action::RecordConflict { process } => self.record(&mut next, process, Processed::Conflict),
             Action::RecordDead { process } => self.record(&mut next, process, Processed::Dead),
             Action::RecordUnanswered { process } => {
                 next.left.unanswered -= 1;
                 let conflicting = next.workers[process].phase == Phase::Conflicting;
-                let what = if conflicting { Processed::Conflict } else { Processed::Dead };
-                self.record(&mut next, process, what);
+                let result = if conflicting { Processed::Conflict } else { Processed::Dead };
+                self.record(&mut next, process, result);
                 next.workers[process].phase = Phase::Failed;
             }
-            Action::HandBack { process } => {
-                give_back(&mut next, process);
+            Action::Requeue { process } => {
+                requeue(&mut next, process);
                 next.workers[process] = Worker::default();
             }
             Action::Acknowledge { process } => self.acknowledge(&mut next, process),
             Action::LoseChannel { process } => {
                 next.left.channels -= 1;
-                give_back(&mut next, process);
+                requeue(&mut next, process);
             }
             Action::Crash { process } => {
                 next.left.crashes -= 1;
-                give_back(&mut next, process);
+                requeue(&mut next, process);
                 next.workers[process] = Worker::default();
             }
             Action::CrashInCommit { process } => {
                 next.left.crashes -= 1;
                 self.commit(&mut next, process);
-                give_back(&mut next, process);
+                requeue(&mut next, process);
                 next.workers[process] = Worker::default();
             }
             Action::Copy { key, content } => {
@@ -259,7 +258,7 @@ impl Inbox {
         }
     }
 
-    /// Marker and change, as a whole.
+    /// Commits the marker and the business change atomically.
     fn commit(&self, next: &mut State, process: usize) {
         let worker = next.workers[process];
         next.keys[worker.key].marker.get_or_insert(worker.content);
@@ -268,8 +267,8 @@ impl Inbox {
         }
     }
 
-    /// Reads the marker and compares; without one the delivery goes on.
-    fn look(&self, next: &mut State, process: usize, without: Phase) {
+    /// Reads the marker and compares its content. If there is no marker, continues in the phase `without`.
+    fn read_marker(&self, next: &mut State, process: usize, without: Phase) {
         let other = next.workers[1 - process];
         let worker = &mut next.workers[process];
         let mut marker = next.keys[worker.key].marker;
@@ -285,11 +284,11 @@ impl Inbox {
         };
     }
 
-    fn record(&self, next: &mut State, process: usize, what: Processed) {
+    fn record(&self, next: &mut State, process: usize, result: Processed) {
         let worker = &mut next.workers[process];
-        worker.phase = Phase::Done(what);
+        worker.phase = Phase::Done(result);
         let key = &mut next.keys[worker.key];
-        if what == Processed::Conflict {
+        if result == Processed::Conflict {
             key.conflicts[worker.content] |= !self.lacks(Guard::ConflictIsRecorded);
         } else {
             key.dead[worker.content] |= !self.lacks(Guard::DeadIsRecorded);
@@ -304,7 +303,7 @@ impl Inbox {
             next.broken = Some(if conflict { Broken::SilentConflict } else { Broken::EarlyAck });
         }
         if !worker.connected && self.lacks(Guard::ReceiptOfItsChannel) {
-            // The number means another delivery on the new channel.
+            // On the new channel, the same delivery tag refers to another delivery.
             next.workers[1 - process].connected = false;
         }
         next.workers[process] = Worker::default();
@@ -316,8 +315,8 @@ fn apply_effect(next: &mut State, process: usize) {
     next.keys[worker.key].effects[worker.content] += 1;
 }
 
-/// The broker takes the delivery back, unless it has done so already.
-fn give_back(next: &mut State, process: usize) {
+/// Returns the delivery to the queue, unless its channel has already closed.
+fn requeue(next: &mut State, process: usize) {
     let worker = &mut next.workers[process];
     if worker.connected {
         worker.connected = false;

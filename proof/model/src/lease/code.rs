@@ -1,28 +1,29 @@
-//! A state of the merged model in 64 bits, exactly: no two states have the same code.
+//! Encodes a state of the merged model in 64 bits, without collisions.
 //!
-//! Numbers in a mixed base: for each event its row and both relays' attempts, then the faults left and the excess.
+//! The code is a mixed-radix number: each event's row and attempts, then the fault budget and the duplicate
+//! count.
 
 use crate::search::Compact;
 
 use super::state::{Attempt, EVENTS_MAX, Event, Faults, Phase, State, Status};
 use super::{Lease, Steps};
 
-/// NEW, SENDING, SENDING with an ended lease, SENT, DEAD, DISCARDED.
-const STANDINGS: u64 = 6;
+/// NEW, SENDING, SENDING with an expired lease, SENT, DEAD, DISCARDED.
+const ROW_STATES: u64 = 6;
 /// 0 to 3 attempts.
 const ATTEMPTS: u64 = 4;
-/// None, or held or written, each with a lease, an ended lease, or a lost row.
-const WORKS: u64 = 7;
-/// 0 to 7 messages on their way without a sender.
+/// No attempt, or a held or written attempt whose lease is valid, expired or lost to another claim.
+const ATTEMPT_STATES: u64 = 7;
+/// 0 to 7 messages in transit that no relay waits for.
 const LATE: u64 = 8;
-/// 0 to 3 faults of a kind.
+/// 0 to 3 faults of each kind.
 const FAULTS: u64 = 4;
-/// 0 to 31 further copies.
+/// 0 to 31 duplicate copies.
 const EXCESS: u64 = 32;
 
 impl Compact for Lease {
     fn code(&self, state: &State) -> u64 {
-        assert!(self.bounds.steps == Steps::Merged && self.bounds.hands == 1 && !self.bounds.counts);
+        assert!(self.bounds.steps == Steps::Merged && self.bounds.concurrent == 1 && !self.bounds.counts);
         let mut code = Code(0);
         for row in &state.events {
             let standing = match (row.status, row.live) {
@@ -33,16 +34,16 @@ impl Compact for Lease {
                 (Status::Dead, _) => 4,
                 (Status::Discarded, _) => 5,
             };
-            code.push(standing, STANDINGS);
+            code.push(standing, ROW_STATES);
             code.push(row.attempts.into(), ATTEMPTS);
             code.push(row.copies.into(), 2);
             code.push(row.late.into(), LATE);
             for attempt in &row.places[..2] {
-                code.push(work(*attempt), WORKS);
+                code.push(work(*attempt), ATTEMPT_STATES);
             }
         }
         let left = state.left;
-        for faults in [left.crashes, left.expiries, left.doubts, left.unanswered, left.operations] {
+        for faults in [left.crashes, left.expiries, left.unknown, left.unanswered, left.operations] {
             code.push(faults.into(), FAULTS);
         }
         code.push(state.excess.into(), EXCESS);
@@ -52,16 +53,16 @@ impl Compact for Lease {
     fn state(&self, code: u64) -> State {
         let mut code = Code(code);
         let excess = code.pop(EXCESS);
-        let [operations, unanswered, doubts, expiries, crashes] = std::array::from_fn(|_| code.pop(FAULTS));
+        let [operations, unanswered, unknown, expiries, crashes] = std::array::from_fn(|_| code.pop(FAULTS));
         let mut events = [Event::default(); EVENTS_MAX];
         for row in events.iter_mut().rev() {
-            row.places[1] = attempt(code.pop(WORKS));
-            row.places[0] = attempt(code.pop(WORKS));
+            row.places[1] = attempt(code.pop(ATTEMPT_STATES));
+            row.places[0] = attempt(code.pop(ATTEMPT_STATES));
             row.late = code.pop(LATE);
             row.copies = code.pop(2);
             row.attempts = code.pop(ATTEMPTS);
             row.charged = row.attempts;
-            (row.status, row.live) = match code.pop(STANDINGS) {
+            (row.status, row.live) = match code.pop(ROW_STATES) {
                 0 => (Status::New, false),
                 1 => (Status::Sending, true),
                 2 => (Status::Sending, false),
@@ -73,7 +74,7 @@ impl Compact for Lease {
         }
         State {
             events,
-            left: Faults { crashes, expiries, doubts, unanswered, operations },
+            left: Faults { crashes, expiries, unknown, unanswered, operations },
             excess,
             broken: None,
         }
@@ -105,13 +106,13 @@ struct Code(u64);
 
 impl Code {
     fn push(&mut self, digit: u64, base: u64) {
-        assert!(digit < base, "a state is too large for its code");
+        assert!(digit < base, "the state does not fit into its 64-bit code");
         self.0 = self.0 * base + digit;
     }
 
     fn pop(&mut self, base: u64) -> u8 {
         let digit = self.0 % base;
         self.0 /= base;
-        u8::try_from(digit).expect("bases are small")
+        u8::try_from(digit).expect("every radix fits into a u8")
     }
 }

@@ -1,4 +1,4 @@
-//! What must hold in every state, and what must happen in some.
+//! The invariants of the lease model, and the situations that must be reachable.
 
 use stateright::Property;
 
@@ -10,26 +10,26 @@ pub(super) fn all(model: &Lease) -> Vec<Property<Lease>> {
         Property::always("SENT implies a copy at the broker", |model: &Lease, state: &State| {
             rows(model, state).all(|row| row.status != Status::Sent || row.copies > 0)
         }),
-        Property::always("a settle changes only the row of its own claim", |_, state: &State| {
+        Property::always("a settle changes a row only under its own claim", |_, state: &State| {
             state.broken != Some(Broken::ForeignSettle)
         }),
-        Property::always("a status changes only as the state machine says", |_, state: &State| {
-            state.broken != Some(Broken::Edge)
+        Property::always("every status change follows the state machine", |_, state: &State| {
+            state.broken != Some(Broken::IllegalTransition)
         }),
-        Property::always("a publish begins only inside its lease", |_, state: &State| {
+        Property::always("a publish starts only while its lease is valid", |_, state: &State| {
             state.broken != Some(Broken::OutsideLease)
         }),
-        Property::always("DEAD only at the attempts cap or when rejected", |_, state: &State| {
-            state.broken != Some(Broken::EarlyDeath)
+        Property::always("DEAD only at the attempt limit or after a rejection", |_, state: &State| {
+            state.broken != Some(Broken::PrematureDead)
         }),
-        Property::always("attempts are claims less those given back", |model: &Lease, state: &State| {
+        Property::always("attempts equal claims minus releases", |model: &Lease, state: &State| {
             rows(model, state).all(|row| row.attempts == row.charged)
         }),
-        Property::always("every further copy is explained by a fault", |model: &Lease, state: &State| {
+        Property::always("every duplicate is explained by a fault", |model: &Lease, state: &State| {
             let (all, left) = (model.bounds.faults, state.left);
             let had = usize::from(all.sum() - left.sum());
             let crashes = usize::from(all.crashes - left.crashes);
-            // A crash may concern every row the relay held.
+            // One crash can duplicate every row that the relay held.
             usize::from(state.excess) <= had + crashes * (model.bounds.hold - 1)
         }),
     ];
@@ -51,7 +51,7 @@ fn situations() -> Vec<Property<Lease>> {
             rows(model, state).all(|row| row.status == Status::Sent)
         }),
         Property::sometimes("an event has several copies", |_, state: &State| state.excess > 0),
-        Property::sometimes("bytes may still arrive after SENT", |model: &Lease, state: &State| {
+        Property::sometimes("a message is still in transit after SENT", |model: &Lease, state: &State| {
             rows(model, state).any(|row| row.status == Status::Sent && row.late > 0)
         }),
         Property::sometimes(
@@ -64,24 +64,24 @@ fn situations() -> Vec<Property<Lease>> {
         Property::sometimes("an event is DEAD", |model: &Lease, state: &State| {
             rows(model, state).any(|row| row.status == Status::Dead)
         }),
-        Property::sometimes("a lease ends before its publish begins", |model: &Lease, state: &State| {
+        Property::sometimes("a lease expires before its publish starts", |model: &Lease, state: &State| {
             attempts(model, state).any(|(_, phase, own)| phase == Phase::Held && !own)
         }),
         Property::sometimes(
-            "a relay writes though its row is another one's",
+            "a message is in flight while another claim holds its row",
             |model: &Lease, state: &State| {
                 attempts(model, state)
                     .any(|(row, phase, own)| phase == Phase::Written && !own && row.status == Status::Sending)
             },
         ),
-        Property::sometimes("a claimed row is in nobody's hands", |model: &Lease, state: &State| {
+        Property::sometimes("a SENDING row is held by no relay", |model: &Lease, state: &State| {
             rows(model, state)
                 .any(|row| row.status == Status::Sending && row.places.iter().all(Option::is_none))
         }),
     ]
 }
 
-/// What can be seen only where a settle is a step of its own.
+/// Returns the situations that can be observed only when a settle is a separate step.
 fn settling() -> Vec<Property<Lease>> {
     vec![
         Property::sometimes("a settle is about to be fenced", |model: &Lease, state: &State| {
@@ -89,12 +89,17 @@ fn settling() -> Vec<Property<Lease>> {
                 matches!(phase, Phase::Settling { repeat: false, .. }) && !own && row.status != Status::Sent
             })
         }),
-        Property::sometimes("a settle comes after somebody else's SENT", |model: &Lease, state: &State| {
-            attempts(model, state).any(|(row, phase, own)| {
-                matches!(phase, Phase::Settling { repeat: false, .. }) && !own && row.status == Status::Sent
-            })
-        }),
-        Property::sometimes("a settle without an answer had been applied", |model: &Lease, state: &State| {
+        Property::sometimes(
+            "a settle arrives after another claim marked the row SENT",
+            |model: &Lease, state: &State| {
+                attempts(model, state).any(|(row, phase, own)| {
+                    matches!(phase, Phase::Settling { repeat: false, .. })
+                        && !own
+                        && row.status == Status::Sent
+                })
+            },
+        ),
+        Property::sometimes("a settle with a lost reply was applied", |model: &Lease, state: &State| {
             attempts(model, state).any(|(row, phase, _)| {
                 phase == Phase::Settling { to: To::Sent, repeat: true } && row.status == Status::Sent
             })
@@ -106,7 +111,7 @@ fn rows<'a>(model: &Lease, state: &'a State) -> impl Iterator<Item = &'a Event> 
     state.events[..model.bounds.events].iter()
 }
 
-/// Every attempt with its row, and whether the row is still its own.
+/// Returns every attempt with its row, its phase, and whether the row still has the attempt's token.
 fn attempts<'a>(model: &Lease, state: &'a State) -> impl Iterator<Item = (&'a Event, Phase, bool)> {
     rows(model, state).flat_map(|row| {
         let own = move |claim: u8| row.status == Status::Sending && row.claim == claim;

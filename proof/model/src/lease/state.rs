@@ -1,138 +1,128 @@
-//! The state of the lease model: rows, the attempts relays make at them, and what may still go wrong.
+//! The state of the lease model: rows, the relays' attempts and the remaining fault budget.
 
-/// More events than this have no place in a state.
 pub const EVENTS_MAX: usize = 3;
-/// Attempts at one event that may be under way at the same time: two relays, each with up to two.
+/// Maximum number of concurrent attempts per event: two relays with two attempts each.
 pub const PLACES: usize = 4;
 pub const RELAYS: usize = 2;
 
-/// `status` of a row, as in the contract.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Status {
-    /// Waiting.
     #[default]
     New,
-    /// Claimed.
     Sending,
-    /// Proved to be at the broker.
     Sent,
-    /// Given up.
     Dead,
-    /// Put aside by a person.
     Discarded,
 }
 
-/// Where a settlement takes its row.
+/// The transition that a settlement applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum To {
-    /// `Transition::Sent`.
     Sent,
-    /// `Transition::Retry`: the attempt counts.
+    /// Back to NEW, counting the attempt.
     Retry,
-    /// `Transition::Release`: the attempt is given back.
+    /// Back to NEW without counting the attempt.
     Release,
-    /// `Transition::Dead`, because the attempts are used up.
+    /// DEAD, because the attempt limit is reached.
     Exhausted,
-    /// `Transition::Dead`, because the broker refused this very message.
+    /// DEAD, because the broker rejected this message.
     Rejected,
 }
 
-/// How far a relay is with a row.
+/// The progress of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Phase {
-    /// The claim is committed, its answer is on the way.
+    /// The claim is committed, and its reply is in transit.
     Asked,
-    /// A `Claim`, or a `Pending` that is to be published again on the quarantine lane.
+    /// The relay holds the row and can publish it, either for the first time or in quarantine.
     Held,
-    /// Handed to the client; nothing is written yet.
+    /// The message was passed to the broker client, which has not written it yet.
     Started,
-    /// The bytes are on their way.
+    /// The message is in transit to the broker.
     Written,
-    /// The broker has a copy; its confirm is on the way.
+    /// The broker has a copy, and its confirm is in transit.
     Accepted,
-    /// A settlement that the store has not answered; `repeat` when one try may have been applied.
+    /// The relay waits for the store to record the result.
     Settling {
         to: To,
-        /// `SettleBatch::repeat`.
+        /// Whether an earlier try of this settle may have been applied.
         repeat: bool,
     },
 }
 
-/// One relay's work on one row, under one claim.
+/// One relay's attempt to publish a row under one claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Attempt {
-    /// How far it is.
     pub phase: Phase,
-    /// Which claim: equal to the row's while that one is the newest.
+    /// The claim's token, which equals the row's token while the claim is current.
     pub claim: u8,
-    /// The relay's own clock says that too little of the lease is left.
+    /// Whether too little of the lease is left, by the relay's clock.
     pub over: bool,
 }
 
-/// A row, the copies of its event, and the attempts at it.
+/// An outbox row, with its copies at the broker and its attempts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Event {
     pub status: Status,
-    /// `locked_until` is in the future.
+    /// Whether `locked_until` is in the future.
     pub live: bool,
-    /// `lease_token`: 0 for NULL.
+    /// The `lease_token` column, with 0 for NULL.
     pub claim: u8,
-    /// Whose name is the token, when names are tokens (a mutation); 0 otherwise.
+    /// The claiming relay, for the mutant that uses relay names as tokens. Otherwise 0.
     pub owner: u8,
     pub attempts: u8,
-    /// What `attempts` must be: claims, less those given back.
+    /// The expected value of `attempts`: claims minus releases.
     pub charged: u8,
-    /// Copies the broker has taken; no more than 1 where copies are not counted.
+    /// Number of copies at the broker. Capped at 1 unless `Bounds::counts` is set.
     pub copies: u8,
-    /// Publishes begun and not turned down by the broker; 0 where they are not counted.
+    /// Number of publishes that started and were not rejected. Always 0 unless `Bounds::counts` is set.
     pub publishes: u8,
-    /// Bytes on their way whose sender waits no more.
+    /// Number of messages still in transit after their relay stopped waiting.
     pub late: u8,
-    /// The attempts, by relay.
+    /// The current attempts, grouped by relay.
     pub places: [Option<Attempt>; PLACES],
 }
 
-/// How many faults may still happen, or have happened.
+/// The number of times each fault may occur.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Faults {
-    /// A relay dies.
+    /// Relay crashes.
     pub crashes: u8,
-    /// A lease ends before its row is settled.
+    /// Leases that expire before their row is settled.
     pub expiries: u8,
-    /// A publish ends as Unknown.
-    pub doubts: u8,
-    /// A COMMIT without an answer.
+    /// Publishes with an unknown outcome.
+    pub unknown: u8,
+    /// Lost COMMIT replies.
     pub unanswered: u8,
-    /// Somebody requeues, discards or replays an event.
+    /// Requeues, discards and replays by an operator.
     pub operations: u8,
 }
 
 impl Faults {
     pub const fn sum(self) -> u8 {
-        self.crashes + self.expiries + self.doubts + self.unanswered + self.operations
+        self.crashes + self.expiries + self.unknown + self.unanswered + self.operations
     }
 }
 
-/// A property that a step broke. States carry it, so that the checker sees it.
+/// The invariant that a step violated. It is stored in the state so that the checker can see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Broken {
-    /// A settle changed a row that another claim had.
+    /// A settle changed a row that belonged to another claim.
     ForeignSettle,
-    /// A status changed in a way the state machine has not.
-    Edge,
-    /// A publish began without a lease.
+    /// A status change does not follow the state machine.
+    IllegalTransition,
+    /// A publish started without a valid lease.
     OutsideLease,
-    /// DEAD by exhaustion with attempts left.
-    EarlyDeath,
+    /// A row was marked DEAD before its attempt limit.
+    PrematureDead,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct State {
     pub events: [Event; EVENTS_MAX],
-    /// Faults still to come.
+    /// The remaining fault budget.
     pub left: Faults,
-    /// Copies beyond the first of each event.
+    /// Number of duplicate copies, summed over all events.
     pub excess: u8,
-    /// What the last step broke.
     pub broken: Option<Broken>,
 }

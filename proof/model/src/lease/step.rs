@@ -1,58 +1,58 @@
-//! What can happen, and what it does.
+//! The actions of the lease model and their state transitions.
 
 use super::state::{Attempt, Broken, EVENTS_MAX, Event, PLACES, Phase, RELAYS, State, Status, To};
 use super::{Guard, Lease, Steps};
 
-/// One step of somebody. `place` is an attempt's place at its event; a relay has one or two.
+/// One step of the model. `place` is the index of an attempt within its event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
     /// A claim commits.
     Claim { event: usize, place: usize },
-    /// A claim was rolled back, and its relay is not told.
+    /// A claim is rolled back, but the relay assumes that it succeeded. Only a mutant does this.
     ClaimRolledBack { event: usize, place: usize },
-    /// The relay hears of its claim.
+    /// The reply to a claim arrives.
     ClaimAnswered { event: usize, place: usize },
-    /// The relay never hears of its claim.
+    /// The reply to a claim is lost.
     ClaimUnanswered { event: usize, place: usize },
-    /// `Claim::start` or `Pending::publish`: the message goes to the client.
+    /// The relay passes the message to the broker client.
     Start { event: usize, place: usize },
-    /// The row goes back unpublished: too little lease, a closed circuit, a drain.
+    /// The relay releases the row unpublished, because of a short lease, an open circuit or a shutdown.
     Withdraw { event: usize, place: usize },
-    /// The client writes the bytes.
+    /// The client writes the message to the socket.
     Write { event: usize, place: usize },
-    /// The broker takes the message.
+    /// The broker accepts the message.
     Accept { event: usize, place: usize },
-    /// The confirm arrives.
+    /// The confirm reaches the relay.
     Confirm { event: usize, place: usize },
-    /// `Refused`: a nack, a blocked or closed connection.
+    /// The publish fails with a nack or a blocked or closed connection.
     Refuse { event: usize, place: usize },
-    /// `Unroutable`: a return, and an ack behind it.
+    /// The broker returns the message as unroutable and then acks it.
     Return { event: usize, place: usize },
-    /// `Rejected`: the message itself is at fault.
+    /// The broker rejects the message as invalid.
     Reject { event: usize, place: usize },
-    /// `Unknown`, and the attempt counts or does not.
-    Doubt { event: usize, place: usize, counts: bool },
-    /// `Unknown(ChannelClosed)`: the message is to be tried again under the same lease.
+    /// The publish ends with an unknown outcome, which counts as an attempt if `counts` is set.
+    UnknownOutcome { event: usize, place: usize, counts: bool },
+    /// The channel closes, and the message will be retried under the same lease.
     ChannelClosed { event: usize, place: usize },
-    /// A client that sends again by itself (a mutation).
+    /// The broker client resends on its own. Only a mutant does this.
     Resend { event: usize, place: usize },
-    /// The settle commits and is answered.
+    /// The settle commits, and the reply arrives.
     Settle { event: usize, place: usize },
-    /// The settle commits, and its answer is lost.
+    /// The settle commits, but the reply is lost.
     SettleUnanswered { event: usize, place: usize },
-    /// A relay dies with everything it holds.
+    /// A relay crashes and loses all rows that it holds.
     Crash { relay: usize },
-    /// A lease ends.
+    /// The row's lease expires.
     Expire { event: usize },
-    /// Somebody sweeps.
+    /// A sweep recovers the row.
     Sweep { event: usize },
-    /// Bytes arrive although their sender waits no more.
+    /// A message arrives after its relay has stopped waiting for it.
     Arrive { event: usize },
-    /// `consign dead requeue`.
+    /// An operator runs `consign dead requeue`.
     Requeue { event: usize },
-    /// `consign dead discard`.
+    /// An operator runs `consign dead discard`.
     Discard { event: usize },
-    /// `consign replay`.
+    /// An operator runs `consign replay`.
     Replay { event: usize },
 }
 
@@ -68,7 +68,7 @@ impl Lease {
         }
         for event in 0..self.bounds.events {
             self.offer_row(state, event, actions);
-            for place in 0..RELAYS * self.bounds.hands {
+            for place in 0..RELAYS * self.bounds.concurrent {
                 self.offer_attempt(state, event, place, actions);
             }
         }
@@ -105,8 +105,8 @@ impl Lease {
         let row = &state.events[event];
         let Some(attempt) = row.places[place] else {
             let relay = self.relay(place);
-            // Of two free places the first one is taken.
-            let first = (relay * self.bounds.hands..place).all(|before| row.places[before].is_some());
+            // A relay always uses its first free slot.
+            let first = (relay * self.bounds.concurrent..place).all(|before| row.places[before].is_some());
             if first && self.held(state, relay) < self.bounds.hold {
                 if row.status == Status::New
                     || self.lacks(Guard::ClaimStatus) && row.status == Status::Sending
@@ -119,15 +119,15 @@ impl Lease {
             }
             return;
         };
-        let doubts = state.left.doubts > 0;
+        let unknown = state.left.unknown > 0;
         if self.bounds.steps == Steps::Merged {
             offer_merged(state, event, place, attempt, actions);
         } else {
             self.offer_fine(state, event, place, attempt, actions);
         }
-        if doubts && matches!(attempt.phase, Phase::Started | Phase::Written | Phase::Accepted) {
-            actions.push(Action::Doubt { event, place, counts: true });
-            actions.push(Action::Doubt { event, place, counts: false });
+        if unknown && matches!(attempt.phase, Phase::Started | Phase::Written | Phase::Accepted) {
+            actions.push(Action::UnknownOutcome { event, place, counts: true });
+            actions.push(Action::UnknownOutcome { event, place, counts: false });
             actions.push(Action::ChannelClosed { event, place });
         }
     }
@@ -198,22 +198,22 @@ impl Lease {
             Action::Start { event, place } => start(&mut next, event, place),
             Action::Withdraw { event, place } => settle_to(&mut next, event, place, To::Release),
             Action::Refuse { event, place } => {
-                turn_down(&mut next.events[event]);
+                uncount_publish(&mut next.events[event]);
                 settle_to(&mut next, event, place, To::Release);
             }
             Action::Write { event, place } => attempt(&mut next, event, place).phase = Phase::Written,
             Action::Accept { event, place } => {
                 attempt(&mut next, event, place).phase = Phase::Accepted;
-                take_copy(&mut next, event);
+                accept_copy(&mut next, event);
             }
             Action::Confirm { event, place } => {
                 if self.bounds.steps == Steps::Merged {
-                    take_copy(&mut next, event);
+                    accept_copy(&mut next, event);
                 }
                 settle_to(&mut next, event, place, To::Sent);
             }
             Action::Return { event, place } => {
-                turn_down(&mut next.events[event]);
+                uncount_publish(&mut next.events[event]);
                 let to = if self.lacks(Guard::ReturnBeforeAck) {
                     To::Sent
                 } else {
@@ -222,16 +222,18 @@ impl Lease {
                 settle_to(&mut next, event, place, to);
             }
             Action::Reject { event, place } => {
-                turn_down(&mut next.events[event]);
+                uncount_publish(&mut next.events[event]);
                 settle_to(&mut next, event, place, To::Rejected);
             }
-            Action::Doubt { event, place, counts } => self.doubt(&mut next, event, place, counts),
+            Action::UnknownOutcome { event, place, counts } => {
+                self.unknown_outcome(&mut next, event, place, counts);
+            }
             Action::ChannelClosed { event, place } => {
-                next.left.doubts -= 1;
-                leave_behind(&mut next.events[event], place);
+                next.left.unknown -= 1;
+                abandon_publish(&mut next.events[event], place);
                 attempt(&mut next, event, place).phase = Phase::Held;
             }
-            Action::Resend { event, .. } => take_copy(&mut next, event),
+            Action::Resend { event, .. } => accept_copy(&mut next, event),
             Action::Settle { event, place } => self.settle(&mut next, event, place, false),
             Action::SettleUnanswered { event, place } => self.settle(&mut next, event, place, true),
             Action::Crash { relay } => self.crash(&mut next, relay),
@@ -239,16 +241,16 @@ impl Lease {
             Action::Sweep { event } => self.sweep(&mut next, event),
             Action::Arrive { event } => {
                 next.events[event].late -= 1;
-                take_copy(&mut next, event);
+                accept_copy(&mut next, event);
             }
             Action::Requeue { event } => operate(&mut next, event, Status::Dead, Status::New),
             Action::Discard { event } => {
                 next.left.operations -= 1;
                 let row = &mut next.events[event];
                 let allowed = matches!(row.status, Status::New | Status::Dead);
-                leave(row, Status::Discarded);
+                end_lease(row, Status::Discarded);
                 if !allowed {
-                    next.broken = Some(Broken::Edge);
+                    next.broken = Some(Broken::IllegalTransition);
                 }
             }
             Action::Replay { event } => operate(&mut next, event, Status::Sent, Status::New),
@@ -256,7 +258,7 @@ impl Lease {
         if self.bounds.steps == Steps::Merged {
             self.settle_at_once(&mut next);
         }
-        self.tidy(&mut next);
+        self.normalise(&mut next);
         next
     }
 
@@ -264,7 +266,7 @@ impl Lease {
         let owner = if self.lacks(Guard::TokenPerClaim) { 1 + index(self.relay(place)) } else { 0 };
         let row = &mut next.events[event];
         if row.status != Status::New {
-            next.broken = Some(Broken::Edge);
+            next.broken = Some(Broken::IllegalTransition);
         }
         let claim = unused(row);
         row.status = Status::Sending;
@@ -276,15 +278,15 @@ impl Lease {
         row.places[place] = Some(Attempt { phase: Phase::Asked, claim, over: false });
     }
 
-    /// `count_attempt` in the judge: back to NEW, or DEAD at the cap.
+    /// Returns the transition for a failed attempt: a retry, or DEAD at the attempt limit.
     fn counted(&self, row: &Event) -> To {
         let cap = if self.lacks(Guard::JudgeCap) { 1 } else { self.bounds.attempts_max };
         if row.attempts >= cap { To::Exhausted } else { To::Retry }
     }
 
-    fn doubt(&self, next: &mut State, event: usize, place: usize, counts: bool) {
-        next.left.doubts -= 1;
-        leave_behind(&mut next.events[event], place);
+    fn unknown_outcome(&self, next: &mut State, event: usize, place: usize, counts: bool) {
+        next.left.unknown -= 1;
+        abandon_publish(&mut next.events[event], place);
         let to = match counts {
             true if self.lacks(Guard::UnknownIsNotSent) => To::Sent,
             true => self.counted(&next.events[event]),
@@ -296,7 +298,7 @@ impl Lease {
     fn settle(&self, next: &mut State, event: usize, place: usize, unanswered: bool) {
         let relay = self.relay(place);
         let row = &mut next.events[event];
-        let attempt = row.places[place].expect("an offered attempt is there");
+        let attempt = row.places[place].expect("actions are offered only for existing attempts");
         let Phase::Settling { to, .. } = attempt.phase else { return };
         let sending = row.status == Status::Sending;
         let own = sending && row.claim == attempt.claim;
@@ -319,16 +321,16 @@ impl Lease {
         }
         let broken = self.change(row, to);
         next.broken = match (sending, own) {
-            (false, _) => Some(Broken::Edge),
+            (false, _) => Some(Broken::IllegalTransition),
             (true, false) => Some(Broken::ForeignSettle),
             (true, true) => broken,
         };
     }
 
-    /// An outcome and its settle are one step, and what is started is as good as on its way.
+    /// Completes the steps that `Steps::Merged` merges: claim replies, writes and settles.
     fn settle_at_once(&self, next: &mut State) {
         for event in 0..self.bounds.events {
-            for place in 0..RELAYS * self.bounds.hands {
+            for place in 0..RELAYS * self.bounds.concurrent {
                 let Some(attempt) = &mut next.events[event].places[place] else { continue };
                 match attempt.phase {
                     Phase::Asked => attempt.phase = Phase::Held,
@@ -340,24 +342,24 @@ impl Lease {
         }
     }
 
-    /// `settle_*.sql`.
+    /// Applies a transition like `settle_*.sql`, and returns any invariant that it violates.
     fn change(&self, row: &mut Event, to: To) -> Option<Broken> {
         match to {
-            To::Sent => leave(row, Status::Sent),
-            To::Retry => leave(row, Status::New),
+            To::Sent => end_lease(row, Status::Sent),
+            To::Retry => end_lease(row, Status::New),
             To::Release => {
                 row.charged = row.charged.saturating_sub(1);
                 if !self.lacks(Guard::ReleaseRefunds) {
                     row.attempts = row.attempts.saturating_sub(1);
                 }
-                leave(row, Status::New);
+                end_lease(row, Status::New);
             }
             To::Exhausted => {
                 let early = row.charged < self.bounds.attempts_max;
-                leave(row, Status::Dead);
-                return early.then_some(Broken::EarlyDeath);
+                end_lease(row, Status::Dead);
+                return early.then_some(Broken::PrematureDead);
             }
-            To::Rejected => leave(row, Status::Dead),
+            To::Rejected => end_lease(row, Status::Dead),
         }
         None
     }
@@ -365,7 +367,7 @@ impl Lease {
     fn crash(&self, next: &mut State, relay: usize) {
         next.left.crashes -= 1;
         for row in &mut next.events {
-            for place in relay * self.bounds.hands..(relay + 1) * self.bounds.hands {
+            for place in relay * self.bounds.concurrent..(relay + 1) * self.bounds.concurrent {
                 if row.places[place].is_some_and(|attempt| attempt.phase == Phase::Written) {
                     row.late += 1;
                 }
@@ -378,30 +380,30 @@ impl Lease {
         let cap = if self.lacks(Guard::SweepCap) { 1 } else { self.bounds.attempts_max };
         let row = &mut next.events[event];
         if row.status != Status::Sending {
-            leave(row, Status::New);
-            next.broken = Some(Broken::Edge);
+            end_lease(row, Status::New);
+            next.broken = Some(Broken::IllegalTransition);
         } else if row.attempts >= cap {
             let early = row.charged < self.bounds.attempts_max;
-            leave(row, Status::Dead);
-            next.broken = early.then_some(Broken::EarlyDeath);
+            end_lease(row, Status::Dead);
+            next.broken = early.then_some(Broken::PrematureDead);
         } else {
-            leave(row, Status::New);
+            end_lease(row, Status::New);
         }
     }
 
-    /// The relay that an attempt's place belongs to.
+    /// Returns the relay that owns an attempt slot.
     fn relay(&self, place: usize) -> usize {
-        place / self.bounds.hands
+        place / self.bounds.concurrent
     }
 
-    /// How many rows a relay has in its hands.
+    /// Returns the number of rows that a relay holds.
     fn held(&self, state: &State, relay: usize) -> usize {
-        let places = relay * self.bounds.hands..(relay + 1) * self.bounds.hands;
+        let places = relay * self.bounds.concurrent..(relay + 1) * self.bounds.concurrent;
         state.events.iter().map(|row| row.places[places.clone()].iter().flatten().count()).sum()
     }
 
-    /// Forgets what nothing reads any more, so that states which differ in nothing else are one state.
-    fn tidy(&self, next: &mut State) {
+    /// Clears values that are never read again, so that equivalent states compare equal.
+    fn normalise(&self, next: &mut State) {
         for row in &mut next.events {
             if !self.bounds.counts {
                 row.copies = row.copies.min(1);
@@ -416,7 +418,7 @@ impl Lease {
         }
     }
 
-    /// The smallest of the states that differ from this one by the names of relays and events only.
+    /// Returns the smallest state that differs from this one only in the numbering of relays and events.
     pub(super) fn representative(&self, state: &State) -> State {
         let mut same = *state;
         same.events[..self.bounds.events].sort_unstable();
@@ -429,10 +431,10 @@ impl Lease {
     }
 
     fn swapped(&self, places: [Option<Attempt>; PLACES]) -> [Option<Attempt>; PLACES] {
-        let hands = self.bounds.hands;
+        let concurrent = self.bounds.concurrent;
         let mut swapped = places;
-        for place in 0..RELAYS * hands {
-            swapped[place] = places[(place + hands) % (RELAYS * hands)];
+        for place in 0..RELAYS * concurrent {
+            swapped[place] = places[(place + concurrent) % (RELAYS * concurrent)];
         }
         swapped
     }
@@ -456,7 +458,7 @@ fn offer_merged(state: &State, event: usize, place: usize, attempt: Attempt, act
 }
 
 fn attempt(state: &mut State, event: usize, place: usize) -> &mut Attempt {
-    state.events[event].places[place].as_mut().expect("an offered attempt is there")
+    state.events[event].places[place].as_mut().expect("actions are offered only for existing attempts")
 }
 
 fn settle_to(next: &mut State, event: usize, place: usize, to: To) {
@@ -465,7 +467,7 @@ fn settle_to(next: &mut State, event: usize, place: usize, to: To) {
 
 fn start(next: &mut State, event: usize, place: usize) {
     let row = &mut next.events[event];
-    let attempt = row.places[place].expect("an offered attempt is there");
+    let attempt = row.places[place].expect("actions are offered only for existing attempts");
     if row.claim != attempt.claim || !row.live {
         next.broken = Some(Broken::OutsideLease);
     }
@@ -473,20 +475,20 @@ fn start(next: &mut State, event: usize, place: usize) {
     row.places[place] = Some(Attempt { phase: Phase::Started, ..attempt });
 }
 
-/// The broker says that it did not take the message: this publish made no copy and never will.
-fn turn_down(row: &mut Event) {
+/// Removes a publish from the count, because the broker rejected it and it cannot produce a copy.
+fn uncount_publish(row: &mut Event) {
     row.publishes = row.publishes.saturating_sub(1);
 }
 
-/// The sender waits no more for bytes that may still arrive. What was handed to the client may be written yet.
-fn leave_behind(row: &mut Event, place: usize) {
+/// Records a message that may still arrive although its relay has stopped waiting, even if not yet written.
+fn abandon_publish(row: &mut Event, place: usize) {
     let phase = row.places[place].map(|attempt| attempt.phase);
     if matches!(phase, Some(Phase::Started | Phase::Written)) {
         row.late += 1;
     }
 }
 
-fn take_copy(next: &mut State, event: usize) {
+fn accept_copy(next: &mut State, event: usize) {
     let row = &mut next.events[event];
     if row.copies > 0 {
         next.excess += 1;
@@ -498,20 +500,20 @@ fn expire(next: &mut State, event: usize) {
     next.left.expiries -= 1;
     let row = &mut next.events[event];
     row.live = false;
-    // The relay counts from before the claim was sent and keeps a margin, so its own clock was earlier.
+    // The relay measures from before the claim and keeps a margin, so its own deadline has also passed.
     for attempt in row.places.iter_mut().flatten().filter(|attempt| attempt.claim == row.claim) {
         attempt.over = true;
     }
 }
 
-/// Out of SENDING: `lease_token` and `locked_until` become NULL.
-fn leave(row: &mut Event, status: Status) {
+/// Sets the row's status and clears its lease.
+fn end_lease(row: &mut Event, status: Status) {
     row.status = status;
     row.live = false;
     row.claim = 0;
     row.owner = 0;
     if status != Status::New {
-        // Nothing reads them before an operator makes them 0.
+        // These are not read again until an operator action resets them.
         row.attempts = 0;
         row.charged = 0;
     }
@@ -521,28 +523,28 @@ fn operate(next: &mut State, event: usize, from: Status, to: Status) {
     next.left.operations -= 1;
     let row = &mut next.events[event];
     let allowed = row.status == from;
-    leave(row, to);
+    end_lease(row, to);
     row.attempts = 0;
     row.charged = 0;
     if !allowed {
-        next.broken = Some(Broken::Edge);
+        next.broken = Some(Broken::IllegalTransition);
     }
 }
 
-/// A claim number that neither the row nor an attempt at it has.
+/// Returns a token that neither the row nor any of its attempts uses.
 fn unused(row: &Event) -> u8 {
     let used =
         |claim: u8| row.claim == claim || row.places.iter().flatten().any(|attempt| attempt.claim == claim);
-    (1..=u8::MAX).find(|claim| !used(*claim)).expect("there are few claims")
+    (1..=u8::MAX).find(|claim| !used(*claim)).expect("a token is free")
 }
 
-/// Claims are only compared with the row's own: that one is called 1, and all others 2.
+/// Normalises tokens to 1 for the row's current token and 2 for all others, since only equality matters.
 fn rename(row: &mut Event) {
     let current = row.claim;
     for attempt in row.places.iter_mut().flatten() {
         let is_current = current != 0 && attempt.claim == current;
         attempt.claim = if is_current { 1 } else { 2 };
-        // A settle that will be fenced is fenced wherever it goes.
+        // The transition of a settle that will be fenced does not matter, so normalise it.
         if !is_current && let Phase::Settling { to, repeat: false } = &mut attempt.phase {
             *to = To::Retry;
         }
@@ -551,7 +553,7 @@ fn rename(row: &mut Event) {
 }
 
 fn index(relay: usize) -> u8 {
-    u8::try_from(relay).expect("there are two relays")
+    u8::try_from(relay).expect("the relay index fits into a u8")
 }
 
 const _: () = assert!(EVENTS_MAX == 3 && PLACES == 2 * RELAYS);

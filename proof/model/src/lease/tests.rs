@@ -1,4 +1,4 @@
-//! What the reductions rest on, checked.
+//! Checks that the state space reductions are sound.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,10 +11,10 @@ use crate::search::{Compact, exhaust};
 const BOUNDS: Bounds = Bounds {
     events: 1,
     hold: 1,
-    hands: 1,
+    concurrent: 1,
     steps: Steps::Merged,
     attempts_max: 2,
-    faults: Faults { crashes: 1, expiries: 1, doubts: 1, unanswered: 1, operations: 1 },
+    faults: Faults { crashes: 1, expiries: 1, unknown: 1, unanswered: 1, operations: 1 },
     counts: false,
     symmetry: true,
 };
@@ -36,7 +36,7 @@ fn reached(bounds: Bounds) -> HashSet<State> {
     seen
 }
 
-/// The faults left in states where no relay holds anything, by what the world outside sees.
+/// Groups the states in which no relay holds a row by their observable part, and lists their fault budgets.
 fn quiet(states: &HashSet<State>) -> HashMap<([Event; 3], u8), Vec<Faults>> {
     let mut quiet: HashMap<_, Vec<Faults>> = HashMap::new();
     let idle = |state: &&State| state.events.iter().all(|row| row.places.iter().all(Option::is_none));
@@ -47,20 +47,20 @@ fn quiet(states: &HashSet<State>) -> HashMap<([Event; 3], u8), Vec<Faults>> {
 }
 
 #[test]
-fn whatever_single_steps_come_to_merged_ones_come_to_with_no_more_faults() {
+fn merged_steps_reach_every_idle_state_with_no_more_faults() {
     let merged = quiet(&reached(BOUNDS));
     let fine = quiet(&reached(Bounds { steps: Steps::Fine, ..BOUNDS }));
     let covers = |more: &Faults, less: &Faults| {
         more.crashes >= less.crashes
             && more.expiries >= less.expiries
-            && more.doubts >= less.doubts
+            && more.unknown >= less.unknown
             && more.unanswered >= less.unanswered
             && more.operations >= less.operations
     };
 
     assert!(fine.len() > 50, "{}", fine.len());
     for (world, faults) in &fine {
-        let merged = merged.get(world).unwrap_or_else(|| panic!("merged steps miss {world:?}"));
+        let merged = merged.get(world).unwrap_or_else(|| panic!("merged steps do not reach {world:?}"));
         assert!(faults.iter().all(|less| merged.iter().any(|more| covers(more, less))), "{world:?}");
     }
 }
@@ -75,7 +75,7 @@ fn two_checkers_count_the_same_states() {
 }
 
 #[test]
-fn codes_are_read_back_as_the_states_they_stand_for() {
+fn encoding_a_state_round_trips() {
     let model = Lease { bounds: BOUNDS, removed: None };
     for state in reached(BOUNDS) {
         assert_eq!(model.state(model.code(&state)), state);
@@ -83,7 +83,7 @@ fn codes_are_read_back_as_the_states_they_stand_for() {
 }
 
 #[test]
-fn symmetry_hides_no_state_of_the_world() {
+fn symmetry_reduction_loses_no_state() {
     let model = Lease { bounds: BOUNDS, removed: None };
     let all = reached(Bounds { symmetry: false, ..BOUNDS });
     let representatives: HashSet<State> = all.iter().map(|state| model.representative(state)).collect();

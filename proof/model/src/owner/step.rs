@@ -1,57 +1,42 @@
-//! What can happen, and what it does. A step that is not possible gives `None`.
+//! The actions of the exclusive mode model and their state transitions. An impossible action returns `None`.
 
-use super::{Broken, COMPETING, Faults, Guard, Hand, Ownership, Relay, Stage, State, Status};
+use super::{Attempt, Broken, COMPETING, Faults, Guard, Ownership, Relay, Stage, State, Status};
 
-/// One step of somebody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    TakeOver {
-        relay: usize,
-    },
-    /// An heir has taken as many other rows as it inherited.
-    TakeOthers {
-        relay: usize,
-    },
-    Read {
-        relay: usize,
-    },
-    Claim {
-        relay: usize,
-    },
-    Publish {
-        relay: usize,
-    },
-    /// The broker will never take it.
-    Reject {
-        relay: usize,
-    },
-    /// The settle changes the row, if that is as it should be.
-    Write {
-        relay: usize,
-    },
-    /// The settle asks whose the outbox is.
-    Ask {
-        relay: usize,
-    },
-    Commit {
-        relay: usize,
-    },
-    /// COMMIT is applied, and has no answer.
-    CommitUnanswered {
-        relay: usize,
-    },
-    Leave {
-        relay: usize,
-    },
-    Crash {
-        relay: usize,
-    },
-    /// The lease on the outbox ends.
+    /// A relay acquires the lease and becomes the leader.
+    TakeOver { relay: usize },
+    /// A new leader uses up its initial claims on other rows.
+    TakeOthers { relay: usize },
+    /// The leader reads the row without claiming it.
+    Read { relay: usize },
+    /// A relay marks the row SENDING.
+    Claim { relay: usize },
+    /// The broker accepts and confirms the message.
+    Publish { relay: usize },
+    /// The broker rejects the message permanently.
+    Reject { relay: usize },
+    /// The settle updates the row if its conditions match.
+    Write { relay: usize },
+    /// The settle checks that its relay is still the leader.
+    CheckLeader { relay: usize },
+    /// The settle commits, and the reply arrives.
+    Commit { relay: usize },
+    /// The COMMIT is applied, but the reply is lost.
+    CommitUnanswered { relay: usize },
+    /// The leader releases its lease.
+    Leave { relay: usize },
+    /// A relay crashes and loses its state.
+    Crash { relay: usize },
+    /// The leader's lease expires.
     Expire,
-    /// The lease of a claim ends, and the row goes back.
+    /// A claim's lease expires, and the row is reset to NEW.
     Sweep,
+    /// The application changes the row.
     Edit,
+    /// An operator discards the event.
     Discard,
+    /// An operator requeues or replays the event.
     Revive,
 }
 
@@ -66,7 +51,7 @@ impl Action {
                 Self::Publish { relay },
                 Self::Reject { relay },
                 Self::Write { relay },
-                Self::Ask { relay },
+                Self::CheckLeader { relay },
                 Self::Commit { relay },
                 Self::CommitUnanswered { relay },
                 Self::Leave { relay },
@@ -108,22 +93,23 @@ impl Ownership {
             Action::Claim { relay } => self.claim(state, relay),
             Action::Publish { relay } => self.publish(state, relay),
             Action::Reject { relay } => {
-                let hand = state.relays[relay].hand.as_mut().filter(|hand| hand.stage == Stage::Taken)?;
-                hand.stage = Stage::Judged(Status::Dead);
+                let attempt =
+                    state.relays[relay].attempt.as_mut().filter(|attempt| attempt.stage == Stage::Taken)?;
+                attempt.stage = Stage::Judged(Status::Dead);
                 Some(())
             }
             Action::Write { relay } => self.write(state, relay),
-            Action::Ask { relay } => self.ask(state, relay),
+            Action::CheckLeader { relay } => self.check_leader(state, relay),
             Action::Commit { relay } => commit(state, relay, true),
             Action::CommitUnanswered { relay } => {
                 spend(&mut state.left.unanswered)?;
                 commit(state, relay, false)
             }
             Action::Leave { relay } => {
-                let Relay { tenure, inherits, hand } = state.relays[relay];
-                when(state.owns(tenure) && (hand.is_none() || self.lacks(Guard::LeavesIdle)))?;
+                let Relay { leader_token, inherits, attempt } = state.relays[relay];
+                when(state.owns(leader_token) && (attempt.is_none() || self.lacks(Guard::LeavesIdle)))?;
                 (state.live, state.token) = (false, state.token.filter(|_| inherits));
-                state.relays[relay] = Relay { hand, ..Relay::default() };
+                state.relays[relay] = Relay { attempt, ..Relay::default() };
                 Some(())
             }
             Action::Crash { relay } => {
@@ -135,7 +121,7 @@ impl Ownership {
                 state
                     .relays
                     .iter_mut()
-                    .for_each(|relay| *relay = Relay { hand: relay.hand, ..Relay::default() });
+                    .for_each(|relay| *relay = Relay { attempt: relay.attempt, ..Relay::default() });
                 spend(&mut state.left.expiries)
             }
             Action::Sweep => {
@@ -154,17 +140,17 @@ impl Ownership {
         spend(&mut state.left.takeovers)?;
         let inherits = state.token.is_some() && !self.lacks(Guard::FirstClaims);
         (state.token, state.live) = (Some(state.left.takeovers), true);
-        (state.relays[relay].tenure, state.relays[relay].inherits) = (state.token, inherits);
+        (state.relays[relay].leader_token, state.relays[relay].inherits) = (state.token, inherits);
         Some(())
     }
 
     fn read(self, state: &mut State, relay: usize) -> Option<()> {
-        let Relay { tenure, inherits, hand } = state.relays[relay];
+        let Relay { leader_token, inherits, attempt } = state.relays[relay];
         when(state.status == Status::New && (state.locker().is_none() || self.lacks(Guard::SkipsLocked)))?;
-        when(hand.is_none() && !inherits)?;
-        state.relays[relay].hand = Some(Hand {
+        when(attempt.is_none() && !inherits)?;
+        state.relays[relay].attempt = Some(Attempt {
             stage: Stage::Taken,
-            read: Some(tenure?),
+            read: Some(leader_token?),
             version: state.version,
             marked: state.tried,
         });
@@ -172,83 +158,83 @@ impl Ownership {
     }
 
     fn claim(self, state: &mut State, relay: usize) -> Option<()> {
-        let Relay { tenure, inherits, hand } = state.relays[relay];
-        when(state.status == Status::New && state.locker().is_none() && hand.is_none())?;
-        when(relay == COMPETING || tenure.is_some())?;
-        when(!state.live || state.owns(tenure) || self.lacks(Guard::Admits))?;
+        let Relay { leader_token, inherits, attempt } = state.relays[relay];
+        when(state.status == Status::New && state.locker().is_none() && attempt.is_none())?;
+        when(relay == COMPETING || leader_token.is_some())?;
+        when(!state.live || state.owns(leader_token) || self.lacks(Guard::Admits))?;
         if state.reader().is_some() {
             state.broken = Some(Broken::TakenFromOwner);
         }
         state.unknown |= relay == COMPETING && state.token.is_some();
         let marked = inherits || state.tried;
-        state.relays[relay].hand =
-            Some(Hand { stage: Stage::Taken, read: None, version: state.version, marked });
+        state.relays[relay].attempt =
+            Some(Attempt { stage: Stage::Taken, read: None, version: state.version, marked });
         (state.status, state.tried, state.relays[relay].inherits) = (Status::Sending(relay), true, false);
         Some(())
     }
 
     fn publish(self, state: &mut State, relay: usize) -> Option<()> {
-        let hand = state.relays[relay].hand.as_mut().filter(|hand| hand.stage == Stage::Taken)?;
-        hand.stage = Stage::Judged(Status::Sent);
-        if hand.version != state.version {
+        let attempt = state.relays[relay].attempt.as_mut().filter(|attempt| attempt.stage == Stage::Taken)?;
+        attempt.stage = Stage::Judged(Status::Sent);
+        if attempt.version != state.version {
             return Some(());
         }
         if state.copy && state.left == (Faults { takeovers: state.left.takeovers, ..self.faults }) {
             state.broken = Some(Broken::CopyWithoutFault);
-        } else if !hand.marked && state.unmarked && !state.unknown {
+        } else if !attempt.marked && state.unmarked && !state.unknown {
             state.broken = Some(Broken::UnmarkedRepeat);
         }
-        (state.copy, state.unmarked) = (true, state.unmarked || !hand.marked);
+        (state.copy, state.unmarked) = (true, state.unmarked || !attempt.marked);
         Some(())
     }
 
     fn write(self, state: &mut State, relay: usize) -> Option<()> {
-        let hand = state.relays[relay].hand.filter(|_| state.locker().is_none())?;
-        let asks_first = hand.read.is_some() && self.lacks(Guard::FenceAfterLock);
-        let stage = match hand.stage {
-            Stage::Judged(to) if hand.read.is_none() => Stage::Passed(to),
+        let attempt = state.relays[relay].attempt.filter(|_| state.locker().is_none())?;
+        let asks_first = attempt.read.is_some() && self.lacks(Guard::FenceAfterLock);
+        let stage = match attempt.stage {
+            Stage::Judged(to) if attempt.read.is_none() => Stage::Passed(to),
             Stage::Judged(to) if !asks_first => Stage::Written(to),
             Stage::Early(to) => Stage::Passed(to),
             Stage::Taken | Stage::Judged(_) | Stage::Written(_) | Stage::Passed(_) => return None,
         };
-        let matches = match hand.read {
+        let matches = match attempt.read {
             None => state.status == Status::Sending(relay),
             Some(_) => {
                 (state.status == Status::New || self.lacks(Guard::StillNew))
-                    && (hand.version == state.version || self.lacks(Guard::Checksum))
+                    && (attempt.version == state.version || self.lacks(Guard::Checksum))
             }
         };
-        state.relays[relay].hand = matches.then_some(Hand { stage, ..hand });
+        state.relays[relay].attempt = matches.then_some(Attempt { stage, ..attempt });
         Some(())
     }
 
-    fn ask(self, state: &mut State, relay: usize) -> Option<()> {
-        let hand = state.relays[relay].hand.filter(|hand| hand.read.is_some())?;
-        let stage = match hand.stage {
+    fn check_leader(self, state: &mut State, relay: usize) -> Option<()> {
+        let attempt = state.relays[relay].attempt.filter(|attempt| attempt.read.is_some())?;
+        let stage = match attempt.stage {
             Stage::Written(to) => Stage::Passed(to),
             Stage::Judged(to) if self.lacks(Guard::FenceAfterLock) => Stage::Early(to),
             Stage::Taken | Stage::Judged(_) | Stage::Early(_) | Stage::Passed(_) => return None,
         };
-        let passes = state.owns(hand.read) || self.lacks(Guard::Fence);
-        state.relays[relay].hand = passes.then_some(Hand { stage, ..hand });
+        let passes = state.owns(attempt.read) || self.lacks(Guard::Fence);
+        state.relays[relay].attempt = passes.then_some(Attempt { stage, ..attempt });
         Some(())
     }
 }
 
 fn commit(state: &mut State, relay: usize, answered: bool) -> Option<()> {
-    let hand = state.relays[relay].hand.take()?;
-    let Stage::Passed(to) = hand.stage else { return None };
-    if hand.read.is_some() && state.status != Status::New {
+    let attempt = state.relays[relay].attempt.take()?;
+    let Stage::Passed(to) = attempt.stage else { return None };
+    if attempt.read.is_some() && state.status != Status::New {
         state.broken = Some(Broken::Overwritten);
-    } else if hand.read.is_some() && state.reader().is_some() {
+    } else if attempt.read.is_some() && state.reader().is_some() {
         state.broken = Some(Broken::TakenFromOwner);
     }
     state.status = to;
-    state.relays[relay].hand = (!answered).then_some(Hand { stage: Stage::Judged(to), ..hand });
+    state.relays[relay].attempt = (!answered).then_some(Attempt { stage: Stage::Judged(to), ..attempt });
     Some(())
 }
 
-/// People wait for a lock, like everybody. What becomes NEW by their hand is to be published anew.
+/// Applies a manual change once the row is unlocked. A row that becomes NEW must be published again.
 fn operate(state: &mut State, from: &[Status], to: Status) -> Option<()> {
     when(from.contains(&state.status) && state.locker().is_none())?;
     spend(&mut state.left.operations)?;
