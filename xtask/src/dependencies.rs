@@ -1,8 +1,6 @@
-//! What `deny.toml` says about the crates of others. `cargo deny` does all of it; most is also checked without it, because it is not
-//! installed everywhere, and its database of advisories cannot be had everywhere.
-//!
-//! - always: bans, sources and duplicates, by `Cargo.lock`; licences of the crates that this platform needs
-//! - with `cargo deny`: known vulnerabilities and crates that were taken back
+//! Checks third-party crates against `deny.toml`. Bans, sources, duplicates and licences are checked here,
+//! because `cargo deny` and its advisory database are not available everywhere. Known vulnerabilities and
+//! yanked crates are checked only if `cargo deny` is installed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -16,13 +14,10 @@ use crate::workspace;
 
 mod licence;
 
-/// What the sources of crates begin with that come from the official registry.
+/// The `source` of crates from the official registry.
 const REGISTRY: &str = "registry+https://github.com/rust-lang/crates.io-index";
 
-/// Checks the crates, prints what is wrong with them, and gives what could not be checked.
-///
-/// # Errors
-/// A crate is not what `deny.toml` allows.
+/// Prints all violations and fails if there are any. Returns a warning for each check that could not run.
 pub fn check() -> Result<Vec<String>> {
     let policy = table("deny.toml")?;
     let mut findings = locked(&policy, &table("Cargo.lock")?);
@@ -33,18 +28,22 @@ pub fn check() -> Result<Vec<String>> {
             findings.push(text);
             None
         }
-        Advisories::Unknown(reason) => {
-            Some(format!("ADVISORIES WERE NOT CHECKED: nobody looked for known vulnerabilities ({reason})"))
-        }
+        Advisories::Unknown(reason) => Some(format!(
+            "ADVISORIES WERE NOT CHECKED: known vulnerabilities could not be looked up ({reason})"
+        )),
     };
     for finding in &findings {
         println!("{finding}");
     }
-    ensure!(findings.is_empty(), "deny.toml does not allow {} thing(s)", findings.len());
+    ensure!(
+        findings.is_empty(),
+        "dependencies violate deny.toml (violations listed above: {})",
+        findings.len()
+    );
     Ok(unchecked.into_iter().collect())
 }
 
-/// Bans and sources. Crates in several versions are only told: they cost time, and often cannot be helped.
+/// Checks bans and sources. Duplicate versions are only logged, because they are often unavoidable.
 fn locked(policy: &Table, lock: &Table) -> Vec<String> {
     let packages = lock.get("package").and_then(toml::Value::as_array).map(Vec::as_slice).unwrap_or_default();
     let text =
@@ -69,12 +68,12 @@ fn locked(policy: &Table, lock: &Table) -> Vec<String> {
     let several: Vec<String> =
         versions.into_iter().filter(|(_, versions)| versions.len() > 1).map(|(name, _)| name).collect();
     if !several.is_empty() {
-        eprintln!("deny: in several versions: {}", several.join(" "));
+        eprintln!("deny: crates with more than one version: {}", several.join(" "));
     }
     findings
 }
 
-/// Licences, and dependencies on any version whatsoever.
+/// Checks licences and rejects wildcard version requirements.
 fn licences(policy: &Table, metadata: &Value) -> Vec<String> {
     let allowed: BTreeSet<&str> =
         entries(policy, "licenses", "allow").iter().filter_map(toml::Value::as_str).collect();
@@ -85,7 +84,9 @@ fn licences(policy: &Table, metadata: &Value) -> Vec<String> {
         if package["source"].is_null() {
             let dependencies = package["dependencies"].as_array().map(Vec::as_slice).unwrap_or_default();
             let any = dependencies.iter().filter(|it| it["req"] == "*" && it["path"].is_null());
-            findings.extend(any.map(|it| format!("{name} takes any version of {}: name one", it["name"])));
+            findings.extend(
+                any.map(|it| format!("{name} depends on {} with version `*`: specify a version", it["name"])),
+            );
             continue;
         }
         let licence = package["license"].as_str().unwrap_or_default();
@@ -96,36 +97,38 @@ fn licences(policy: &Table, metadata: &Value) -> Vec<String> {
     findings
 }
 
-/// What `cargo deny` found.
 enum Advisories {
     Fine,
     Found(String),
-    /// It could not look.
+    /// The check could not run, for this reason.
     Unknown(String),
 }
 
 fn advisories() -> Result<Advisories> {
     let run = |arguments: &[&str]| workspace::cargo().args(arguments).output().context("cannot run cargo");
     if !run(&["deny", "--version"])?.status.success() {
-        return Ok(Advisories::Unknown("`cargo install cargo-deny` brings the tool".into()));
+        return Ok(Advisories::Unknown("install the tool with `cargo install cargo-deny`".into()));
     }
     let output = run(&["deny", "check", "--hide-inclusion-graph", "advisories"])?;
-    let told = String::from_utf8_lossy(&output.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     Ok(if output.status.success() {
         Advisories::Fine
-    } else if told.contains("error[") {
-        Advisories::Found(told)
+    } else if stderr.contains("error[") {
+        Advisories::Found(stderr)
     } else {
-        // A finding has a code; whatever else ends it comes before it could look.
-        Advisories::Unknown(format!("cargo deny said: {}", told.lines().next_back().unwrap_or_default()))
+        // Real findings have an error code. Any other failure means that the check did not run.
+        Advisories::Unknown(format!("cargo deny failed: {}", stderr.lines().next_back().unwrap_or_default()))
     })
 }
 
-/// The crates that this platform needs, which cargo has here already.
+/// Returns the metadata of the crates for this platform, which cargo has already downloaded.
 fn metadata() -> Result<Value> {
     let version = Command::new("rustc").arg("-vV").output().context("cannot run rustc")?;
     let version = String::from_utf8_lossy(&version.stdout).into_owned();
-    let host = version.lines().find_map(|line| line.strip_prefix("host: ")).context("rustc names no host")?;
+    let host = version
+        .lines()
+        .find_map(|line| line.strip_prefix("host: "))
+        .context("`rustc -vV` did not print a host triple")?;
     let arguments =
         ["metadata", "--format-version", "1", "--locked", "--all-features", "--filter-platform", host];
     let output = workspace::cargo().args(arguments).output().context("cannot run cargo metadata")?;
@@ -138,7 +141,7 @@ fn metadata() -> Result<Value> {
 fn table(file: &str) -> Result<Table> {
     let text =
         fs::read_to_string(workspace::root().join(file)).with_context(|| format!("cannot read {file}"))?;
-    text.parse().with_context(|| format!("{file} is not TOML"))
+    text.parse().with_context(|| format!("{file} is not valid TOML"))
 }
 
 fn entries<'a>(policy: &'a Table, section: &str, key: &str) -> &'a [toml::Value] {
@@ -147,7 +150,7 @@ fn entries<'a>(policy: &'a Table, section: &str, key: &str) -> &'a [toml::Value]
 }
 
 #[cfg(test)]
-mod strangers {
+mod tests {
     use serde_json::json;
 
     use super::*;
@@ -158,7 +161,7 @@ mod strangers {
     "#;
 
     #[test]
-    fn banned_crates_and_foreign_sources_are_named() {
+    fn banned_crates_and_unofficial_sources_are_reported() {
         let lock = format!(
             "[[package]]\nname = \"ours\"\nversion = \"1\"\n[[package]]\nname = \"openssl-sys\"\nversion = \"2\"\nsource = \
              \"{REGISTRY}\"\n[[package]]\nname = \"fork\"\nversion = \"3\"\nsource = \"git+https://example.org/fork\"\n"
@@ -172,7 +175,7 @@ mod strangers {
     }
 
     #[test]
-    fn licences_that_nobody_allowed_and_open_versions_are_named() {
+    fn disallowed_licences_and_wildcard_versions_are_reported() {
         let metadata = json!({ "packages": [
             { "name": "ours", "source": null, "dependencies": [
                 { "name": "any", "req": "*", "path": null }, { "name": "near", "req": "*", "path": "/near" } ] },

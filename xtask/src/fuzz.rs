@@ -1,4 +1,4 @@
-//! `cargo xtask fuzz`: the fuzz targets, which are tests, for as long as one likes.
+//! `cargo xtask fuzz`: runs the fuzz targets, which are ordinary tests, for a chosen time.
 
 use std::io::{BufRead, BufReader};
 use std::process::{ExitCode, Stdio};
@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 use crate::test::FEATURES;
 use crate::workspace;
 
-/// What a target prints when it held; see proof/fuzz.
+/// The prefix of the line that a target prints when it passes; see `proof/fuzz`.
 const REPORT: &str = "fuzz-report ";
-/// How long a target runs when nobody says: ten minutes, as before a release.
+/// The default run time per target: ten minutes, as used before a release.
 const SECONDS: u64 = 600;
 
 #[derive(Debug, PartialEq, Eq)]
 struct Options {
-    /// The beginning of the names of the targets to run; empty means all.
+    /// A prefix of the target names to run. Empty selects all targets.
     target: String,
     seconds: u64,
     seed: u64,
@@ -37,7 +37,7 @@ impl Options {
                 "--seed" => options.seed = value()?.parse().context("--seed takes a whole number")?,
                 "--json" => options.json = true,
                 other => bail!(
-                    "unknown option `{other}` of `xtask fuzz`; known are --target, --seconds, --seed and --json"
+                    "unknown option `{other}` for `xtask fuzz`; use --target, --seconds, --seed or --json"
                 ),
             }
         }
@@ -45,18 +45,17 @@ impl Options {
     }
 }
 
-/// Runs `cargo xtask fuzz`.
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let options = Options::parse(words)?;
     let mut cargo = workspace::cargo();
     cargo.args(["test", "--quiet", "--workspace", "--no-fail-fast", "--lib", "--bins", "--tests"]);
-    // As the tests are built, so that nothing is built twice.
+    // Use the same features as the tests, so that nothing is compiled twice.
     cargo.args(["--features", FEATURES, "--"]);
     cargo.arg(format!("fuzz::{}", options.target)).arg("--nocapture");
     cargo.env("CONSIGN_FUZZ_SECONDS", options.seconds.to_string());
     cargo.env("CONSIGN_FUZZ_SEED", options.seed.to_string());
     let mut tests = cargo.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
-    let output = tests.stdout.take().context("the output of cargo is piped")?;
+    let output = tests.stdout.take().context("cannot read the output of cargo")?;
     let mut reports = Vec::new();
     for line in BufReader::new(output).lines() {
         let line = line?;
@@ -68,17 +67,18 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         }
     }
     let held = tests.wait()?.success();
-    ensure!(!reports.is_empty() || !held, "no fuzz target is called `{}`", options.target);
+    ensure!(!reports.is_empty() || !held, "no fuzz target starts with `{}`", options.target);
     if options.json {
         println!("{}", json!({ "targets": reports, "held": held }));
     }
     Ok(if held { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The report in a line of a test's output; the test runner may have begun the line.
+/// Extracts the report from a line of test output, which may start with the test runner's own text.
 fn report(line: &str) -> Result<Option<Value>> {
     let Some((_, report)) = line.split_once(REPORT) else { return Ok(None) };
-    let report = serde_json::from_str(report).with_context(|| format!("{report} is no report"))?;
+    let report =
+        serde_json::from_str(report).with_context(|| format!("cannot parse the fuzz report {report}"))?;
     Ok(Some(report))
 }
 
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn report_is_found_behind_what_the_test_runner_wrote() {
+    fn report_is_found_after_test_runner_output() {
         let found = report(r#"test fuzz::x ... fuzz-report {"target":"x","inputs":7}"#).unwrap().unwrap();
 
         assert_eq!(found["inputs"], 7);
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_run_for_ten_minutes_unless_somebody_says_otherwise() {
+    fn targets_run_for_ten_minutes_by_default() {
         assert_eq!(Options::parse(&[]).unwrap().seconds, 600);
         assert_eq!(Options::parse(&["--seconds", "5", "--target", "json"]).unwrap().seconds, 5);
         assert!(Options::parse(&["--seconds"]).is_err());

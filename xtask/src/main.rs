@@ -1,14 +1,10 @@
 //! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture`.
 //!
-//! - [`services`]: real servers for the tests, unpacked privately from Debian packages
-//! - [`test`]: everything CI runs, in one command
-//! - [`dependencies`]: what `deny.toml` says about the crates of others
-//! - [`tidy`]: checks of layout and style that no compiler makes
-//! - [`model`]: the protocol models, every state of them
-//! - [`simulate`]: the simulator, and the guards of the product taken away
-//! - [`fuzz`]: lets the fuzz targets run for longer
-//! - [`torture`]: kills servers and processes, and audits what is left
-//! - [`workspace`]: where the repository is
+//! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
+//! - [`test`] runs every CI check, including [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
+//! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
+//!   targets and the crash test.
+//! - [`workspace`] locates the repository and cargo.
 
 mod dependencies;
 mod fuzz;
@@ -25,37 +21,37 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 usage: cargo xtask <command>
 
-  services up [NAME...]        fetch (once), initialise (once), start, wait until ready
-  services down [NAME...]      stop (all, when none is named)
-  services kill NAME...        SIGKILL the server and its children; `up` brings it back with its data
-  services pause NAME...       SIGSTOP every process of the server
-  services resume NAME...      SIGCONT them again
-  services status [--json]     what runs, which version, where
-  services urls                connection URLs of what runs, as NAME=value lines
-  services fetch [NAME...]     only download and unpack
-  services wipe NAME...        stop and delete the data (the programs stay)
-  services ctl NAME ARG...     rabbitmqctl against that node
+  services up [NAME...]        download and initialise if needed, start, and wait until ready
+  services down [NAME...]      stop the named servers, or all of them
+  services kill NAME...        SIGKILL the server and its children; `up` restarts it with its data
+  services pause NAME...       suspend every process of the server with SIGSTOP
+  services resume NAME...      resume a paused server with SIGCONT
+  services status [--json]     show the state, port and version of each server
+  services urls                print the URLs of running servers as NAME=value lines
+  services fetch [NAME...]     download and unpack without starting
+  services wipe NAME...        stop the server and delete its data, but keep its programs
+  services ctl NAME ARG...     run rabbitmqctl against a RabbitMQ node
         NAME: mysql mariadb postgres redis nats rabbitmq rabbitmq4 rabbitmq4b rabbitmq43
         rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
-        rocketmq rocketmqsync (waits for a replica in vain) rocketmqflush (waits a millisecond for the disk)
-        rocketmqproxy (a further proxy of rocketmq, in cluster mode)
-        `up` and `fetch` without a name mean what the tests need: mysql mariadb rabbitmq rabbitmq4
+        rocketmq rocketmqsync (replication always times out) rocketmqflush (disk flushes time out)
+        rocketmqproxy (an additional proxy for rocketmq, in cluster mode)
+        `up` and `fetch` default to: mysql mariadb rabbitmq rabbitmq4
 
   test [--only STEP]... [--keep] [-- ARG...]
-        services, then the steps fmt, tidy, deny, clippy, features, test, sim, torture; ARGs go to `cargo test`;
-        --keep leaves running the servers that this run started
+        start the servers and run the steps fmt, tidy, deny, clippy, features, test, browser, sim, torture;
+        ARGs are passed to `cargo test`; --keep leaves the servers running afterwards
   model [--ci | --full] [--json] [--trace GUARD]
-        looks at every state of the protocol models, and takes each of their guards away once
+        check every state of the protocol models, then check that disabling each guard causes a violation
   explore [--seeds N] [--from SEED]
-        runs the simulator on new seeds, a million by default; `test` always runs the same ones
+        run the simulator on new random seeds, a million by default (`test` uses fixed seeds)
   mutants [--json]
-        takes the guards of the engines away, one at a time: the simulator must notice each
-  tidy                         dependency arrows, file length, banned names and words, SQL file sets
+        disable each guard of the engines in turn and check that the simulator detects the bug
+  tidy                         check crate dependencies, file length, banned names and words, and SQL files
   fuzz [--target T] [--seconds N] [--seed N] [--json]
-        every fuzz target, or those whose name begins so, for so long each; 2 s are what `test` does
+        run each fuzz target whose name starts with T for N seconds (default 600; `test` uses 2)
   torture [--short] [--rounds N] [--events N] [--only FAULT]... [--seed N] [--json]
-        kills relays, consumers and servers while producers write, then audits; 100000 events a round
-  torture --list [--json]      the fault catalogue, and what automates each fault
+        kill relays, consumers and servers under load, then audit the data (100000 events per round)
+  torture --list [--json]      list the known faults and the tests that cover each
 ";
 
 fn main() -> ExitCode {
@@ -64,7 +60,7 @@ fn main() -> ExitCode {
     let outcome = match words.as_slice() {
         ["services", rest @ ..] => services::run(rest),
         ["test", rest @ ..] => test::run(rest),
-        // How `test` has cargo start a test program; nobody else needs it.
+        // Internal: `xtask test` makes cargo start each test binary through this command.
         [test::LAUNCH, rest @ ..] => test::launch(rest),
         ["tidy"] => tidy::run(),
         ["model", rest @ ..] => model::run(rest),

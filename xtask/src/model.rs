@@ -1,4 +1,4 @@
-//! `cargo xtask model`: builds the models optimised and looks at all their states.
+//! `cargo xtask model`: builds and runs the model checker in release mode.
 
 use std::process::ExitCode;
 
@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 
 use crate::workspace;
 
-/// Runs the models with these options; fails as they do.
+/// Passes the arguments to the model checker and returns its exit code.
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let mut cargo = workspace::cargo();
     cargo.args(["run", "--quiet", "--release", "--package", "consign-model", "--"]).args(words);

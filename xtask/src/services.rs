@@ -1,14 +1,15 @@
-//! Real servers for the tests, from Debian packages and Java artifacts, kept away from the host's own.
+//! Runs real servers for the tests, from Debian packages and Java artifacts, isolated from the host's
+//! services.
 //!
-//! Packages are downloaded by a private apt, unpacked into a folder, and made to run from there with the C
-//! library they came with. No container engine, no system service and, after the download, no root is needed.
-//! RocketMQ alone runs on the host's Java, which is installed when it is missing.
+//! A private apt downloads the packages, which then run from a folder with their own C library. This needs no
+//! containers, no system services and, after the download, no root. Only RocketMQ uses the host's Java, which
+//! is installed if it is missing.
 //!
-//! - [`catalog`]: which services there are, with ports, URLs and package pins
-//! - [`site`]: folder, account and locks
-//! - [`archive`], [`cache`], [`program`], [`relocation`]: from package to runnable program; [`maven`]: from artifacts
-//! - [`server`]: up, down, kill, pause, resume; [`process`] and [`probe`] look at what runs
-//! - [`database`], [`rabbitmq`], [`rocketmq`], [`certificate`]: how each kind is started
+//! - [`catalog`] lists the services, ports, URLs and package pins. [`site`] manages folders, the account and
+//!   locks.
+//! - [`archive`], [`maven`], [`cache`], [`program`] and [`relocation`] turn packages into runnable programs.
+//! - [`server`] starts and stops servers, using [`process`] and [`probe`] to check their state.
+//! - [`database`], [`rabbitmq`], [`rocketmq`] and [`certificate`] configure each kind of server.
 
 pub mod archive;
 mod cache;
@@ -36,12 +37,11 @@ use catalog::{CLUSTER_NAME, Service};
 use server::State;
 use site::Site;
 
-/// Progress, on stderr: stdout is for data.
-pub fn say(message: &str) {
+/// Prints progress to stderr, because stdout is reserved for data.
+pub fn progress(message: &str) {
     eprintln!("services: {message}");
 }
 
-/// Runs `cargo xtask services ...`.
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let Some((&action, names)) = words.split_first() else {
         eprintln!("xtask: `services` needs a command: up down kill pause resume status urls fetch wipe ctl");
@@ -55,10 +55,10 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         }),
         "down" => {
             let services = or(parse(names)?, &Service::ALL);
-            let apart = site.apart();
-            // Left behind by a test run that was killed.
-            if apart.folder.exists() {
-                down(&apart, &services)?;
+            let isolated = site.isolated();
+            // Also stop the second set of servers, which a killed test run may have left behind.
+            if isolated.folder.exists() {
+                down(&isolated, &services)?;
             }
             down(&site, &services)?
         }
@@ -76,14 +76,14 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
     })
 }
 
-/// The variables under which tests find a service.
+/// Returns the environment variables through which tests find a service.
 pub fn variables(site: &Site, service: Service) -> Vec<(String, String)> {
     let mut variables = vec![(service.url_variable(), service.url(site.port_base))];
     if let Some(ports) = service.rocketmq_ports(site.port_base) {
         let name = format!("CONSIGN_TEST_{}_NAMESRV", service.name().to_uppercase());
         variables.push((name, format!("127.0.0.1:{}", ports.name_server)));
     }
-    if service.fronts().is_some() {
+    if service.backend().is_some() {
         let name = format!("CONSIGN_TEST_{}_REMOTING", service.name().to_uppercase());
         variables.push((name, format!("127.0.0.1:{}", service.remoting_port(site.port_base))));
     }
@@ -95,25 +95,25 @@ pub fn variables(site: &Site, service: Service) -> Vec<(String, String)> {
     variables
 }
 
-/// Does the work for all services side by side; fails when one fails, after all have ended.
+/// Runs `work` for all services in parallel, waits for all of them, and fails if any failed.
 fn each(services: &[Service], work: impl Fn(Service) -> Result<()> + Sync) -> ExitCode {
     let work = &work;
     let failures = thread::scope(|scope| {
         let threads: Vec<_> = services.iter().map(|&service| scope.spawn(move || work(service))).collect();
         let results = threads
             .into_iter()
-            .map(|thread| thread.join().expect("the work reports errors, it never panics"));
+            .map(|thread| thread.join().expect("service tasks return errors instead of panicking"));
         results.filter_map(Result::err).collect::<Vec<_>>()
     });
     for failure in &failures {
-        say(&format!("error: {failure:#}"));
+        progress(&format!("error: {failure:#}"));
     }
     if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Stops services side by side.
+/// Stops services in parallel.
 pub fn down(site: &Site, services: &[Service]) -> Result<ExitCode> {
-    // The first node of a cluster last, so that it can be started without the others.
+    // Stop a cluster's first node last, so that it can later start without the others.
     for &joiner in services.iter().filter(|service| service.joins().is_some()) {
         server::down(site, joiner)?;
     }
@@ -135,7 +135,7 @@ fn parse(names: &[&str]) -> Result<Vec<Service>> {
 }
 
 fn named(names: &[&str]) -> Result<Vec<Service>> {
-    ensure!(!names.is_empty(), "this command needs the names of the services it is meant for");
+    ensure!(!names.is_empty(), "this command needs at least one service name");
     parse(names)
 }
 
@@ -147,7 +147,7 @@ fn status(site: &Site, words: &[&str]) -> Result<ExitCode> {
     let (options, names): (Vec<&str>, Vec<&str>) = words.iter().partition(|word| word.starts_with('-'));
     ensure!(
         options.iter().all(|&option| option == "--json"),
-        "`services status` knows only the option --json"
+        "`services status` accepts only the option --json"
     );
     let mut rows = Vec::new();
     for service in or(parse(&names)?, &Service::ALL) {

@@ -1,4 +1,4 @@
-//! The simulator: fixed seeds for the tests, new seeds on request, and the guards taken away one at a time.
+//! Runs the simulator: on fixed seeds for the tests, on new seeds for `explore`, and for mutation testing.
 
 use std::fmt::Write as _;
 use std::hash::{BuildHasher, RandomState};
@@ -10,25 +10,24 @@ use serde_json::{Value, json};
 
 use crate::workspace;
 
-/// The seeds of every test run. They are fixed, so that the same code always gets the same verdict.
+/// The seeds of every test run. They are fixed, so that the same code always gives the same result.
 const TEST_SEEDS: Range<u64> = 0..100_000;
-/// How many seeds `cargo xtask explore` runs by default.
+/// The default number of seeds for `cargo xtask explore`.
 const EXPLORED_SEEDS: u64 = 1_000_000;
 
-/// The step `sim` of `cargo xtask test`: the fixed seeds, every seed that ever failed, and the guards.
+/// Runs the `sim` step of `cargo xtask test`: the fixed seeds, the regression seeds and the mutants.
 pub fn run() -> Result<()> {
     simulate(&TEST_SEEDS, None)
 }
 
-/// Runs `cargo xtask explore`.
 pub fn explore(words: &[&str]) -> Result<ExitCode> {
     let seeds = explored(words, RandomState::new().hash_one(()) >> 32)?;
     let advice = "fix the cause, and add each failing seed to proof/sim/tests/runs/seeds.rs";
-    simulate(&seeds, Some("seeds::every_seed_is_safe")).context(advice)?;
+    simulate(&seeds, Some("seeds::every_seed_passes")).context(advice)?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// The seeds to explore. By default they are the million that has this random `block` number.
+/// Returns the seeds to explore. The default is the block of a million seeds with the random index `block`.
 fn explored(words: &[&str], block: u64) -> Result<Range<u64>> {
     let (mut first, mut count) = (block * EXPLORED_SEEDS, EXPLORED_SEEDS);
     for pair in words.chunks(2) {
@@ -41,9 +40,9 @@ fn explored(words: &[&str], block: u64) -> Result<Range<u64>> {
     Ok(first..first.checked_add(count).context("the last seed is too large: lower --from or --seeds")?)
 }
 
-/// Runs the simulator's tests, or the one that matches `only`, in the simulator's profile.
+/// Runs the simulator's tests in the `sim` profile, optionally filtered by `only`.
 fn simulate(seeds: &Range<u64>, only: Option<&str>) -> Result<()> {
-    println!("seeds {seeds:?}; to see one of them: consign sim --replay SEED");
+    println!("seeds {seeds:?}; to print the trace of one seed, run: consign sim --replay SEED");
     let mut cargo = workspace::cargo();
     cargo.args(["test", "-p", "consign-sim", "--test", "runs", "--profile", "sim", "--features", "mutants"]);
     cargo.args(["--", "--nocapture"]).args(only);
@@ -55,28 +54,27 @@ fn simulate(seeds: &Range<u64>, only: Option<&str>) -> Result<()> {
     Ok(())
 }
 
-/// Guards of the engines, each with the window of the lab that stands open without it. The windows are those that exist
-/// without servers.
-const WINDOWS: [(&str, &str); 4] = [
+/// Engine guards, each with a lab scenario that needs no servers and must fail without the guard.
+const LAB_SCENARIOS: [(&str, &str); 4] = [
     ("commit-before-ack", "ack-before-commit"),
     ("marker-in-transaction", "marker-outside-transaction"),
     ("conflict-is-recorded", "id-only-dedup"),
     ("newer-version", "stale-overwrite"),
 ];
 
-/// Runs `cargo xtask mutants`: in the simulator, then in the lab.
+/// Runs `cargo xtask mutants`, first in the simulator and then in the lab.
 pub fn mutants(words: &[&str]) -> Result<ExitCode> {
     if words.iter().any(|word| *word != "--json") {
-        bail!("`xtask mutants` knows no option but --json");
+        bail!("`xtask mutants` accepts only the option --json");
     }
     let mut cargo = workspace::cargo();
     cargo.args(["run", "--quiet", "-p", "consign-sim", "--profile", "sim", "--features", "mutants"]);
     cargo.args(["--example", "mutants", "--", "--json"]).stderr(Stdio::inherit());
     let output = cargo.output().context("cannot run the simulator")?;
     let mut document: Value =
-        serde_json::from_slice(&output.stdout).context("the simulator said nothing that can be read")?;
+        serde_json::from_slice(&output.stdout).context("cannot parse the simulator's output as JSON")?;
     let mut windows = Vec::new();
-    for (guard, window) in WINDOWS {
+    for (guard, window) in LAB_SCENARIOS {
         let caught = lab_without(guard, window)?;
         windows.push(json!({"guard": guard, "window": window, "caught": caught}));
     }
@@ -87,11 +85,11 @@ pub fn mutants(words: &[&str]) -> Result<ExitCode> {
     } else {
         println!("{document}");
     }
-    let all = output.status.success() && caught == WINDOWS.len();
+    let all = output.status.success() && caught == LAB_SCENARIOS.len();
     Ok(if all { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Whether the side with consign has a defect in this window, once the guard is taken away.
+/// Returns true if consign shows a defect in this lab scenario when the guard is disabled.
 fn lab_without(guard: &str, window: &str) -> Result<bool> {
     let mut cargo = workspace::cargo();
     cargo.args(["run", "--quiet", "-p", "consign-cli", "--features", "mutants", "--"]);
@@ -99,12 +97,12 @@ fn lab_without(guard: &str, window: &str) -> Result<bool> {
     let output = cargo.env("CONSIGN_LAB_WITHOUT", guard).stderr(Stdio::inherit()).output();
     let output = output.context("cannot run the lab")?;
     let document: Value = serde_json::from_slice(&output.stdout)
-        .with_context(|| format!("{window} without {guard} did not come to an end"))?;
+        .with_context(|| format!("lab scenario {window} did not finish with the guard {guard} disabled"))?;
     let found = document["scenarios"][0]["consign"].as_object().context("the lab ran no scenario")?;
     Ok(found.values().any(|count| count.as_i64().is_some_and(|count| count > 0)))
 }
 
-/// The verdicts as a text.
+/// Formats the results as a table.
 fn table(document: &Value) -> String {
     let mut text = String::new();
     let each = |list: &Value| list.as_array().cloned().unwrap_or_default();
@@ -112,13 +110,13 @@ fn table(document: &Value) -> String {
     for mutant in each(&document["mutants"]) {
         let (guard, place) = (word(&mutant["guard"]), word(&mutant["place"]));
         let verdict = match mutant["caught_after_seeds"].as_u64() {
-            Some(seeds) => format!("{} broke after {seeds} seeds", word(&mutant["invariant"])),
+            Some(seeds) => format!("{} violated on run {seeds}", word(&mutant["invariant"])),
             None => "NOT CAUGHT".into(),
         };
         let _ = writeln!(text, "{guard:<28}  {place:<6}  {verdict}");
     }
     for window in each(&document["lab"]["windows"]) {
-        let verdict = if window["caught"] == true { "stands open" } else { "NOT CAUGHT" };
+        let verdict = if window["caught"] == true { "fails as expected" } else { "NOT CAUGHT" };
         let (guard, window) = (word(&window["guard"]), word(&window["window"]));
         let _ = writeln!(text, "{guard:<28}  lab     {window} {verdict}");
     }
@@ -133,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nobody_caught_is_told() {
+    fn table_lists_mutants_that_were_not_caught() {
         let document = json!({
             "caught": 1, "of": 2,
             "mutants": [
@@ -145,7 +143,7 @@ mod tests {
 
         let table = table(&document);
 
-        assert!(table.contains("B7 broke after 7 seeds"), "{table}");
+        assert!(table.contains("B7 violated on run 7"), "{table}");
         assert_eq!(table.matches("NOT CAUGHT").count(), 2, "{table}");
         assert!(table.ends_with("caught: 1 of 2, and 0 of 1 in the lab\n"), "{table}");
     }

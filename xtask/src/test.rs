@@ -1,4 +1,4 @@
-//! `cargo xtask test`: brings up the servers, runs every check that CI runs, and sums up.
+//! `cargo xtask test`: starts the servers, runs every CI check and prints a summary.
 
 mod alerts;
 mod build;
@@ -25,22 +25,21 @@ use scratch::Scratch;
 use servers::Servers;
 use summary::Summary;
 
-/// What applications choose of the library, each choice compiled by itself. Together, features hide what one of them lacks.
-const CHOICES: [&str; 7] =
+/// Feature sets of the library that are each compiled alone. Enabling all features would hide missing gates.
+const FEATURE_SETS: [&str; 7] =
     ["mysql,http,api", "mysql", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
 
-/// The names of the steps on the command line.
 const STEPS: &str = "fmt tidy deny clippy features test browser sim torture";
-/// A tenth of a busy core, so that tests keep their pace.
-const GIVING_WAY: i32 = 10;
-/// Events of the torture that is a step.
+/// The nice level for background checks. They get about a tenth of a busy core and do not slow the tests.
+const BACKGROUND_NICE: i32 = 10;
+/// Number of events for the `torture` step.
 const TORTURE_EVENTS: &str = "10000";
-/// Fixed, so that every run has the same faults in the same order. `cargo xtask torture` draws a new one.
+/// Fixed, so that every run injects the same faults. `cargo xtask torture` picks a random seed.
 const TORTURE_SEED: &str = "1";
-/// What it breaks. It takes them over from the tests that break servers, also where the other tests use those of the environment.
+/// The servers that the torture breaks. It always reuses the isolated servers of the outage tests.
 const TORTURED: [Service; 2] = [Service::Mysql, Service::Rabbitmq4];
 
-/// The steps, in their order.
+/// The steps, in execution order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Format,
@@ -49,7 +48,7 @@ enum Step {
     Clippy,
     Features,
     Test,
-    /// A part of the tests that needs no server.
+    /// The browser tests, which need no server.
     Browser,
     Simulate,
     Torture,
@@ -84,13 +83,13 @@ impl Step {
 
     fn from_name(name: &str) -> Result<Self> {
         let found = Self::ALL.into_iter().find(|step| step.name() == name);
-        found.with_context(|| format!("unknown step `{name}`; known are: {STEPS}"))
+        found.with_context(|| format!("unknown step `{name}`; use one of: {STEPS}"))
     }
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Options {
-    /// Empty means all.
+    /// The steps to run. Empty selects all steps.
     only: Vec<Step>,
     keep_servers: bool,
     for_cargo_test: Vec<String>,
@@ -109,47 +108,45 @@ impl Options {
                 }
                 "--keep" => options.keep_servers = true,
                 "--" => options.for_cargo_test = words.by_ref().map(|&word| word.to_owned()).collect(),
-                other => bail!("unknown option `{other}` of `xtask test`; known are --only, --keep and --"),
+                other => bail!("unknown option `{other}` for `xtask test`; use --only, --keep or --"),
             }
         }
         Ok(options)
     }
 
-    /// The whole workspace, unless the arguments for cargo choose packages.
+    /// Returns `--workspace` unless the cargo arguments select packages.
     fn scope(&self) -> Option<&'static str> {
         let mut for_cargo = self.for_cargo_test.iter().take_while(|word| *word != "--");
         let chosen = for_cargo.any(|word| word.starts_with("-p") || word.starts_with("--package"));
         (!chosen).then_some("--workspace")
     }
 
-    /// Crash points, unless the chosen packages do not know them.
+    /// Returns the arguments that enable failpoints, unless the selected packages lack that feature.
     fn features(&self) -> &'static [&'static str] {
         let knows = self.scope().is_some() || self.for_cargo_test.iter().any(|word| word == "consign-cli");
         if knows { &["--features", FEATURES] } else { &[] }
     }
 
-    /// Who chooses tests, or steps that need not all of them, pays for no more than these.
+    /// Uses the linted build only for a full test run, so that a filtered run compiles less.
     fn build(&self) -> Build {
         if self.for_cargo_test.is_empty() && self.includes(Step::Test) { Build::Linted } else { Build::Plain }
     }
 
-    /// Without `--only` every step; who chooses tests gets these alone.
+    /// Returns true if the step should run. By default all steps run, or only `test` if tests are filtered.
     fn includes(&self, step: Step) -> bool {
         let every = self.only.is_empty() && (step == Step::Test || self.for_cargo_test.is_empty());
         every || self.only.contains(&step)
     }
 }
 
-/// A step that needs nothing of the others.
+/// A step that does not depend on other steps.
 type Check = (Step, fn() -> Result<()>);
 
-/// Quick, so that who forgot them hears of it at once.
+/// Quick checks, which run first to give early feedback.
 const EARLY: [Check; 2] = [(Step::Format, format), (Step::Tidy, tidy::check)];
-/// They need no server and whole cores: they fill the time in which tests wait. Each has a thread, since each compiles one crate
-/// after the other.
-const ASIDE: [Check; 2] = [(Step::Simulate, simulate::run), (Step::Features, features)];
+/// CPU-bound checks that run while the tests wait. Each gets a thread, because each compiles serially.
+const BACKGROUND: [Check; 2] = [(Step::Simulate, simulate::run), (Step::Features, features)];
 
-/// Runs `cargo xtask test`.
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let options = Options::parse(words)?;
     let mut summary = Summary::default();
@@ -171,51 +168,51 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
     }
     let mut servers = Servers::default();
     if options.includes(Step::Test) || options.includes(Step::Torture) {
-        on_servers(&options, chosen(ASIDE).collect(), &mut servers, &mut summary)?;
+        on_servers(&options, chosen(BACKGROUND).collect(), &mut servers, &mut summary)?;
     } else {
-        chosen(ASIDE).for_each(|check| summary.check(check));
+        chosen(BACKGROUND).for_each(|check| summary.check(check));
     }
     summary.print(&servers);
     Ok(if summary.has_failure() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// The tests, then the torture, and the checks `aside` beside both.
+/// Runs the tests and then the torture, with the background checks in parallel.
 fn on_servers(
     options: &Options,
-    aside: Vec<Check>,
+    background: Vec<Check>,
     servers: &mut Servers,
     summary: &mut Summary,
 ) -> Result<()> {
     let mut site = Site::from_environment()?;
     site.flushes = false;
-    let apart = site.apart();
+    let isolated = site.isolated();
     let programs = options.includes(Step::Test).then(|| prepare(options, &site, servers, summary));
-    let mut beside: Vec<_> = aside.into_iter().map(|check| (check, Summary::default())).collect();
+    let mut beside: Vec<_> = background.into_iter().map(|check| (check, Summary::default())).collect();
     thread::scope(|scope| {
         for (check, summary) in &mut beside {
             scope.spawn(|| {
-                // This thread gives way, and so does all that it starts.
-                let _ = nice(GIVING_WAY);
+                // Lower the priority of this thread and of the processes that it starts.
+                let _ = nice(BACKGROUND_NICE);
                 summary.check(*check);
             });
         }
         if let Some(programs) = programs {
-            test(programs, (&site, &apart), servers, summary);
+            test(programs, (&site, &isolated), servers, summary);
         }
-        // Servers take their time to end, and the torture need not wait for that.
+        // Stop the servers in the background, so that the torture can start immediately.
         let started = if options.keep_servers { &[] } else { &servers.started[..] };
         let ending = scope.spawn(|| services::down(&site, started));
         if options.includes(Step::Torture) && !servers.lack_mysql {
-            summary.check((Step::Torture, || torture(options.build(), &apart)));
+            summary.check((Step::Torture, || torture(options.build(), &isolated)));
         }
-        services::down(&apart, &Service::ALL)?;
-        ending.join().expect("ending a server reports errors, it never panics")
+        services::down(&isolated, &Service::ALL)?;
+        ending.join().expect("stopping servers returns errors instead of panicking")
     })?;
     summary.rows.extend(beside.into_iter().flat_map(|(_, beside)| beside.rows));
     Ok(())
 }
 
-/// Starts the servers while the tests are compiled, runs the doc tests, and gives the other programs.
+/// Starts the servers while the tests compile, runs the doc tests, and returns the other test binaries.
 fn prepare(options: &Options, site: &Site, servers: &mut Servers, summary: &mut Summary) -> Vec<Program> {
     if options.for_cargo_test.is_empty() {
         let mut untested = None;
@@ -233,7 +230,7 @@ fn prepare(options: &Options, site: &Site, servers: &mut Servers, summary: &mut 
     let mut beside = Summary::default();
     thread::scope(|scope| {
         scope.spawn(|| {
-            beside.time("services", || servers.raise(site));
+            beside.time("services", || servers.start_all(site));
             let ready = languages::ready(&mut servers.warnings);
             servers.variables.insert(languages::VARIABLE.into(), ready);
             if options.includes(Step::Browser) {
@@ -256,35 +253,35 @@ fn prepare(options: &Options, site: &Site, servers: &mut Servers, summary: &mut 
         Ok(())
     });
     if options.includes(Step::Simulate) {
-        // That step runs the same tests, in its own profile.
+        // The `sim` step runs these tests in an optimised profile.
         programs.retain(|program| program.name != "consign-sim runs");
     }
     summary.rows.append(&mut beside.rows);
     programs
 }
 
-fn test(programs: Vec<Program>, (site, apart): (&Site, &Site), servers: &Servers, summary: &mut Summary) {
+fn test(programs: Vec<Program>, (site, isolated): (&Site, &Site), servers: &Servers, summary: &mut Summary) {
     let scratch = Scratch::new();
     let mut environment =
-        Environment { usual: servers.variables.clone(), apart: servers.variables_apart(apart) };
-    for variables in [&mut environment.usual, &mut environment.apart] {
+        Environment { usual: servers.variables.clone(), isolated: servers.isolated_variables(isolated) };
+    for variables in [&mut environment.usual, &mut environment.isolated] {
         variables.extend(scratch.as_ref().map(Scratch::variable));
     }
-    // An idle RocketMQ takes a tenth of a core. What does not end now is told of at the end of the run.
-    let spare = || {
+    // Stop unused servers early: an idle RocketMQ uses a tenth of a core. Errors are reported at the end.
+    let stop_unused = || {
         let others: Vec<_> = Service::ALL.into_iter().filter(|other| !TORTURED.contains(other)).collect();
-        let _ = services::down(apart, &others);
+        let _ = services::down(isolated, &others);
     };
     let mut finished = Vec::new();
     summary.time(Step::Test.name(), || {
         let logs = site.folder.join("tests");
-        finished = programs::run(programs, &environment, &logs, &programs::print, &spare)?;
+        finished = programs::run(programs, &environment, &logs, &programs::print, &stop_unused)?;
         Ok(())
     });
     summary.programs = finished;
 }
 
-/// The build is the step `clippy` too.
+/// Builds with clippy as the compiler, which also serves as the `clippy` step.
 fn build_and_lint(options: &Options, summary: &mut Summary) {
     let mut warnings = None;
     summary.time("build", || {
@@ -294,7 +291,10 @@ fn build_and_lint(options: &Options, summary: &mut Summary) {
     if options.includes(Step::Clippy) {
         summary.time(Step::Clippy.name(), || {
             let warnings = warnings.context("the build failed")?;
-            ensure!(warnings == 0, "the build gave {warnings} warnings; `--only clippy` shows them again");
+            ensure!(
+                warnings == 0,
+                "the build has warnings ({warnings}); run with `--only clippy` to see them again"
+            );
             Ok(())
         });
     }
@@ -310,17 +310,17 @@ fn clippy() -> Result<()> {
 }
 
 fn features() -> Result<()> {
-    CHOICES.into_iter().try_for_each(compiles_alone)
+    FEATURE_SETS.into_iter().try_for_each(compiles_alone)
 }
 
-/// Checks the library with no more features than these. What they leave unused is no fault of theirs, so only errors are shown.
+/// Checks the library with only these features. Unused-code warnings are expected, so only errors are shown.
 fn compiles_alone(features: &str) -> Result<()> {
     let arguments =
         ["check", "--quiet", "--package", "consign", "--no-default-features", "--features", features];
     let checked = workspace::cargo().args(arguments).output().context("cannot run cargo check")?;
     if !checked.status.success() {
         eprint!("{}", String::from_utf8_lossy(&checked.stderr));
-        bail!("the library does not compile with the features {features} alone");
+        bail!("the library does not compile with only the features {features}");
     }
     Ok(())
 }
@@ -356,7 +356,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_behind_the_dashes_go_to_cargo_test() {
+    fn arguments_after_the_dashes_go_to_cargo_test() {
         let options =
             Options::parse(&["--only", "test", "--keep", "--", "-p", "x", "--", "--nocapture"]).unwrap();
 
@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn who_chooses_tests_gets_no_other_step_unless_it_is_asked_for() {
+    fn a_test_filter_skips_other_steps_unless_they_are_requested() {
         let steps = |words: &[&str]| {
             let options = Options::parse(words).unwrap();
             Step::ALL.into_iter().filter(|&step| options.includes(step)).collect::<Vec<_>>()
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_step_is_refused_with_the_known_ones() {
+    fn error_for_an_unknown_step_lists_the_known_steps() {
         let error = Options::parse(&["--only", "lint"]).unwrap_err().to_string();
 
         assert!(error.contains("`lint`") && error.contains("clippy"), "{error}");

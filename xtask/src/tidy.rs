@@ -1,10 +1,9 @@
-//! `cargo xtask tidy`: what no compiler checks. Each finding is a line `file:line: what is wrong and what to do`.
+//! `cargo xtask tidy`: repository rules that the compiler cannot check. Findings look like
+//! `file:line: message`.
 //!
-//! - [`advice`]: the test of each finding's fix
-//! - [`arrows`]: which crate may depend on which
-//! - [`text`]: length, names and words of single files
-//! - [`proofs`]: the tests that pages name
-//! - [`statements`]: the SQL files of the stores
+//! - [`advice`]: every `doctor` finding has a test for its suggested fix.
+//! - [`arrows`]: allowed dependencies between crates. [`statements`]: all dialects have the same SQL files.
+//! - [`text`]: file length, module names and banned words. [`proofs`]: tests named in the docs exist.
 
 mod advice;
 mod arrows;
@@ -19,20 +18,19 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::workspace;
 
-/// Runs `cargo xtask tidy`.
 pub fn run() -> Result<ExitCode> {
     check()?;
-    eprintln!("tidy: nothing to complain about");
+    eprintln!("tidy: no problems found");
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints every finding; an error when there is one.
+/// Prints every finding and fails if there are any.
 pub fn check() -> Result<()> {
     let root = workspace::root();
     let files = files(&root)?;
     let mut findings = arrows::check()?;
     for file in &files {
-        // What is not text, or was deleted but not yet committed, has nothing to check.
+        // Skip binary files and files that are deleted but not yet committed.
         if let Ok(content) = std::fs::read_to_string(root.join(file)) {
             findings.extend(text::check(file, &content));
             findings.extend(proofs::check(&root, file, &content));
@@ -44,12 +42,12 @@ pub fn check() -> Result<()> {
         println!("{finding}");
     }
     if !findings.is_empty() {
-        bail!("tidy found {} problem(s)", findings.len());
+        bail!("tidy failed (problems listed above: {})", findings.len());
     }
     Ok(())
 }
 
-/// Every file that is or would be committed, relative to the root.
+/// Returns all tracked and unignored files, relative to the root.
 fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let arguments = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
     let output = Command::new("git").args(arguments).current_dir(root).output().context("cannot run git")?;

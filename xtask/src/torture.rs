@@ -1,4 +1,4 @@
-//! `cargo xtask torture`: builds the program with its failpoints and hands over to the crate that tortures it.
+//! `cargo xtask torture`: builds consign with failpoints and starts the crash test in `proof/torture`.
 
 mod faults;
 
@@ -13,8 +13,8 @@ use crate::services::site::Site;
 use crate::test::{Build, FEATURES};
 use crate::workspace;
 
-/// Runs `cargo xtask torture`. `--list` prints the fault catalogue. On success this process becomes the torture itself, which then gets the signals of the
-/// terminal and cleans up behind them.
+/// Replaces this process with the torture, so that it receives terminal signals and can clean up after them.
+/// With `--list`, prints the fault catalogue instead.
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     if words.contains(&"--list") {
         faults::list(&workspace::root(), words.contains(&"--json"))?;
@@ -24,11 +24,11 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
     Err(command.args(words).exec()).context("cannot start the torture")
 }
 
-/// Builds both programs, and gives the command that starts the torture, without arguments of its own.
+/// Builds consign and the torture, and returns the command that starts the torture.
 pub fn command(build: Build, site: &Site) -> Result<Command> {
     let mut build = build.cargo();
     build.args(["build", "--profile", "test", "--workspace", "--bin", "consign", "--bin", "consign-torture"]);
-    // With a test among them, cargo gives packages the features that tests want, and the builds of `cargo test` serve.
+    // Include a test target, so that cargo selects the test features and reuses the `cargo test` build.
     build.args(["--test", "chain"]);
     let status = build.args(["--features", FEATURES]).status().context("cannot run cargo")?;
     ensure!(status.success(), "cargo build failed: {status}");
@@ -36,7 +36,7 @@ pub fn command(build: Build, site: &Site) -> Result<Command> {
     let mut command = Command::new(programs.join("consign-torture"));
     command.arg("--consign").arg(programs.join("consign"));
     command.arg("--xtask").arg(workspace::runner());
-    // For the runner that the torture calls: the same servers, wherever it is called from.
+    // Make the xtask calls from within the torture use the same servers.
     command.envs(site.variables());
     Ok(command)
 }
@@ -45,6 +45,6 @@ fn target_folder() -> Result<PathBuf> {
     let output = workspace::cargo().args(["metadata", "--no-deps", "--format-version", "1"]).output()?;
     ensure!(output.status.success(), "cargo metadata failed: {}", String::from_utf8_lossy(&output.stderr));
     let metadata: Value = serde_json::from_slice(&output.stdout)?;
-    let folder = metadata["target_directory"].as_str().context("cargo metadata names the target folder")?;
+    let folder = metadata["target_directory"].as_str().context("cargo metadata lists no target directory")?;
     Ok(folder.into())
 }

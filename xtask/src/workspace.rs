@@ -1,10 +1,9 @@
-//! Where the repository is.
+//! Locates the repository, this executable and cargo.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The workspace root: the nearest folder above the current one that holds this runner, or else the one it was
-/// built in.
+/// Returns the workspace root above the current folder, or else the workspace that xtask was built in.
 pub fn root() -> PathBuf {
     let current = std::env::current_dir().unwrap_or_default();
     let above = current.ancestors().find(|folder| is_root(folder)).map(Path::to_path_buf);
@@ -14,26 +13,26 @@ pub fn root() -> PathBuf {
     })
 }
 
-/// The file of this runner, also after a build has replaced it, which the kernel notes behind its name.
+/// Returns the path of this executable, without the " (deleted)" suffix that the kernel adds after a rebuild.
 pub fn runner() -> PathBuf {
     let file = std::env::current_exe().unwrap_or_else(|_| root().join("target/debug/xtask"));
     file.to_str().and_then(|name| name.strip_suffix(" (deleted)")).map_or(file.clone(), PathBuf::from)
 }
 
-/// A cargo command that runs in the workspace root, with the cargo that started this runner.
+/// Returns a cargo command that runs in the workspace root, using the cargo that started xtask.
 pub fn cargo() -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(root());
     if std::env::var_os("CI").is_some() {
-        // Only a second build would be faster for it, and it is more than half of what a build writes.
+        // Incremental data only speeds up a second build, and is more than half of the build output.
         command.env("CARGO_INCREMENTAL", "0");
     }
-    // What cargo told this runner about itself: build scripts that look at it would run again for nothing.
+    // Remove the variables that cargo set for xtask, which would make build scripts rerun needlessly.
     for (name, _) in std::env::vars_os() {
-        let told = name
+        let set_by_cargo = name
             .to_str()
             .is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"));
-        if told {
+        if set_by_cargo {
             command.env_remove(name);
         }
     }

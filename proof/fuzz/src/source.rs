@@ -1,25 +1,24 @@
-//! Where inputs come from.
+//! Generates fuzz inputs from a seed.
 
-/// Draws the parts of one input; the same seed draws the same.
+/// A deterministic generator for the parts of one input.
 #[derive(Clone, Debug)]
 pub struct Source(u64);
 
-/// Bytes that parsers treat specially, more often than chance would have them.
+/// Bytes that parsers treat specially. Inputs contain them more often than other bytes.
 const SPECIAL: &[u8] = b"\0\x01\x7f\x80\xff\"'`\\/{}[]()<>:;,.-+=?&%#@!$~*|^_ \t\r\n0129aAzZeEtfn";
-/// Characters beyond ASCII that have surprised somebody: wide, combining, invisible, right to left, not a letter.
+/// Non-ASCII characters that often expose bugs: wide, combining, invisible, right-to-left and non-letters.
 const STRANGE: &[char] =
     &['é', 'ß', '中', '😀', '\u{301}', '\u{200b}', '\u{202e}', '\u{feff}', 'İ', '\u{10ffff}'];
 
 impl Source {
-    /// The source of one input.
     pub fn new(seed: u64) -> Self {
-        // Neighbouring seeds must not give neighbouring inputs.
+        // Mix the seed, so that consecutive seeds give unrelated inputs.
         let mut source = Self(seed ^ 0x5DEE_CE66_D1CE_4E5B);
         source.bits();
         source
     }
 
-    /// 64 random bits (splitmix64).
+    /// Returns 64 random bits (splitmix64).
     pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
@@ -28,22 +27,22 @@ impl Source {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `end`, which is not 0.
+    /// Returns a number in `0..end`. `end` must not be 0.
     pub fn below(&mut self, end: u64) -> u64 {
         self.bits() % end
     }
 
-    /// A length or index below `end`, which is not 0.
+    /// Returns an index in `0..end`. `end` must not be 0.
     pub fn index(&mut self, end: usize) -> usize {
-        usize::try_from(self.below(end as u64)).expect("below a usize")
+        usize::try_from(self.below(end as u64)).expect("the value is below a usize bound")
     }
 
-    /// True once in so many draws.
+    /// Returns true with a probability of one in `draws`.
     pub fn one_in(&mut self, draws: u64) -> bool {
         self.below(draws) == 0
     }
 
-    /// A number of any size, small ones and the ends of the integer types more often than others.
+    /// Returns any integer, with a bias towards small values and the limits of integer types.
     pub fn number(&mut self) -> i64 {
         const ENDS: [i64; 12] = [
             0,
@@ -61,17 +60,16 @@ impl Source {
         ];
         match self.below(4) {
             0 => ENDS[self.index(ENDS.len())],
-            1 => i64::try_from(self.below(200)).expect("a small number") - 100,
+            1 => i64::try_from(self.below(200)).expect("the value is below 200") - 100,
             _ => self.bits().cast_signed() >> self.below(64),
         }
     }
 
-    /// One of a list.
     pub fn pick<'a, T>(&mut self, list: &'a [T]) -> &'a T {
         &list[self.index(list.len())]
     }
 
-    /// At most `most` bytes, short ones more often than long ones.
+    /// Returns up to `most` bytes, with a bias towards short inputs.
     pub fn bytes(&mut self, most: usize) -> Vec<u8> {
         let length = self.length(most);
         (0..length)
@@ -79,7 +77,7 @@ impl Source {
             .collect()
     }
 
-    /// Text of at most `most` pieces: `words`, and characters of every kind.
+    /// Returns a string of up to `most` pieces, each one of `words` or a random character.
     pub fn text(&mut self, most: usize, words: &[&str]) -> String {
         let pieces = self.length(most);
         let mut text = String::new();
@@ -94,7 +92,7 @@ impl Source {
         text
     }
 
-    /// `original` with a few small changes, or none.
+    /// Returns `original` with up to four small changes.
     pub fn mutated(&mut self, original: &[u8]) -> Vec<u8> {
         let mut bytes = original.to_vec();
         for _ in 0..self.below(5) {
@@ -118,7 +116,7 @@ impl Source {
         bytes
     }
 
-    /// A length up to `most`.
+    /// Returns a length of up to `most`, with a bias towards small values.
     pub fn length(&mut self, most: usize) -> usize {
         let most = if self.one_in(2) { most.min(8) } else { most };
         self.index(most + 1)
@@ -147,8 +145,8 @@ mod tests {
 
         let changed: Vec<_> = (0..1000).map(|_| source.mutated(&original)).collect();
 
-        assert!(changed.contains(&original), "some are not changed at all");
-        assert!(changed.iter().any(|bytes| bytes.len() < 100), "some are shorter");
-        assert!(changed.iter().all(|bytes| bytes.len() < 200), "none is another thing altogether");
+        assert!(changed.contains(&original), "some inputs should be unchanged");
+        assert!(changed.iter().any(|bytes| bytes.len() < 100), "some inputs should be shorter");
+        assert!(changed.iter().all(|bytes| bytes.len() < 200), "no input should double in length");
     }
 }

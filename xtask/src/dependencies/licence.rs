@@ -1,8 +1,8 @@
-//! Licence expressions of SPDX, such as `(MIT OR Apache-2.0) AND Unicode-3.0`. `MIT/Apache-2.0` is the older way to say "or".
+//! Evaluates SPDX licence expressions such as `(MIT OR ISC) AND Zlib`. `/` is an older form of `OR`.
 
 use std::iter::Peekable;
 
-/// Whether somebody who is only allowed certain licences may use what stands under this expression.
+/// Returns true if the expression can be satisfied with the allowed licences.
 pub fn is_allowed(expression: &str, allowed: &dyn Fn(&str) -> bool) -> bool {
     let spaced = expression.replace('/', " OR ").replace('(', " ( ").replace(')', " ) ");
     let mut words = spaced.split_whitespace().peekable();
@@ -14,7 +14,7 @@ type Words<'a, 'b> = &'b mut Peekable<std::str::SplitWhitespace<'a>>;
 fn any(words: Words<'_, '_>, allowed: &dyn Fn(&str) -> bool) -> bool {
     let mut is_allowed = all(words, allowed);
     while words.next_if_eq(&"OR").is_some() {
-        // Each part must be read, whatever the one before it was.
+        // Do not short-circuit, because every operand must be consumed.
         is_allowed |= all(words, allowed);
     }
     is_allowed
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_way_that_is_allowed_is_enough() {
+    fn one_allowed_alternative_is_enough() {
         let allowed = |word: &str| ["MIT", "ISC", "Apache-2.0 WITH LLVM-exception"].contains(&word);
 
         for expression in

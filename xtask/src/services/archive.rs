@@ -1,5 +1,5 @@
-//! The Debian archive, read through a private apt: own lists, own cache, an empty package status. The host's
-//! apt is neither read nor changed, except for the mirror and proxy it is set up to use.
+//! Downloads Debian packages with a private apt that has its own lists, cache and empty package status. The
+//! host's apt is not changed; only its mirror and proxy settings are read.
 
 use std::fmt;
 use std::fs;
@@ -13,7 +13,7 @@ use super::site::Site;
 
 const KEYRING: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
-/// Packages that dependencies pull in but that a server process never loads, by the start of their names.
+/// Name prefixes of dependencies that a server never loads, which are not downloaded.
 const NEVER_LOADED: &[&str] = &[
     "adduser",
     "base-",
@@ -75,8 +75,7 @@ const NEVER_LOADED: &[&str] = &[
     "util-linux",
 ];
 
-/// Why a package could not be had: the archive, the network or the host's tools failed. A wrong digest is not
-/// among these.
+/// A download failed because of the archive, the network or a host tool. Not used for a wrong digest.
 #[derive(Debug)]
 pub struct Unavailable(pub String);
 
@@ -88,17 +87,16 @@ impl fmt::Display for Unavailable {
 
 impl std::error::Error for Unavailable {}
 
-/// One package file of the archive.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Deb {
     pub name: String,
     pub version: String,
     pub file: String,
-    /// Lower-case hex, from the signed index.
+    /// The digest from the signed index, in lower-case hex.
     pub sha256: String,
 }
 
-/// One suite of the archive.
+/// A Debian suite, such as `bookworm`.
 pub struct Archive<'site> {
     site: &'site Site,
     suite: &'static str,
@@ -110,19 +108,19 @@ impl<'site> Archive<'site> {
         Self { site, suite: name, folder: site.folder.join("apt").join(name) }
     }
 
-    /// The packages and all they need at run time, as the suite has them now. `fresh` reads the index anew.
+    /// Returns the packages and their run-time dependencies. With `fresh`, updates the index first.
     pub fn resolve(&self, wanted: &[String], fresh: bool) -> Result<Vec<Deb>> {
         let _lock = self.site.lock(&format!("apt-{}", self.suite))?;
         self.configure(fresh)?;
         let plan = self.apt(&["install", "-s"], wanted)?;
         let chosen = planned(&plan, wanted);
-        ensure!(!chosen.is_empty(), "apt plans to install nothing for {}", wanted.join(" "));
+        ensure!(!chosen.is_empty(), "apt found nothing to install for {}", wanted.join(" "));
         let exact: Vec<_> = chosen.iter().map(|(name, version)| format!("{name}={version}")).collect();
         let addresses = self.apt(&["download", "--print-uris"], &exact)?;
         chosen.into_iter().map(|(name, version)| located(name, version, &addresses)).collect()
     }
 
-    /// Puts the files into `folder`, from the download cache where it has them, and checks every digest.
+    /// Puts the files into `folder`, using the download cache where possible, and verifies every digest.
     pub fn download(&self, debs: &[Deb], folder: &Path) -> Result<()> {
         let absent: Vec<_> =
             debs.iter().filter(|deb| !cache::restore(&deb.sha256, &folder.join(&deb.file))).collect();
@@ -134,8 +132,14 @@ impl<'site> Archive<'site> {
         run(command.current_dir(folder))?;
         for deb in absent {
             let path = folder.join(&deb.file);
-            let digest = cache::sha256(&path).map_err(|error| anyhow!("{error:#}").context(gone(&path)))?;
-            ensure!(digest == deb.sha256, "{} has sha256 {digest}, the index says {}", deb.file, deb.sha256);
+            let digest = cache::sha256(&path)
+                .map_err(|error| anyhow!("{error:#}").context(missing_download(&path)))?;
+            ensure!(
+                digest == deb.sha256,
+                "{} has sha256 {digest}, but the index lists {}",
+                deb.file,
+                deb.sha256
+            );
             cache::keep(&deb.sha256, &path);
         }
         Ok(())
@@ -149,7 +153,7 @@ impl<'site> Archive<'site> {
         let mirror = mirror()?;
         if !Path::new(KEYRING).is_file() {
             bail!(Unavailable(format!(
-                "there is no {KEYRING}: install the Debian package debian-archive-keyring"
+                "{KEYRING} is missing: install the Debian package debian-archive-keyring"
             )));
         }
         let _ = fs::remove_file(&done);
@@ -157,8 +161,7 @@ impl<'site> Archive<'site> {
             fs::create_dir_all(self.folder.join(part))?;
         }
         fs::write(self.folder.join("state/status"), "")?;
-        // A frozen copy of sid is past its Valid-Until; signatures are still verified. Suites that are released
-        // need no exception.
+        // A frozen sid mirror is past its Valid-Until date, so skip that check. Signatures are still checked.
         let option = if self.suite == "sid" { "check-valid-until=no " } else { "" };
         let source = format!("deb [{option}signed-by={KEYRING}] {mirror} {} main\n", self.suite);
         fs::write(self.folder.join("etc/sources.list"), source)?;
@@ -208,7 +211,10 @@ impl<'site> Archive<'site> {
 
 fn run(command: &mut Command) -> Result<Output> {
     let output = command.output().map_err(|error| {
-        anyhow!(Unavailable(format!("cannot run apt-get ({error}): services need a Debian host, or set CONSIGN_TEST_<NAME>_URL to a server of your own")))
+        anyhow!(Unavailable(format!(
+            "cannot run apt-get ({error}): use a Debian host, or set CONSIGN_TEST_<NAME>_URL to your own \
+             server"
+        )))
     })?;
     if output.status.success() {
         return Ok(output);
@@ -222,11 +228,11 @@ fn run(command: &mut Command) -> Result<Output> {
     )))
 }
 
-fn gone(path: &Path) -> Unavailable {
-    Unavailable(format!("apt-get download left no readable {}", path.display()))
+fn missing_download(path: &Path) -> Unavailable {
+    Unavailable(format!("`apt-get download` did not create a readable {}", path.display()))
 }
 
-/// `CONSIGN_DEBIAN_MIRROR`, or the first Debian mirror in the host's own apt sources.
+/// Returns `CONSIGN_DEBIAN_MIRROR`, or else the first Debian mirror in the host's apt sources.
 fn mirror() -> Result<String> {
     if let Ok(chosen) = std::env::var("CONSIGN_DEBIAN_MIRROR")
         && !chosen.is_empty()
@@ -242,19 +248,19 @@ fn mirror() -> Result<String> {
         files.iter().filter_map(|file| fs::read_to_string(file).ok()).find_map(|text| mirror_in(&text));
     found.ok_or_else(|| {
         anyhow!(Unavailable(
-            "there is no Debian mirror in this host's apt sources: set CONSIGN_DEBIAN_MIRROR to one".into()
+            "no Debian mirror found in this host's apt sources: set CONSIGN_DEBIAN_MIRROR".into()
         ))
     })
 }
 
-/// The first Debian mirror in a sources file, one-line or deb822 style.
+/// Returns the first Debian mirror in a sources file of one-line or deb822 format.
 fn mirror_in(sources: &str) -> Option<String> {
     let relevant = sources.lines().filter(|line| line.starts_with("URIs:") || line.starts_with("deb "));
     let mut addresses = relevant.flat_map(str::split_whitespace).map(|word| word.trim_end_matches('/'));
     addresses.find(|word| word.starts_with("http") && word.ends_with("/debian")).map(str::to_owned)
 }
 
-/// The host's proxy settings for apt, as configuration lines.
+/// Returns the host's apt proxy settings as configuration lines.
 fn host_proxy() -> String {
     let Ok(dump) = Command::new("apt-config").arg("dump").output() else { return String::new() };
     let dump = String::from_utf8_lossy(&dump.stdout).into_owned();
@@ -263,7 +269,7 @@ fn host_proxy() -> String {
     dump.lines().filter(is_proxy).fold(String::new(), |text, line| text + line + "\n")
 }
 
-/// Name and version of each package to unpack, from the output of a simulated installation.
+/// Extracts the name and version of each package to unpack from the output of `apt-get install -s`.
 fn planned(plan: &str, wanted: &[String]) -> Vec<(String, String)> {
     let lines = plan.lines().filter_map(|line| line.strip_prefix("Inst "));
     let pairs = lines.filter_map(|line| {
@@ -289,7 +295,7 @@ fn located(name: String, version: String, addresses: &str) -> Result<Deb> {
         Some((file.to_owned(), digest.to_owned()))
     });
     let (file, sha256) =
-        found.with_context(|| format!("apt-get names no file with a SHA256 for {name} {version}"))?;
+        found.with_context(|| format!("apt-get lists no file with a SHA256 digest for {name} {version}"))?;
     Ok(Deb { name, version, file, sha256 })
 }
 
@@ -310,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn plan_leaves_out_what_no_server_loads_unless_it_was_asked_for() {
+    fn plan_skips_unused_packages_unless_they_are_requested() {
         let plan = "Reading package lists...\nInst perl (5.36.0-7 Debian:12 [amd64])\n\
                     Inst libc6 (2.36-9 Debian:12 [amd64])\nInst openssl (3.0.1-1 Debian:12 [amd64])\nConf libc6 (2)\n";
         let server = planned(plan, &["redis-server".into()]);
@@ -331,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn file_without_a_digest_is_refused() {
+    fn file_without_a_digest_is_rejected() {
         assert!(located("a".into(), "1".into(), "'http://m.example/a' a_1_all.deb 12 MD5Sum:ab\n").is_err());
     }
 }

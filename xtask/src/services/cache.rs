@@ -1,5 +1,5 @@
-//! Downloaded package files in the user's cache folder, by digest, so that the next clone is quick. Nothing
-//! depends on it: a broken entry is dropped, and a folder that cannot be written is ignored.
+//! A per-user cache of downloaded packages, keyed by digest, which speeds up new clones. The cache is
+//! optional: corrupt entries are deleted and write errors are ignored.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,13 +7,13 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-/// Copies the file of that digest to `target`; false when there is none that is intact.
+/// Copies the cached file with this digest to `target`. Returns false if it is missing or corrupt.
 pub fn restore(sha256: &str, target: &Path) -> bool {
     let Some(entry) = folder().map(|folder| folder.join(sha256)) else { return false };
     if !entry.is_file() {
         return false;
     }
-    // The copy is checked, not the entry: what is used is what was verified.
+    // Verify the copy instead of the cache entry, because the copy is what gets used.
     let intact =
         fs::copy(&entry, target).is_ok() && self::sha256(target).is_ok_and(|digest| digest == sha256);
     if !intact {
@@ -23,7 +23,7 @@ pub fn restore(sha256: &str, target: &Path) -> bool {
     intact
 }
 
-/// Remembers a file whose digest has been checked.
+/// Adds a verified file to the cache.
 pub fn keep(sha256: &str, file: &Path) {
     let Some(folder) = folder() else { return };
     let partial = folder.join(format!("{sha256}.{}", std::process::id()));
@@ -35,12 +35,12 @@ pub fn keep(sha256: &str, file: &Path) {
     }
 }
 
-/// The digest of a file, in lower-case hex.
+/// Returns the SHA-256 digest of a file in lower-case hex.
 pub fn sha256(file: &Path) -> Result<String> {
     let output = Command::new("sha256sum").arg("--").arg(file).output().context("cannot run sha256sum")?;
     ensure!(output.status.success(), "sha256sum cannot read {}", file.display());
     let text = String::from_utf8_lossy(&output.stdout);
-    // A leading backslash marks a file name that sha256sum had to quote.
+    // sha256sum prefixes the line with a backslash if it had to escape the file name.
     let digest = text.split_whitespace().next().unwrap_or_default().trim_start_matches('\\');
     Ok(digest.to_owned())
 }

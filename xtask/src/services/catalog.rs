@@ -1,19 +1,19 @@
-//! What can be run: the services, their ports and URLs, and the packages they come from.
+//! The available services, with their ports, URLs and packages.
 
 use anyhow::{Result, bail};
 
 /// A server that the tests can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Service {
-    /// MySQL, with a certificate.
+    /// MySQL, with TLS.
     Mysql,
-    /// MariaDB, which offers no encryption.
+    /// MariaDB, without TLS.
     Mariadb,
     Postgres,
-    /// Redis, with a TLS listener; without persistence, as it is used as a cache.
+    /// Redis, with a TLS listener. Persistence is off because it is used as a cache.
     Redis,
     Nats,
-    /// RabbitMQ 3.10, of the oldest supported line.
+    /// RabbitMQ 3.10, the oldest supported series.
     Rabbitmq,
     /// RabbitMQ 4.0, with a TLS listener.
     Rabbitmq4,
@@ -21,44 +21,41 @@ pub enum Service {
     Rabbitmq4b,
     /// RabbitMQ 4.3.
     Rabbitmq43,
-    /// The first node of a RabbitMQ cluster of three.
+    /// The first of the three nodes of a RabbitMQ cluster.
     Rabbitmqc1,
-    /// Its second node.
     Rabbitmqc2,
-    /// Its third node.
     Rabbitmqc3,
-    /// RocketMQ 5: name server, broker and proxy, with the flush and replication a broker has by default.
+    /// RocketMQ 5 (name server, broker and proxy) with default flush and replication settings.
     Rocketmq,
-    /// The same, but it asks for a replica that is not there: every send is stored and answered with a doubt.
+    /// RocketMQ that waits for a missing replica, so every send is stored but reports an uncertain result.
     Rocketmqsync,
-    /// The same, but who calls must sign in, it waits for the disk and gives up at once, and it finds no message by its id.
+    /// RocketMQ with authentication, a synchronous flush that times out immediately, and no message index.
     Rocketmqflush,
-    /// A further proxy in front of `rocketmq`, in cluster mode, as where several share the clients.
+    /// An additional proxy for `rocketmq` in cluster mode, as in a deployment with several proxies.
     Rocketmqproxy,
 }
 
-/// Stands for the three nodes of a cluster.
+/// The name that selects all three nodes of the RabbitMQ cluster.
 pub const CLUSTER_NAME: &str = "rabbitmq-cluster";
 
-/// User and secret of the one account, where a RocketMQ wants its callers to sign in.
+/// The user and secret for the RocketMQ service that requires authentication.
 pub const ROCKETMQ_ACCOUNT: (&str, &str) = ("consign", "secret-of-the-tests");
 
-/// What is brought into one folder together.
+/// Software that is unpacked into one folder.
 #[derive(Debug)]
 pub struct Package {
-    /// Name of the folder.
+    /// The name of that folder.
     pub name: &'static str,
     pub origin: Origin,
 }
 
-/// Where a package comes from.
 #[derive(Debug)]
 pub enum Origin {
     Debian(Debian),
     Maven(Maven),
 }
 
-/// Java artifacts of one project and version, with all they need at run time.
+/// Java artifacts of one project and version, which are fetched with their run-time dependencies.
 #[derive(Debug)]
 pub struct Maven {
     pub group: &'static str,
@@ -66,18 +63,15 @@ pub struct Maven {
     pub version: &'static str,
 }
 
-/// Packages of the Debian archive.
 #[derive(Debug)]
 pub struct Debian {
-    /// Suite they come from.
     pub suite: &'static str,
-    /// Packages asked for; the first one's version stands for the whole.
+    /// The packages to fetch. The first one determines the reported version.
     pub wanted: &'static [&'static str],
-    /// The version and digest to insist on while the suite has it.
+    /// The required version and digest, as long as the suite still offers that version.
     pub pin: Option<Pin>,
 }
 
-/// An exact package file.
 #[derive(Debug)]
 pub struct Pin {
     pub version: &'static str,
@@ -94,8 +88,7 @@ static MYSQL: Package = Package {
     origin: Origin::Debian(Debian {
         suite: "sid",
         wanted: &["mysql-server-core"],
-        // MySQL is in no stable suite, and the index of sid may be a frozen copy whose freshness apt can no longer
-        // check. The pin makes up for that.
+        // MySQL is only in sid, where apt cannot check that a frozen mirror is fresh. The pin compensates.
         pin: Some(Pin {
             version: "9.7.4-2",
             architecture: "amd64",
@@ -113,29 +106,29 @@ static RABBITMQ4: Package = unpinned("rabbitmq4", "trixie", &["rabbitmq-server"]
 static RABBITMQ43: Package = unpinned("rabbitmq43", "sid", &["rabbitmq-server"]);
 static ROCKETMQ: Package = Package {
     name: "rocketmq",
-    // The newest version of which all three are published; the proxy brings the broker.
+    // The newest version with a published proxy, name server and broker. The proxy depends on the broker.
     origin: Origin::Maven(Maven {
         group: "org.apache.rocketmq",
         artifacts: &["rocketmq-proxy", "rocketmq-namesrv"],
         version: "5.5.0",
     }),
 };
-/// Tests alert rules; its server is never started.
+/// Provides `promtool` for testing alert rules. The server is never started.
 pub static PROMETHEUS: Package = unpinned("prometheus", "bookworm", &["prometheus"]);
 /// Rewrites loader and library paths in unpacked programs.
 pub static PATCHELF: Package = unpinned("patchelf", "bookworm", &["patchelf"]);
-/// Makes the certificates, where the host has no openssl command.
+/// Creates the test certificates if the host has no `openssl` command.
 pub static OPENSSL: Package = unpinned("openssl", "bookworm", &["openssl"]);
 
-/// Ports of a RocketMQ beside the one of its proxy.
+/// RocketMQ's ports other than the proxy's gRPC port.
 #[derive(Clone, Copy, Debug)]
 pub struct RocketmqPorts {
     pub name_server: u16,
     pub proxy_remoting: u16,
-    /// The broker's own choice: two below its port.
+    /// Fixed by the broker at its port minus two.
     pub broker_fast: u16,
     pub broker: u16,
-    /// The broker's own choice: one above its port.
+    /// Fixed by the broker at its port plus one.
     pub broker_replication: u16,
 }
 
@@ -165,17 +158,16 @@ impl Service {
         Self::Rocketmqproxy,
     ];
 
-    /// What the name `rabbitmq-cluster` stands for.
     pub const CLUSTER: [Self; 3] = [Self::Rabbitmqc1, Self::Rabbitmqc2, Self::Rabbitmqc3];
 
-    /// What `up` and `fetch` mean when no name is given.
+    /// The services that `up` and `fetch` use by default.
     pub const USUAL: [Self; 4] = [Self::Mysql, Self::Mariadb, Self::Rabbitmq, Self::Rabbitmq4];
 
     pub fn from_name(name: &str) -> Result<Self> {
         let found = Self::ALL.into_iter().find(|service| service.name() == name);
         let Some(service) = found else {
             let known: Vec<_> = Self::ALL.iter().map(|service| service.name()).collect();
-            bail!("unknown service `{name}`; known are: {} {CLUSTER_NAME}", known.join(" "));
+            bail!("unknown service `{name}`; use one of: {} {CLUSTER_NAME}", known.join(" "));
         };
         Ok(service)
     }
@@ -221,17 +213,17 @@ impl Service {
         self.epmd_port(0).is_some()
     }
 
-    /// Whether it has a broker of RocketMQ.
+    /// Returns true if the service includes a RocketMQ broker.
     pub fn is_rocketmq(self) -> bool {
         matches!(self, Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqflush)
     }
 
-    /// The RocketMQ that this one is only a further proxy of.
-    pub fn fronts(self) -> Option<Self> {
+    /// For a standalone proxy, returns the RocketMQ service behind it.
+    pub fn backend(self) -> Option<Self> {
         (self == Self::Rocketmqproxy).then_some(Self::Rocketmq)
     }
 
-    /// The node whose cluster this one becomes a member of.
+    /// Returns the node whose cluster this node joins.
     pub fn joins(self) -> Option<Self> {
         match self {
             Self::Rabbitmq4b => Some(Self::Rabbitmq4),
@@ -240,7 +232,7 @@ impl Service {
         }
     }
 
-    /// The port of the service's own protocol.
+    /// Returns the port that clients connect to.
     pub fn port(self, base: u16) -> u16 {
         base + match self {
             Self::Mysql => 6,
@@ -262,7 +254,7 @@ impl Service {
         }
     }
 
-    /// The listeners behind the one of [`Service::port`], where a service is made of several.
+    /// Returns the internal ports of a RocketMQ service.
     pub fn rocketmq_ports(self, base: u16) -> Option<RocketmqPorts> {
         let proxy = self.port(base);
         self.is_rocketmq().then_some(RocketmqPorts {
@@ -274,18 +266,18 @@ impl Service {
         })
     }
 
-    /// Where a proxy of RocketMQ speaks the older protocol.
+    /// Returns the port on which a RocketMQ proxy serves the older remoting protocol.
     pub fn remoting_port(self, base: u16) -> u16 {
         self.port(base) + 2
     }
 
-    /// Every port beside the ones that clients use.
+    /// Returns the internal ports that must be free before the service starts.
     pub fn inner_ports(self, base: u16) -> Vec<u16> {
         let whole = self.rocketmq_ports(base).into_iter().flat_map(RocketmqPorts::all);
-        whole.chain(self.fronts().map(|_| self.remoting_port(base))).collect()
+        whole.chain(self.backend().map(|_| self.remoting_port(base))).collect()
     }
 
-    /// The port mapper of Erlang, one for each Erlang version; the nodes of a cluster share it.
+    /// Returns the port of the Erlang port mapper. There is one per Erlang version or cluster.
     pub fn epmd_port(self, base: u16) -> Option<u16> {
         match self {
             Self::Rabbitmq => Some(base + 172),
@@ -296,11 +288,11 @@ impl Service {
         }
     }
 
-    /// The TLS listener, where there is one.
+    /// Returns the TLS port, if the service has one.
     pub fn tls_port(self, base: u16) -> Option<u16> {
         match self {
             Self::Redis | Self::Rabbitmq4 => Some(self.port(base) + 400),
-            // Clients of MySQL ask for TLS in its own protocol; the proxy tells by the first bytes whether a client speaks it.
+            // MySQL negotiates TLS in its protocol, and the RocketMQ proxy detects TLS from the first bytes.
             Self::Mysql | Self::Rocketmq => Some(self.port(base)),
             _ => None,
         }
@@ -342,17 +334,17 @@ impl Service {
         })
     }
 
-    /// The environment variable under which tests look for [`Service::url`].
+    /// Returns the name of the environment variable for [`Service::url`].
     pub fn url_variable(self) -> String {
         format!("CONSIGN_TEST_{}_URL", self.name().to_uppercase())
     }
 
-    /// The environment variable under which tests look for [`Service::tls_url`].
+    /// Returns the name of the environment variable for [`Service::tls_url`].
     pub fn tls_url_variable(self) -> String {
         format!("CONSIGN_TEST_{}_TLS_URL", self.name().to_uppercase())
     }
 
-    /// The environment variable under which tests look for the authority that signed the TLS listener's certificate.
+    /// Returns the name of the environment variable for the CA that signed the server's certificate.
     pub fn tls_authority_variable(self) -> String {
         match self {
             Self::Rabbitmq4 => "CONSIGN_TEST_TLS_CA".into(),
@@ -374,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_name_is_refused_with_the_known_ones() {
+    fn error_for_an_unknown_name_lists_the_known_names() {
         let error = Service::from_name("oracle").unwrap_err().to_string();
 
         assert!(error.contains("`oracle`") && error.contains("rabbitmq43"), "{error}");
@@ -386,7 +378,7 @@ mod tests {
         for service in Service::ALL {
             assert!(seen.insert(service.port(100)), "{service:?}");
             if service.is_rabbitmq() {
-                // Node-to-node traffic, see rabbitmq.rs.
+                // The port for traffic between nodes; see rabbitmq.rs.
                 assert!(seen.insert(service.port(100) + 200), "{service:?}");
             }
             if let Some(port) = service.tls_port(100).filter(|&port| port != service.port(100)) {

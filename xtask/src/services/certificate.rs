@@ -1,6 +1,6 @@
-//! A private certificate authority and a server certificate for this machine's names, made with openssl.
+//! Creates a private certificate authority and a server certificate for localhost with openssl.
 //!
-//! 0.0.0.0 leads to this machine, too, and no client takes it for that: so tests have another host without leaving this one.
+//! The certificate also covers 0.0.0.0, which reaches this machine but which clients treat as a remote host.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use super::catalog::OPENSSL;
 use super::program;
 use super::site::Site;
 
-/// Independent of the host's openssl configuration, which a private openssl does not even have.
+/// A complete configuration, because an unpacked openssl has none and the host's must not matter.
 const CONFIGURATION: &str = "\
 [req]
 distinguished_name = name
@@ -32,10 +32,10 @@ subjectKeyIdentifier = hash
 authorityKeyIdentifier = keyid
 ";
 
-/// The file of the certificate authority, in PEM.
+/// The file name of the CA certificate, in PEM format.
 pub const AUTHORITY: &str = "ca.pem";
 
-/// Makes `ca.pem`, `server.pem` and `server.key` in `folder`, unless they are there.
+/// Creates `ca.pem`, `server.pem` and `server.key` in `folder`, unless they exist.
 pub fn ensure(site: &Site, folder: &Path) -> Result<()> {
     let done = folder.join("done");
     if done.is_file() {
@@ -60,7 +60,7 @@ pub fn ensure(site: &Site, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The host's openssl, or one from the archive.
+/// Returns the host's openssl, or fetches one from the Debian archive.
 fn openssl(site: &Site) -> Result<PathBuf> {
     if Command::new("openssl").arg("version").output().is_ok_and(|output| output.status.success()) {
         return Ok("openssl".into());
@@ -71,13 +71,13 @@ fn openssl(site: &Site) -> Result<PathBuf> {
 fn run(openssl: &Path, folder: &Path, arguments: &[&[&str]]) -> Result<()> {
     let arguments = arguments.concat();
     let mut command = Command::new(openssl);
-    // The packaged program would look for its configuration in a folder that is not there.
+    // An unpacked openssl would otherwise read its configuration from a folder that does not exist.
     command.args(&arguments).current_dir(folder).env("OPENSSL_CONF", folder.join("openssl.cnf"));
     let output = command.output().with_context(|| format!("cannot run {}", openssl.display()))?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr).into_owned();
         bail!(
-            "cannot make the test certificates: `openssl {}` failed: {}",
+            "cannot create the test certificates: `openssl {}` failed: {}",
             arguments.join(" "),
             message.trim()
         );

@@ -1,4 +1,4 @@
-//! How MySQL, MariaDB, PostgreSQL, Redis and NATS are initialised and started.
+//! Commands that initialise and start MySQL, MariaDB, PostgreSQL, Redis and NATS.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +10,7 @@ use super::site::Site;
 
 const POSTGRES_BIN: &str = "usr/lib/postgresql/15/bin";
 
-/// The command that creates the data folder, where the service has one.
+/// Returns the command that initialises the data folder, if the service needs one.
 pub fn initialisation(site: &Site, service: Service, program: &Program) -> Option<Command> {
     let data = site.data(service).join("data");
     match service {
@@ -28,7 +28,7 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
                 .arg("--no-defaults")
                 .arg(option("basedir", &program.path("usr")))
                 .arg(option("datadir", &data));
-            // With the default method root could only enter as root of the operating system.
+            // With the default method, only the operating system's root user could log in as root.
             command.args([
                 "--auth-root-authentication-method=normal",
                 "--skip-test-db",
@@ -72,7 +72,7 @@ pub fn mysql(site: &Site, program: &Program) -> Command {
     command.arg("--no-defaults");
     mysql_paths(&mut command, program, &site.data(Service::Mysql).join("data"));
     command.arg(option("plugin-dir", &program.path("usr/lib/mysql/plugin")));
-    // The X protocol would take a port of its own, and the default folder for file imports does not exist.
+    // The X protocol would need another port, and the default folder for file imports does not exist.
     command.args(["--mysqlx=OFF", "--secure-file-priv=", "--innodb-redo-log-capacity=128M"]);
     for (name, file) in
         [("ssl-ca", certificate::AUTHORITY), ("ssl-cert", "server.pem"), ("ssl-key", "server.key")]
@@ -136,7 +136,7 @@ fn mysql_paths(command: &mut Command, program: &Program, data: &Path) {
 
 fn mysql_service(command: &mut Command, site: &Site, service: Service) {
     command.args(["--bind-address=127.0.0.1", &format!("--port={}", service.port(site.port_base))]);
-    // Relative to the data folder: the full path of a deep checkout would not fit into a socket address.
+    // Use relative paths, because the full path of a deep checkout may not fit into a socket address.
     command.args(["--socket=mysqld.sock", "--pid-file=mysqld.pid"]);
     command.args(["--innodb-buffer-pool-size=512M", "--max-connections=500"]);
     if site.flushes {
@@ -147,14 +147,14 @@ fn mysql_service(command: &mut Command, site: &Site, service: Service) {
             "--innodb-flush-method=nosync",
             "--sync-binlog=0",
             "--innodb-doublewrite=0",
-            // Tests make some ten thousand tables, and a file for each costs more than what they do with them.
+            // Tests create about ten thousand tables, and a file per table would dominate their run time.
             "--innodb-file-per-table=0",
-            // A thread that spins for a lock takes the core from the one that has it.
+            // Spinning on a lock takes CPU time from the thread that holds the lock.
             "--innodb-sync-spin-loops=0",
             "--loose-innodb-log-writer-threads=0",
-            // Tests fill a packet, whatever its size. One writes an event that is too large for RabbitMQ, which takes 16 MiB.
+            // Small, because tests fill a packet, but above RabbitMQ's 16 MiB, which one test exceeds.
             "--max-allowed-packet=18M",
-            // Tests look at sessions, locks and rows that were read, and at none of these.
+            // Tests inspect sessions, locks and rows read, but none of these instruments.
             "--performance-schema-instrument=memory/%=OFF",
             "--performance-schema-consumer-statements-digest=OFF",
             "--performance-schema-consumer-events-statements-history=OFF",

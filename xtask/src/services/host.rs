@@ -1,4 +1,4 @@
-//! Programs that are too entangled with the system to be unpacked beside it.
+//! Finds or installs programs that depend too much on the system to be unpacked privately.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -7,27 +7,26 @@ use anyhow::{Result, anyhow, bail};
 use rustix::process::geteuid;
 
 use super::archive::Unavailable;
-use super::say;
+use super::progress;
 
-/// Finds a program of the host, and installs the Debian packages once when it is missing and that is allowed.
+/// Finds a program on the `PATH`. If it is missing, tries to install the given Debian packages.
 pub fn program(name: &str, packages: &[&str]) -> Result<PathBuf> {
     if let Some(found) = on_path(name) {
         return Ok(found);
     }
     install(name, packages)?;
-    on_path(name)
-        .ok_or_else(|| anyhow!(Unavailable(format!("installing {} brought no `{name}`", packages.join(" ")))))
+    on_path(name).ok_or_else(|| {
+        anyhow!(Unavailable(format!("`{name}` is still missing after installing {}", packages.join(" "))))
+    })
 }
 
-/// Installs the Debian packages that bring `name`, when that is allowed.
+/// Installs the Debian packages that provide `name`. Fails unless the process runs as root.
 pub fn install(name: &str, packages: &[&str]) -> Result<()> {
     let wanted = packages.join(" ");
     if !geteuid().is_root() {
-        bail!(Unavailable(format!(
-            "there is no `{name}` on this host: install the Debian packages {wanted}"
-        )));
+        bail!(Unavailable(format!("`{name}` is not installed: install the Debian packages {wanted}")));
     }
-    say(&format!("there is no `{name}`: installing {wanted}"));
+    progress(&format!("`{name}` is not installed: installing {wanted}"));
     for arguments in [&["update"][..], &["install", "--yes", "--no-install-recommends"]] {
         let mut command = Command::new("apt-get");
         command.arg("-qq").args(arguments).env("DEBIAN_FRONTEND", "noninteractive");
@@ -35,7 +34,7 @@ pub fn install(name: &str, packages: &[&str]) -> Result<()> {
             command.args(packages);
         }
         let output = command.output().map_err(|error| {
-            anyhow!(Unavailable(format!("cannot install {wanted}: no apt-get ({error})")))
+            anyhow!(Unavailable(format!("cannot install {wanted}: cannot run apt-get ({error})")))
         })?;
         if !output.status.success() {
             let message = String::from_utf8_lossy(&output.stderr).into_owned();

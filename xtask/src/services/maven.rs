@@ -1,4 +1,4 @@
-//! Java artifacts from Maven Central, through the host's Maven, and the host's Java to run them with.
+//! Fetches Java artifacts from Maven Central with the host's Maven, and locates the host's Java.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,25 +12,24 @@ use super::cache;
 use super::catalog::Maven;
 use super::host;
 
-/// Where the archives are, below the package's folder.
+/// The subfolder that holds the JAR files.
 const LIBRARY: &str = "lib";
-/// Copies an artifact's whole run-time class path; an exact version, like all that is downloaded.
+/// The Maven goal that copies the run-time class path. Its version is pinned, like every download.
 const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies";
-/// Debian packages of the two programs.
 const HOST_PACKAGES: [&str; 2] = ["maven", "default-jre-headless"];
 
-/// The host's Java, installed when it is missing.
+/// Returns the host's Java, and installs it if it is missing.
 pub fn java() -> Result<PathBuf> {
     host::program("java", &HOST_PACKAGES)
 }
 
-/// Everything that the artifacts need, for `-cp`. Sorted, so that it is the same at each start.
+/// Returns the value for `-cp`, sorted so that it is the same at every start.
 pub fn class_path(folder: &Path) -> Result<String> {
     let files: Vec<_> = archives(folder)?.iter().map(|file| file.display().to_string()).collect();
     Ok(files.join(":"))
 }
 
-/// Puts the artifacts and all they need into `folder`; gives the version and the digests of what is there.
+/// Downloads the artifacts and their dependencies into `folder`. Returns the version and the file digests.
 pub fn fetch(name: &str, artifacts: &Maven, folder: &Path) -> Result<(String, Value)> {
     let maven = host::program("mvn", &HOST_PACKAGES)?;
     java()?;
@@ -40,7 +39,7 @@ pub fn fetch(name: &str, artifacts: &Maven, folder: &Path) -> Result<(String, Va
     fs::create_dir_all(folder)?;
     fs::write(folder.join("pom.xml"), project(artifacts))?;
     let mut command = Command::new(maven);
-    // Digests that differ from the repository's own are an error, not a warning.
+    // Treat a checksum mismatch as an error instead of a warning.
     command.args(["--quiet", "--batch-mode", "--strict-checksums", COPY]);
     command.args(["-DincludeScope=runtime", &format!("-DoutputDirectory={LIBRARY}")]).current_dir(folder);
     let output = command.output()?;
@@ -54,7 +53,7 @@ pub fn fetch(name: &str, artifacts: &Maven, folder: &Path) -> Result<(String, Va
         let digest = cache::sha256(&file)?;
         listed.push(json!({ "file": file.file_name().and_then(|name| name.to_str()), "sha256": digest }));
     }
-    ensure!(!listed.is_empty(), "{name}: Maven left no archives in {}", folder.display());
+    ensure!(!listed.is_empty(), "{name}: Maven downloaded no JAR files to {}", folder.display());
     Ok((artifacts.version.to_owned(), json!({ "archives": listed })))
 }
 
@@ -65,7 +64,7 @@ fn archives(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// A project that depends on the artifacts and has nothing of its own.
+/// Returns the POM of an empty project that depends on the artifacts.
 fn project(artifacts: &Maven) -> String {
     let Maven { group, version, .. } = artifacts;
     let dependencies = artifacts.artifacts.iter().map(|artifact| {

@@ -1,4 +1,4 @@
-//! Whether a server answers in its own protocol, which says more than an open port.
+//! Readiness probes in each server's own protocol, because an open port does not prove readiness.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -12,20 +12,20 @@ use super::rocketmq;
 const CONNECT_LIMIT: Duration = Duration::from_secs(1);
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
-/// Sends the greeting of the service's protocol and checks the beginning of the answer.
+/// Sends the protocol's greeting and returns true if the start of the reply is valid.
 pub fn answers(service: Service, base: u16) -> bool {
     let port = service.port(base);
     match service {
-        // The server speaks first: length, sequence number, protocol version 10. An error has 255 there.
+        // The server sends first: length, sequence number, then protocol version 10, or 255 for an error.
         Service::Mysql | Service::Mariadb => exchange(port, b"", 5).is_some_and(|bytes| bytes[4] == 10),
-        // The startup message of protocol 3.0; `R` asks for authentication or grants it.
+        // Send a protocol 3.0 startup message. A reply of `R` requests or grants authentication.
         Service::Postgres => exchange(port, POSTGRES_STARTUP, 1).is_some_and(|bytes| bytes == b"R"),
         Service::Redis => {
             exchange(port, b"PING\r\n", 5).is_some_and(|bytes| bytes == b"+PONG")
                 && service.tls_port(base).is_none_or(|port| connect(port).is_some())
         }
         Service::Nats => exchange(port, b"", 5).is_some_and(|bytes| bytes == b"INFO "),
-        // A method frame, connection.start.
+        // Expect a method frame (connection.start).
         Service::Rabbitmq
         | Service::Rabbitmq4
         | Service::Rabbitmq4b
@@ -37,7 +37,7 @@ pub fn answers(service: Service, base: u16) -> bool {
                 && service.tls_port(base).is_none_or(|port| connect(port).is_some())
         }
         Service::Rocketmqproxy => speaks_http2(port),
-        // The proxy accepts clients before the broker has told the name server of its topics.
+        // The proxy accepts clients before the broker has registered its topics with the name server.
         Service::Rocketmq | Service::Rocketmqsync | Service::Rocketmqflush => {
             speaks_http2(port)
                 && service.rocketmq_ports(base).is_some_and(|ports| knows_topics(ports.name_server))
@@ -45,29 +45,29 @@ pub fn answers(service: Service, base: u16) -> bool {
     }
 }
 
-/// The client's preface of HTTP/2 with empty settings.
+/// The HTTP/2 client preface, followed by an empty SETTINGS frame.
 const HTTP2_START: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-/// Type of the frame that a server begins with.
+/// The type of the first frame that an HTTP/2 server sends.
 const HTTP2_SETTINGS: u8 = 4;
 
 fn speaks_http2(port: u16) -> bool {
     exchange(port, HTTP2_START, 4).is_some_and(|bytes| bytes[3] == HTTP2_SETTINGS)
 }
 
-/// Whether a RocketMQ name server has a route to the topics that every broker is started with.
+/// Returns true if the name server has a route for the first predefined topic.
 fn knows_topics(port: u16) -> bool {
     let fields = json!({ "topic": rocketmq::TOPICS[0].0 });
-    // 105 asks for the route of a topic; the answer's code is 0 when there is one.
+    // Request code 105 queries a topic's route. The reply code is 0 if the route exists.
     let header = json!({ "code": 105, "extFields": fields, "flag": 0, "language": "OTHER", "opaque": 1,
                          "serializeTypeCurrentRPC": "JSON", "version": 0 });
     remoting_exchange(port, &header).is_some_and(|answer| answer["code"] == 0)
 }
 
-/// Sends a command without a body in RocketMQ's older protocol; gives the header of the answer.
+/// Sends a command without a body in RocketMQ's remoting protocol, and returns the reply header.
 fn remoting_exchange(port: u16, header: &Value) -> Option<Value> {
     let header = header.to_string();
     let length = u32::try_from(header.len()).ok()?;
-    // The length of all that follows, then of the header; its first byte, zero, says JSON.
+    // The total length, then the header length, whose first byte (zero) selects JSON.
     let request = [&(length + 4).to_be_bytes()[..], &length.to_be_bytes(), header.as_bytes()].concat();
     let mut stream = connect(port)?;
     stream.set_read_timeout(Some(ANSWER_LIMIT)).ok()?;
@@ -83,15 +83,15 @@ fn remoting_exchange(port: u16, header: &Value) -> Option<Value> {
 const POSTGRES_STARTUP: &[u8] =
     b"\x00\x00\x00\x29\x00\x03\x00\x00user\x00postgres\x00database\x00postgres\x00\x00";
 
-/// Whether a server could listen on the port now. The port may be held for a moment by the near end of some
-/// outgoing connection, which looks closed from outside.
+/// Returns true if the port can be bound. A connection attempt cannot detect this, because the local end of
+/// an outgoing connection can occupy a port without listening.
 pub fn is_free(port: u16) -> bool {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
 }
 
-/// Asks an Erlang port mapper to end; it refuses while a node is registered with it.
+/// Asks an Erlang port mapper to exit. It refuses while a node is registered.
 pub fn end_epmd(port: u16) {
-    // Length and KILL_REQ.
+    // A two-byte length, then KILL_REQ.
     let _ = exchange(port, b"\x00\x01k", 2);
 }
 
@@ -107,7 +107,7 @@ fn exchange(port: u16, greeting: &[u8], answer_length: usize) -> Option<Vec<u8>>
 fn connect(port: u16) -> Option<TcpStream> {
     let stream =
         TcpStream::connect_timeout(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)), CONNECT_LIMIT).ok()?;
-    // Inside the range of outgoing ports a connection can reach itself when nobody listens.
+    // In the ephemeral port range, a socket can connect to itself if no server is listening.
     (stream.local_addr().ok() != stream.peer_addr().ok()).then_some(stream)
 }
 

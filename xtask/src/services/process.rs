@@ -1,4 +1,4 @@
-//! A started server as the operating system sees it: a leader, its process group, and its descendants.
+//! Tracks and signals a server's processes: its leader, its process group and their descendants.
 
 use std::fs;
 use std::path::Path;
@@ -8,21 +8,20 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-/// How often a condition is looked at while waiting for it.
-pub const LOOK_EVERY: Duration = Duration::from_millis(50);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A line of the process table.
+/// A row of the process table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
     pid: i32,
     state: char,
     parent: i32,
     group: i32,
-    /// Clock ticks since boot; tells a reused pid from the process that was meant.
+    /// The start time in clock ticks since boot, which detects a reused pid.
     started: u64,
 }
 
-/// A server's leading process, which is also the leader of its process group.
+/// A server's main process, which leads its process group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leader {
     pub pid: i32,
@@ -30,10 +29,10 @@ pub struct Leader {
 }
 
 impl Leader {
-    /// Identifies a process that was just started.
+    /// Looks up a process that was just started.
     pub fn of(pid: u32) -> Result<Self> {
         let entry = i32::try_from(pid).ok().and_then(entry);
-        let Some(entry) = entry else { bail!("process {pid} ended at once") };
+        let Some(entry) = entry else { bail!("process {pid} exited immediately") };
         Ok(Self { pid: entry.pid, started: entry.started })
     }
 
@@ -47,29 +46,29 @@ impl Leader {
         Ok(fs::write(file, format!("{} {}\n", self.pid, self.started))?)
     }
 
-    /// Whether anything of the server is left.
+    /// Returns true if any of the server's processes is still running.
     pub fn is_alive(self) -> bool {
         !self.family().is_empty()
     }
 
-    /// Whether every process of the server is stopped.
+    /// Returns true if all of the server's processes are suspended.
     pub fn is_paused(self) -> bool {
         let family = self.family();
         !family.is_empty() && family.iter().all(|entry| matches!(entry.state, 'T' | 't'))
     }
 
-    /// Sends the leader a signal that asks it to end.
-    pub fn ask(self, signal: Signal) {
+    /// Sends a signal to the leader only.
+    pub fn signal_leader(self, signal: Signal) {
         if let Some(pid) = Pid::from_raw(self.pid) {
-            // It may have ended meanwhile, which is what was asked for.
+            // Ignore errors, because the process may already have exited.
             let _ = kill_process(pid, signal);
         }
     }
 
-    /// Sends a signal to the group, and to descendants that have left it (PostgreSQL's children do).
+    /// Sends a signal to the group and to descendants that have left it, as PostgreSQL's children do.
     pub fn signal_all(self, signal: Signal) -> Result<()> {
         let family = self.family();
-        ensure!(!family.is_empty(), "process {} is gone", self.pid);
+        ensure!(!family.is_empty(), "process {} has exited", self.pid);
         if let Some(group) = Pid::from_raw(self.pid) {
             let _ = kill_process_group(group, signal);
         }
@@ -81,7 +80,7 @@ impl Leader {
         Ok(())
     }
 
-    /// Kills everything and waits until it is gone.
+    /// Kills all of the server's processes and waits until they have exited.
     pub fn kill(self) -> Result<()> {
         let ended = until(Duration::from_secs(30), || {
             let left = self.is_alive();
@@ -99,19 +98,19 @@ impl Leader {
     }
 }
 
-/// Waits for a condition; false when the deadline passed first.
+/// Waits for a condition. Returns false on timeout.
 pub fn until(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
     let deadline = Instant::now() + limit;
     while !condition() {
         if Instant::now() >= deadline {
             return false;
         }
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
     true
 }
 
-/// The leader, its group, and all their descendants that have not ended.
+/// Returns the running members of the leader's group and all their descendants.
 fn family(leader: Leader, table: &[Entry]) -> Vec<Entry> {
     let reused = table.iter().any(|entry| entry.pid == leader.pid && entry.started != leader.started);
     if reused {
@@ -125,7 +124,7 @@ fn family(leader: Leader, table: &[Entry]) -> Vec<Entry> {
         members.extend(new);
         next += 1;
     }
-    // A zombie holds no port and no file; its parent, possibly a test, has only not collected it yet.
+    // Ignore zombies, which hold no ports or files and only wait to be reaped.
     members.retain(|entry| !matches!(entry.state, 'Z' | 'X'));
     members
 }
@@ -139,7 +138,7 @@ fn entry(pid: i32) -> Option<Entry> {
     parse(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
 
-/// Parses a line of `/proc/PID/stat`; the command in it may hold spaces and parentheses.
+/// Parses `/proc/PID/stat`. The command name in it may contain spaces and parentheses.
 fn parse(stat: &str) -> Option<Entry> {
     let (pid, rest) = stat.split_once(' ')?;
     let mut fields = rest.rsplit_once(')')?.1.split_whitespace();
@@ -161,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn stat_line_is_parsed_behind_the_last_parenthesis() {
+    fn stat_line_is_parsed_after_the_last_parenthesis() {
         let line = "42 (a) b (c) S 1 40 40 0 -1 4194560 1 2 3 4 5 6 7 8 20 0 1 0 98765 10 20";
 
         assert_eq!(parse(line), Some(Entry { pid: 42, state: 'S', parent: 1, group: 40, started: 98765 }));
@@ -195,12 +194,15 @@ mod tests {
     fn pause_stops_the_child_of_a_shell_and_kill_ends_both() {
         let mut shell = Command::new("sh").args(["-c", "sleep 600; true"]).process_group(0).spawn().unwrap();
         let leader = Leader::of(shell.id()).unwrap();
-        assert!(until(Duration::from_mins(1), || leader.family().len() == 2), "the shell starts its child");
+        assert!(
+            until(Duration::from_mins(1), || leader.family().len() == 2),
+            "the shell did not start its child"
+        );
 
         leader.signal_all(Signal::STOP).unwrap();
-        assert!(until(Duration::from_mins(1), || leader.is_paused()), "both are stopped");
+        assert!(until(Duration::from_mins(1), || leader.is_paused()), "the processes were not suspended");
         leader.signal_all(Signal::CONT).unwrap();
-        assert!(until(Duration::from_mins(1), || !leader.is_paused()), "both run again");
+        assert!(until(Duration::from_mins(1), || !leader.is_paused()), "the processes did not resume");
         leader.kill().unwrap();
 
         assert!(!leader.is_alive());

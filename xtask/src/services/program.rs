@@ -1,4 +1,4 @@
-//! Programs unpacked from Debian packages, made to run from a private folder with their own C library.
+//! Unpacks Debian packages into a private folder, where they run with their own C library.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,28 +11,26 @@ use serde_json::{Value, json};
 use super::archive::{Archive, Deb, Unavailable};
 use super::catalog::{Debian, Origin, PATCHELF, Package};
 use super::site::Site;
-use super::{maven, relocation, say};
+use super::{maven, progress, relocation};
 
-/// An unpacked package, ready to run.
 #[derive(Clone, Debug)]
 pub struct Program {
     pub folder: PathBuf,
-    /// Version of the Debian package.
     pub version: String,
 }
 
 impl Program {
-    /// Path of a file in the package.
+    /// Returns the path of a file in the package.
     pub fn path(&self, inside: &str) -> PathBuf {
         self.folder.join(inside)
     }
 }
 
-/// The program, when it has been unpacked here before.
+/// Returns the program if it is already unpacked and usable.
 pub fn present(site: &Site, package: &Package) -> Option<Program> {
     let folder = site.program(package.name);
     let manifest: Value = serde_json::from_str(&fs::read_to_string(manifest(&folder)).ok()?).ok()?;
-    // Paths are written into the programs, so a copy of the folder to another place is worthless.
+    // The programs contain absolute paths, so a moved or copied folder is unusable.
     let is_here = manifest["folder"].as_str().map(Path::new) == Some(&folder);
     let version = manifest["version"].as_str()?.to_owned();
     let is_wanted = match &package.origin {
@@ -42,8 +40,7 @@ pub fn present(site: &Site, package: &Package) -> Option<Program> {
     (is_here && is_wanted).then_some(Program { folder, version })
 }
 
-/// Unpacks the package unless that has been done. An error that holds [`Unavailable`] means that the archive or
-/// the network failed.
+/// Downloads and unpacks the package if needed. Fails with [`Unavailable`] if the archive or network fails.
 pub fn fetch(site: &Site, package: &'static Package) -> Result<Program> {
     let _lock = site.lock_program(package.name)?;
     if let Some(program) = present(site, package) {
@@ -57,18 +54,22 @@ pub fn fetch(site: &Site, package: &'static Package) -> Result<Program> {
     };
     let content = json!({ "folder": folder, "version": version, "content": content });
     fs::write(manifest(&folder), format!("{content:#}\n"))?;
-    say(&format!("{}: fetched version {version} in {:.1} s", package.name, started.elapsed().as_secs_f64()));
+    progress(&format!(
+        "{}: fetched version {version} in {:.1} s",
+        package.name,
+        started.elapsed().as_secs_f64()
+    ));
     Ok(Program { folder, version })
 }
 
-/// Unpacks packages of the archive; gives the version and what was unpacked.
+/// Downloads and unpacks Debian packages. Returns the version and the list of packages.
 fn from_archive(
     site: &Site,
     name: &'static str,
     debian: &'static Debian,
     folder: &Path,
 ) -> Result<(String, Value)> {
-    let debs = first_with_known_index(site, name, debian, folder)
+    let debs = download_with_retry(site, name, debian, folder)
         .with_context(|| format!("{name}: cannot fetch {}", debian.wanted.join(" ")))?;
     unpack(folder, &debs)?;
     if name != PATCHELF.name {
@@ -87,8 +88,8 @@ fn manifest(folder: &Path) -> PathBuf {
     folder.join("manifest.json")
 }
 
-/// Downloads with the index at hand, and once more with a new one: an old index names files that are gone.
-fn first_with_known_index(
+/// Downloads with the existing index, and retries with a new index in case the old one lists deleted files.
+fn download_with_retry(
     site: &Site,
     name: &'static str,
     debian: &'static Debian,
@@ -130,14 +131,16 @@ fn resolve(archive: &Archive<'_>, name: &str, debian: &Debian, fresh: bool) -> R
     let Ok(debs) = archive.resolve(&pinned, fresh) else {
         let debs = archive.resolve(&newest, fresh)?;
         let version = version_of(debian, &debs)?;
-        say(&format!(
-            "{}: {} {} is gone from {}; taking {version}",
+        progress(&format!(
+            "{}: {} {} is no longer in {}; using {version}",
             name, debian.wanted[0], pin.version, debian.suite
         ));
         return Ok(debs);
     };
-    let deb =
-        debs.iter().find(|deb| deb.name == debian.wanted[0]).context("apt left out what was asked for")?;
+    let deb = debs
+        .iter()
+        .find(|deb| deb.name == debian.wanted[0])
+        .context("apt did not select the requested package")?;
     ensure!(
         deb.sha256 == pin.sha256,
         "{} {} has sha256 {} in the index, but {} is pinned: do not use this mirror, or review the pin in \
@@ -186,7 +189,7 @@ fn unpack(folder: &Path, debs: &[Deb]) -> Result<()> {
     Ok(())
 }
 
-/// The host's patchelf, or one from the archive.
+/// Returns the host's patchelf, or fetches one from the Debian archive.
 fn patchelf(site: &Site) -> Result<PathBuf> {
     if Command::new("patchelf").arg("--version").output().is_ok_and(|output| output.status.success()) {
         return Ok("patchelf".into());

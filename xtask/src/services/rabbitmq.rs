@@ -1,4 +1,4 @@
-//! How RabbitMQ nodes are configured, started and controlled.
+//! Configures, starts and controls RabbitMQ nodes.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -12,7 +12,7 @@ use super::catalog::Service;
 use super::program::Program;
 use super::site::Site;
 
-/// Writes the configuration; done before every start, because ports may have changed.
+/// Writes the configuration. This runs before every start, because the ports may have changed.
 pub fn configure(site: &Site, service: Service) -> Result<()> {
     let data = site.data(service);
     for folder in ["logs", "mnesia", "gen"] {
@@ -53,14 +53,14 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
     command(site, service, program, "rabbitmq-server")
 }
 
-/// `rabbitmqctl` against a node.
+/// Returns a `rabbitmqctl` command for the node.
 pub fn control(site: &Site, service: Service, program: &Program, arguments: &[&str]) -> Result<Command> {
     let mut command = command(site, service, program, "rabbitmqctl")?;
     command.args(arguments);
     Ok(command)
 }
 
-/// Makes a node a member of another one's cluster.
+/// Adds `joiner` to the cluster of `first`.
 pub fn join(site: &Site, joiner: Service, first: Service, program: &Program) -> Result<()> {
     let node = format!("{}@localhost", first.name());
     for arguments in [&["stop_app"][..], &["join_cluster", &node], &["start_app"]] {
@@ -91,7 +91,7 @@ fn command(site: &Site, service: Service, program: &Program, name: &str) -> Resu
         )
         .env("ERL_EPMD_PORT", epmd_port.to_string())
         .env("ERL_EPMD_ADDRESS", "127.0.0.1")
-        // A node at `localhost` needs nothing of the host's name or its hosts file.
+        // Using `localhost` avoids any dependency on the host name or the hosts file.
         .env("RABBITMQ_NODENAME", format!("{}@localhost", service.name()))
         .env("RABBITMQ_NODE_IP_ADDRESS", "127.0.0.1")
         .env("RABBITMQ_NODE_PORT", port.to_string())
@@ -104,17 +104,17 @@ fn command(site: &Site, service: Service, program: &Program, name: &str) -> Resu
         .env("RABBITMQ_ENABLED_PLUGINS_FILE", data.join("plugins"))
         .env("RABBITMQ_PID_FILE", data.join("rabbit.pid"))
         .env("RABBITMQ_GENERATED_CONFIG_DIR", data.join("gen"))
-        // Idle schedulers that spin would take the processors from the tests.
+        // Disable busy waiting in idle schedulers, which would take CPU time from the tests.
         .env(
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
             "+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}",
         )
-        // On a busy machine each turn of a spinning scheduler waits for a core: a call took half a minute.
+        // With busy-waiting schedulers, one rabbitmqctl call can take half a minute on a loaded machine.
         .env("RABBITMQ_CTL_ERL_ARGS", "+S 1 +SDcpu 1 +SDio 1 +sbwt none +sbwtdcpu none +sbwtdio none");
     Ok(command)
 }
 
-/// The folder of the start scripts, which has the version in its name.
+/// Returns the folder of the start scripts, whose path contains the version.
 fn scripts(program: &Program) -> Result<PathBuf> {
     let parent = program.path("usr/lib/rabbitmq/lib");
     let entries = fs::read_dir(&parent).with_context(|| format!("cannot read {}", parent.display()))?;

@@ -1,5 +1,5 @@
-//! Makes unpacked programs use the C library and loader that were unpacked with them, so that packages of a
-//! newer suite run on an older host without a chroot.
+//! Patches unpacked programs to use the C library and loader that came with them, so that packages of a newer
+//! Debian suite run on an older host without a chroot.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -9,21 +9,21 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-/// Where executables are, below the package's folder.
+/// The subfolders of a package that contain executables.
 const PROGRAM_FOLDERS: [&str; 4] = ["usr/sbin", "usr/bin", "usr/lib/erlang", "usr/lib/postgresql"];
 const ERLANG: &str = "/usr/lib/erlang";
 
 pub fn relocate(folder: &Path, patchelf: &Path) -> Result<()> {
     let triplet = format!("{}-linux-gnu", std::env::consts::ARCH);
     let libraries = [folder.join("usr/lib").join(&triplet), folder.join("lib").join(&triplet)];
-    let loader = loader(&libraries).context("the packages hold no dynamic loader")?;
+    let loader = loader(&libraries).context("the packages contain no dynamic loader")?;
     let search: Vec<_> = libraries.iter().map(|path| path.display().to_string()).collect();
     let search = search.join(":");
     for file in PROGRAM_FOLDERS.iter().flat_map(|part| files_below(&folder.join(part))) {
         if !is_executable_elf(&file) || !has_loader(patchelf, &file) {
             continue;
         }
-        // RPATH rather than RUNPATH, because it also holds for libraries that a plug-in loads.
+        // Use RPATH instead of RUNPATH, because RPATH also applies to libraries that plug-ins load.
         let mut command = Command::new(patchelf);
         command
             .arg("--set-interpreter")
@@ -43,7 +43,7 @@ pub fn relocate(folder: &Path, patchelf: &Path) -> Result<()> {
     rewrite_erlang_root(folder)
 }
 
-/// Released suites keep the loader in `lib` or in `usr/lib`, depending on their age.
+/// Finds the dynamic loader, which is in `lib` or `usr/lib` depending on the suite.
 fn loader(libraries: &[PathBuf]) -> Option<PathBuf> {
     let files = libraries.iter().filter_map(|folder| fs::read_dir(folder).ok()).flatten().flatten();
     let mut loaders = files.map(|entry| entry.path()).filter(|path| {
@@ -52,7 +52,7 @@ fn loader(libraries: &[PathBuf]) -> Option<PathBuf> {
     loaders.next()
 }
 
-/// The start scripts of Erlang carry their absolute root as text.
+/// Replaces the absolute root path in Erlang's start scripts.
 fn rewrite_erlang_root(folder: &Path) -> Result<()> {
     let root = folder.join(&ERLANG[1..]);
     let moved = root.display().to_string();
@@ -66,7 +66,7 @@ fn rewrite_erlang_root(folder: &Path) -> Result<()> {
         }
     });
     for script in scripts {
-        // Anything that is not text is a program or a boot file, which hold no such path.
+        // Skip binaries and boot files, which do not contain the path.
         let Ok(text) = fs::read_to_string(&script) else { continue };
         if text.contains(ERLANG) {
             fs::write(&script, text.replace(ERLANG, &moved))?;
@@ -75,7 +75,7 @@ fn rewrite_erlang_root(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Regular files, not through symbolic links.
+/// Lists regular files recursively, without following symbolic links.
 fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {

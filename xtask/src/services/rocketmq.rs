@@ -1,4 +1,4 @@
-//! How a RocketMQ is configured and started: a name server, and one process that is broker and proxy.
+//! Configures and starts RocketMQ as two processes: a name server, and a combined broker and proxy.
 
 use std::fs;
 use std::path::Path;
@@ -14,14 +14,14 @@ use super::maven;
 use super::program::Program;
 use super::site::Site;
 
-/// The topics that are there from the start, by name and type of messages.
+/// The predefined topics, as (name, message type).
 pub const TOPICS: [(&str, &str); 4] =
     [("t_normal", "NORMAL"), ("t_fifo", "FIFO"), ("t_delay", "DELAY"), ("t_txn", "TRANSACTION")];
-/// The consumer groups that are there from the start, and whether each consumes in order.
+/// The predefined consumer groups, as (name, whether it consumes in order).
 const GROUPS: [(&str, bool); 4] =
     [("g_normal", false), ("g_fifo", true), ("g_delay", false), ("g_txn", false)];
 
-/// What both processes run with. The broker reaches into the platform's buffers.
+/// JVM options for both processes. The broker needs access to the JDK's internal buffer classes.
 const JAVA_OPTIONS: &[&str] = &[
     "-XX:+UseSerialGC",
     "-XX:-UsePerfData",
@@ -33,37 +33,39 @@ const JAVA_OPTIONS: &[&str] = &[
     "--add-opens=java.base/java.util=ALL-UNNAMED",
 ];
 
-/// For a server that tests start for a few messages: quick code is not worth its compilation, nor its classes their verification.
+/// JVM options for a short-lived test server, where optimising and verifying bytecode does not pay off.
 const BRIEF_OPTIONS: &[&str] =
     &["-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"];
 
-/// A broker of 5.5.0 takes no message while more than this part of its disk is used, whatever it is configured with
-/// (`getDiskSpaceWarningLevelRatio` of `DefaultMessageStore`): tests would fail one by one, each in its own words.
+/// The disk usage above which a 5.5.0 broker rejects every message, regardless of its configuration
+/// (`DefaultMessageStore.getDiskSpaceWarningLevelRatio`). Checking it first avoids many confusing test
+/// failures.
 const FULL_PERCENT: u64 = 90;
 
-/// Fails when the disk of the data folder is so full that the broker would refuse every message.
-pub fn ensure_room(site: &Site) -> Result<()> {
-    let disk = statvfs(&site.folder).with_context(|| format!("no answer about {}", site.folder.display()))?;
+/// Fails if the data disk is so full that the broker would reject every message.
+pub fn ensure_disk_space(site: &Site) -> Result<()> {
+    let disk = statvfs(&site.folder)
+        .with_context(|| format!("cannot read the disk usage of {}", site.folder.display()))?;
     let used = disk.f_blocks.saturating_sub(disk.f_bfree);
     let percent = used_percent(used, disk.f_bavail);
     ensure!(
         percent < FULL_PERCENT,
-        "the disk of {} is {percent} % full, and RocketMQ refuses every message above {FULL_PERCENT} %: make room there, or \
-         name a folder on another disk in CONSIGN_SERVICES_DIR",
+        "the disk of {} is {percent} % full, and RocketMQ rejects every message above {FULL_PERCENT} %: \
+         free some space, or set CONSIGN_SERVICES_DIR to a folder on another disk",
         site.folder.display()
     );
     Ok(())
 }
 
-/// As the broker counts: what only root may use is no room, and a part of a percent is a whole one.
+/// Computes disk usage as the broker does: excluding space reserved for root, and rounding up.
 fn used_percent(used: u64, available: u64) -> u64 {
     (used * 100).div_ceil((used + available).max(1))
 }
 
-/// Writes the configuration before every start, because ports may have changed; topics and groups only once.
+/// Writes the configuration before every start, in case ports changed. Writes topics and groups only once.
 pub fn configure(site: &Site, service: Service) -> Result<()> {
     let data = site.data(service);
-    let ports = service.rocketmq_ports(site.port_base).context("not a RocketMQ")?;
+    let ports = service.rocketmq_ports(site.port_base).context("not a RocketMQ service")?;
     fs::create_dir_all(data.join("conf"))?;
     let name_server = format!("bindAddress=127.0.0.1\nlistenPort={}\n", ports.name_server);
     fs::write(data.join("namesrv.conf"), name_server)?;
@@ -79,10 +81,10 @@ pub fn configure(site: &Site, service: Service) -> Result<()> {
     Ok(())
 }
 
-/// Writes the configuration of a further proxy of `whole`.
-pub fn configure_proxy(site: &Site, service: Service, whole: Service) -> Result<()> {
+/// Writes the configuration of a standalone proxy for the service `backend`.
+pub fn configure_proxy(site: &Site, service: Service, backend: Service) -> Result<()> {
     let data = site.data(service);
-    let ports = whole.rocketmq_ports(site.port_base).context("not a RocketMQ")?;
+    let ports = backend.rocketmq_ports(site.port_base).context("not a RocketMQ service")?;
     let ports = RocketmqPorts { proxy_remoting: service.remoting_port(site.port_base), ..ports };
     let mut settings = proxy(site, service, ports);
     settings["proxyMode"] = json!("CLUSTER");
@@ -91,20 +93,20 @@ pub fn configure_proxy(site: &Site, service: Service, whole: Service) -> Result<
     Ok(())
 }
 
-/// Both processes in one group; its leader becomes the broker, so that its end is noticed.
+/// Returns a command that starts both processes in one group, led by the broker so that its exit is detected.
 pub fn server(site: &Site, service: Service, program: &Program) -> Result<Command> {
     let data = site.data(service);
-    let ports = service.rocketmq_ports(site.port_base).context("not a RocketMQ")?;
+    let ports = service.rocketmq_ports(site.port_base).context("not a RocketMQ service")?;
     let java = maven::java()?.display().to_string();
     let brief = if site.flushes { &[] } else { BRIEF_OPTIONS };
     let options = format!("{} {}", [JAVA_OPTIONS, brief].concat().join(" "), encryption(site, service));
     let folder = data.display();
-    // Logs go to the home folder of each.
+    // Each process writes its logs below its `user.home`.
     let name_server = format!(
         "{java} -Xmx128m {options} -Duser.home={folder}/name-server \
          org.apache.rocketmq.namesrv.NamesrvStartup -c {folder}/namesrv.conf"
     );
-    // The disk of a machine that builds is fuller than the one of a broker. The broker accepts no higher ratios.
+    // Build machines often have full disks, so use the highest disk ratios that the broker accepts.
     let broker = format!(
         "{java} -Xmx512m -XX:MaxDirectMemorySize=512m {options} -Duser.home={folder}/broker \
          -Drocketmq.broker.diskSpaceWarningLevelRatio=0.90 -Drocketmq.broker.diskSpaceCleanForciblyRatio=0.85 \
@@ -119,7 +121,7 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
     Ok(command)
 }
 
-/// Where name server and broker have their certificate. They take plain connections, too.
+/// Returns the TLS options for the name server and broker. Both still accept plain connections.
 fn encryption(site: &Site, service: Service) -> String {
     if service.tls_port(0).is_none() {
         return String::new();
@@ -131,8 +133,8 @@ fn encryption(site: &Site, service: Service) -> String {
     )
 }
 
-/// A proxy without a broker in it.
-pub fn further_proxy(site: &Site, service: Service, program: &Program) -> Result<Command> {
+/// Returns the command that starts a standalone proxy.
+pub fn standalone_proxy(site: &Site, service: Service, program: &Program) -> Result<Command> {
     let data = site.data(service);
     let mut command = site.command(maven::java()?, service);
     command.args(["-Xmx128m", "-XX:MaxDirectMemorySize=64m"]).args(BRIEF_OPTIONS).args(JAVA_OPTIONS);
@@ -144,18 +146,18 @@ pub fn further_proxy(site: &Site, service: Service, program: &Program) -> Result
     Ok(command)
 }
 
-/// Keeps a broker from taking the cores of the tests while it has nothing to do.
-pub fn calm(site: &Site, broker: i32) -> Result<()> {
-    // See `ends`. The kernel keeps fifteen characters of a thread's name.
+/// Reduces the CPU time that an idle broker takes from the tests.
+pub fn reduce_idle_cpu(site: &Site, broker: i32) -> Result<()> {
+    // See `transaction_batching`. The kernel truncates thread names to fifteen characters.
     const SPINNING: &str = "TransactionalOp";
-    // They look for work every few milliseconds.
+    // These threads poll for work every few milliseconds.
     const POLLING: [&str; 6] =
         ["BrokerFastFail", "GroupTransfer", "Pop", "ScheduleMessage", "Timer", "TransactionFlus"];
-    // It looks every millisecond, and what it has not seen cannot be read.
+    // This thread polls every millisecond, and messages are unreadable until it has indexed them.
     const INDEXING: &str = "ReputMessage";
     for thread in fs::read_dir(format!("/proc/{broker}/task"))? {
         let thread = thread?;
-        // A thread may end meanwhile.
+        // The thread may have exited since the folder was listed.
         let name = fs::read_to_string(thread.path().join("comm")).unwrap_or_default();
         if site.flushes {
             if name.trim_end() == SPINNING {
@@ -172,28 +174,28 @@ pub fn calm(site: &Site, broker: i32) -> Result<()> {
         } else {
             continue;
         };
-        // Only root may let the kernel wake another's thread late; for others the tests take a little longer.
+        // Only root can set another process's timer slack. Without it, the tests are slightly slower.
         let slack = Path::new("/proc").join(thread.file_name()).join("timerslack_ns");
         let _ = fs::write(slack, late.as_nanos().to_string());
     }
     Ok(())
 }
 
-/// How a broker notes that transactions have ended. `TransactionalOpBatchService` of 5.5.0 never rests from one interval behind its
-/// last write on.
-const fn ends(site: &Site) -> &'static str {
+/// Returns the settings for batching transaction results. In 5.5.0, `TransactionalOpBatchService` busy-loops
+/// once a full interval has passed since its last write.
+const fn transaction_batching(site: &Site) -> &'static str {
     if site.flushes {
-        // Benchmarks need batches: the thread spins, behind all others.
+        // Benchmarks need batching, so let the thread spin at the lowest priority.
         "transactionOpBatchInterval=200\n"
     } else {
-        // Tests would starve it there. The interval never ends, and each end fills a batch, which is written at once.
+        // Tests would starve that thread. Use an endless interval, and write each result as a full batch.
         "transactionOpBatchInterval=2000000000\ntransactionOpMsgMaxSize=1\n"
     }
 }
 
 fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> String {
     let safety = match service {
-        // Alone, SYNC_MASTER waits for nobody: since 5.0 the broker counts itself among the replicas in sync.
+        // SYNC_MASTER alone would not wait, because since 5.0 the broker counts itself as an in-sync replica.
         Service::Rocketmqsync => {
             "brokerRole=SYNC_MASTER\nflushDiskType=ASYNC_FLUSH\ninSyncReplicas=2\nslaveTimeout=100\n"
         }
@@ -206,11 +208,11 @@ fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> S
         let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         lines + &format!("{key}={value}\n")
     });
-    // Files are small, so that a start maps and a recovery reads little. Transactions are checked every second, so
-    // that tests see a check soon. Without the merge buffer, consumers that die lose messages, and without the checksums a broker
-    // that dies keeps a torn one; `doctor` says so. What waited for 200 ms would be refused as shipped, and a machine that builds is
-    // slower than that. The flush of the timer wheel takes a fifth of a core of an idle broker when it comes every second, as shipped.
-    // `TransactionMetricsFlushService` spins through its first interval.
+    // Small files make startup and recovery fast, and transactions are checked every second to speed up
+    // tests. The merge buffer prevents message loss when a consumer crashes, and the checksums detect a torn
+    // message after a broker crash; `doctor` checks both. The default send queue timeout of 200 ms is too
+    // short for a build machine. Flushing the timer wheel every second, the default, uses a fifth of a core
+    // when idle. `TransactionMetricsFlushService` busy-loops during its first interval.
     format!(
         "brokerClusterName=DefaultCluster\n\
          brokerName=broker-a\n\
@@ -234,7 +236,7 @@ fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> S
          transactionTimeOut=1000\n\
          transactionCheckInterval=1000\n\
          transactionCheckMax=5\n\
-         {ends}\
+         {transaction_batching}\
          transactionMetricFlushInterval=1000\n\
          timerWheelEnable=true\n\
          timerPrecisionMs=100\n\
@@ -247,7 +249,7 @@ fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> S
          enabledAppendPropCRC=true\n\
          forceVerifyPropCRC=true\n\
          {accounts}",
-        ends = ends(site),
+        transaction_batching = transaction_batching(site),
         port = ports.broker,
         name_server = ports.name_server,
         folder = data.display(),
@@ -286,7 +288,7 @@ fn proxy(site: &Site, service: Service, ports: RocketmqPorts) -> Value {
     settings
 }
 
-/// What makes callers sign in, the same for broker and proxy; nothing for most services. Whoever signs in may do everything.
+/// Returns the authentication settings for broker and proxy, if any. The one user has all permissions.
 fn accounts(service: Service, data: &Path) -> Vec<(&'static str, Value)> {
     const PROVIDERS: &str = "org.apache.rocketmq.auth.authentication.provider";
     if service != Service::Rocketmqflush {
@@ -298,18 +300,18 @@ fn accounts(service: Service, data: &Path) -> Vec<(&'static str, Value)> {
         ("authenticationEnabled", json!(true)),
         ("authenticationProvider", provider("DefaultAuthenticationProvider")),
         ("authenticationMetadataProvider", provider("LocalAuthenticationMetadataProvider")),
-        // A text that holds an object, for both. The account is made at the start.
+        // Both values are JSON objects encoded as strings. The account is created at startup.
         ("initAuthenticationUser", json!(json!({ "username": user, "password": secret }).to_string())),
         (
             "innerClientAuthenticationCredentials",
             json!(json!({ "accessKey": user, "secretKey": secret }).to_string()),
         ),
-        // The broker keeps accounts there, whatever it is told; the proxy beside it opens the same store.
+        // The broker always stores accounts here, and the proxy in the same process opens the same store.
         ("authConfigPath", json!(data.join("store/config"))),
     ]
 }
 
-/// The file that a broker keeps its topics in: written beforehand, they cost no call of an administration tool.
+/// Returns the broker's topics file. Writing it in advance avoids calls to the admin tool.
 fn topics() -> Value {
     let table: Map<_, _> = TOPICS
         .iter()
@@ -349,7 +351,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_of_a_percent_counts_as_a_whole_one() {
+    fn disk_usage_is_rounded_up() {
         assert_eq!(used_percent(0, 10), 0);
         assert_eq!(used_percent(900, 100), 90);
         assert_eq!(used_percent(9001, 999), 91);

@@ -1,4 +1,4 @@
-//! The life of a server: down, initialised, up, paused, killed.
+//! The server lifecycle: initialise, start, pause, resume, stop and kill.
 
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
@@ -11,35 +11,34 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use rustix::process::Signal;
 
 use super::catalog::Service;
-use super::process::{LOOK_EVERY, Leader, until};
+use super::process::{Leader, POLL_INTERVAL, until};
 use super::program::{self, Program};
 use super::site::Site;
-use super::{certificate, database, probe, rabbitmq, rocketmq, say};
+use super::{certificate, database, probe, progress, rabbitmq, rocketmq};
 
-/// How long a server may take to end, or a port to become free.
+/// Maximum wait for a server to exit or for a port to become free.
 const END_LIMIT: Duration = Duration::from_secs(30);
-/// A start fails when some outgoing connection happens to hold the server's port just then.
+/// Number of start attempts. A start fails if an outgoing connection happens to occupy the server's port.
 const STARTS: usize = 3;
 const LOG_LINES_SHOWN: usize = 15;
 
-/// What a server is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     Down,
     Up,
     Paused,
-    /// Its process lives, but does not answer in its protocol.
+    /// The process is running but does not answer the readiness probe.
     Silent,
 }
 
-/// What `up` had to do.
+/// Whether `up` started the server or found it running.
 #[derive(Clone, Debug)]
-pub enum Raised {
+pub enum UpResult {
     Started(Program),
     WasUp(Program),
 }
 
-impl Raised {
+impl UpResult {
     pub fn program(&self) -> &Program {
         match self {
             Self::Started(program) | Self::WasUp(program) => program,
@@ -47,7 +46,7 @@ impl Raised {
     }
 }
 
-/// The server's leading process, if any of its processes lives.
+/// Returns the server's main process if any of its processes is running.
 pub fn leader(site: &Site, service: Service) -> Option<Leader> {
     Leader::read(&pid_file(site, service)).filter(|leader| leader.is_alive())
 }
@@ -63,15 +62,15 @@ pub fn state(site: &Site, service: Service) -> State {
     }
 }
 
-/// Fetches, initialises and starts, as far as each is still to be done, and waits until the server answers.
-pub fn up(site: &Site, service: Service) -> Result<Raised> {
+/// Fetches, initialises and starts the server as needed, and waits until it answers.
+pub fn up(site: &Site, service: Service) -> Result<UpResult> {
     let _lock = site.lock_service(service)?;
     let program = program::fetch(site, service.package())?;
     if let Some(leader) = leader(site, service) {
         leader.signal_all(Signal::CONT)?;
-        if until(site.patience, || probe::answers(service, site.port_base)) {
-            say(&format!("{}: already up", service.name()));
-            return Ok(Raised::WasUp(program));
+        if until(site.start_timeout, || probe::answers(service, site.port_base)) {
+            progress(&format!("{}: already up", service.name()));
+            return Ok(UpResult::WasUp(program));
         }
         bail!(
             "{}: process {} does not answer; try `cargo xtask services kill {0}` and `up` again\n{}",
@@ -81,11 +80,11 @@ pub fn up(site: &Site, service: Service) -> Result<Raised> {
         );
     }
     if service.rocketmq_ports(site.port_base).is_some() {
-        rocketmq::ensure_room(site)?;
+        rocketmq::ensure_disk_space(site)?;
     }
-    if let Some(whole) = service.fronts() {
-        // That one never waits for the lock of another, so this cannot end in a deadlock.
-        up(site, whole)?;
+    if let Some(backend) = service.backend() {
+        // This cannot deadlock, because the backend never waits for another service's lock.
+        up(site, backend)?;
     }
     let before = Instant::now();
     initialise(site, service, &program)?;
@@ -95,55 +94,55 @@ pub fn up(site: &Site, service: Service) -> Result<Raised> {
         join_cluster(site, service, first, &program)?;
     }
     if let (Some(leader), Some(_)) = (leader(site, service), service.rocketmq_ports(site.port_base)) {
-        rocketmq::calm(site, leader.pid)?;
+        rocketmq::reduce_idle_cpu(site, leader.pid)?;
     }
-    say(&format!(
+    progress(&format!(
         "{}: up on 127.0.0.1:{} (initialised in {:.1} s, started in {:.1} s)",
         service.name(),
         service.port(site.port_base),
         (initialised - before).as_secs_f64(),
         initialised.elapsed().as_secs_f64()
     ));
-    Ok(Raised::Started(program))
+    Ok(UpResult::Started(program))
 }
 
-/// Asks the server to end, and kills it when it does not.
+/// Stops the server gracefully, and kills it if that takes too long.
 pub fn down(site: &Site, service: Service) -> Result<()> {
     let _lock = site.lock_service(service)?;
     end(site, service)
 }
 
-/// Kills the server as a crash would; its data stays.
+/// Kills the server to simulate a crash. Its data is kept.
 pub fn kill(site: &Site, service: Service) -> Result<()> {
     let _lock = site.lock_service(service)?;
     let Some(leader) = leader(site, service) else {
-        say(&format!("{}: not running", service.name()));
+        progress(&format!("{}: not running", service.name()));
         return Ok(());
     };
     leader.kill()?;
     fs::remove_file(pid_file(site, service))?;
     wait_for_ports(site, service)?;
-    say(&format!("{}: killed", service.name()));
+    progress(&format!("{}: killed", service.name()));
     Ok(())
 }
 
-/// Stops every process of the server; connections stay open and nothing answers.
+/// Suspends all of the server's processes. Connections stay open but get no replies.
 pub fn pause(site: &Site, service: Service) -> Result<()> {
     let _lock = site.lock_service(service)?;
     let leader = running(site, service)?;
     leader.signal_all(Signal::STOP)?;
-    ensure!(until(END_LIMIT, || leader.is_paused()), "{}: not every process stopped", service.name());
-    say(&format!("{}: paused", service.name()));
+    ensure!(until(END_LIMIT, || leader.is_paused()), "{}: some processes were not suspended", service.name());
+    progress(&format!("{}: paused", service.name()));
     Ok(())
 }
 
-/// Lets a paused server continue, and waits until it answers.
+/// Resumes a paused server and waits until it answers.
 pub fn resume(site: &Site, service: Service) -> Result<()> {
     let _lock = site.lock_service(service)?;
     running(site, service)?.signal_all(Signal::CONT)?;
-    let answers = until(site.patience, || probe::answers(service, site.port_base));
+    let answers = until(site.start_timeout, || probe::answers(service, site.port_base));
     ensure!(answers, "{}: does not answer after it was resumed", service.name());
-    say(&format!("{}: resumed", service.name()));
+    progress(&format!("{}: resumed", service.name()));
     Ok(())
 }
 
@@ -154,14 +153,14 @@ pub fn wipe(site: &Site, service: Service) -> Result<()> {
     let data = site.data(service);
     if data.exists() {
         fs::remove_dir_all(&data).with_context(|| format!("cannot delete {}", data.display()))?;
-        say(&format!("{}: data deleted", service.name()));
+        progress(&format!("{}: data deleted", service.name()));
     }
     Ok(())
 }
 
-/// Runs `rabbitmqctl` with the terminal's own streams; true when it succeeded.
+/// Runs `rabbitmqctl` with this process's standard streams. Returns true on success.
 pub fn control(site: &Site, service: Service, arguments: &[&str]) -> Result<bool> {
-    ensure!(service.is_rabbitmq(), "`ctl` is for RabbitMQ; {} is none", service.name());
+    ensure!(service.is_rabbitmq(), "`ctl` works only for RabbitMQ nodes, not for {}", service.name());
     running(site, service)?;
     let program = program::fetch(site, service.package())?;
     Ok(rabbitmq::control(site, service, &program, arguments)?.status()?.success())
@@ -183,13 +182,13 @@ fn initialise(site: &Site, service: Service, program: &Program) -> Result<()> {
         fs::remove_dir_all(&data)?;
     }
     fs::create_dir_all(&data)?;
-    site.hand_over(service)?;
+    site.chown_data_folder(service)?;
     if let Some(mut command) = database::initialisation(site, service, program) {
         let (output, errors) = log_streams(site, service)?;
         let status = command.stdout(output).stderr(errors).status().with_context(|| unstartable(&command))?;
         ensure!(
             status.success(),
-            "{}: initialisation failed ({status}); `{command:?}` said:\n{}",
+            "{}: initialisation failed ({status}); output of `{command:?}`:\n{}",
             service.name(),
             last_lines(&log_file(site, service), 0)
         );
@@ -204,22 +203,22 @@ fn start(site: &Site, service: Service, program: &Program) -> Result<()> {
         prepare(site, service)?;
         let log_before = fs::metadata(log_file(site, service)).map_or(0, |metadata| metadata.len());
         let (output, errors) = log_streams(site, service)?;
-        // After the log exists, so that it belongs to the server's account too.
-        site.hand_over(service)?;
+        // Change ownership after creating the log, so that the service account owns the log too.
+        site.chown_data_folder(service)?;
         let mut command = command(site, service, program)?;
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let child = command.stdout(output).stderr(errors).spawn().with_context(|| unstartable(&command))?;
         let outcome = wait_until_ready(site, service, child);
         let Err(error) = outcome else { return Ok(()) };
-        let said = last_lines(&log_file(site, service), log_before);
-        if attempt == STARTS || !speaks_of_taken_port(&said) {
+        let log_tail = last_lines(&log_file(site, service), log_before);
+        if attempt == STARTS || !mentions_port_in_use(&log_tail) {
             bail!(
-                "{}: {error:#}; the last lines of {} are:\n{said}",
+                "{}: {error:#}; the last lines of {} are:\n{log_tail}",
                 service.name(),
                 log_file(site, service).display()
             );
         }
-        say(&format!("{}: its port was taken for a moment, starting again", service.name()));
+        progress(&format!("{}: its port was briefly in use, starting again", service.name()));
     }
     Ok(())
 }
@@ -234,11 +233,10 @@ fn prepare(site: &Site, service: Service) -> Result<()> {
     if service.is_rocketmq() {
         rocketmq::configure(site, service)?;
     }
-    if let Some(whole) = service.fronts() {
-        rocketmq::configure_proxy(site, service, whole)?;
+    if let Some(backend) = service.backend() {
+        rocketmq::configure_proxy(site, service, backend)?;
     }
-    // A killed server stays in the process table until it is collected, or its pid is given to another process;
-    // its successor takes either for a running server. Nothing of it is alive here.
+    // Remove stale lock files, whose pid may be a zombie or reused and would look like a running server.
     for left_behind in ["postmaster.pid", "mysqld.sock.lock"] {
         let file = site.data(service).join("data").join(left_behind);
         if file.exists() {
@@ -265,40 +263,40 @@ fn command(site: &Site, service: Service, program: &Program) -> Result<Command> 
         Service::Rocketmq | Service::Rocketmqsync | Service::Rocketmqflush => {
             rocketmq::server(site, service, program)?
         }
-        Service::Rocketmqproxy => rocketmq::further_proxy(site, service, program)?,
+        Service::Rocketmqproxy => rocketmq::standalone_proxy(site, service, program)?,
     })
 }
 
 fn wait_until_ready(site: &Site, service: Service, mut child: Child) -> Result<()> {
     let leader = Leader::of(child.id())?;
     leader.write(&pid_file(site, service))?;
-    let deadline = Instant::now() + site.patience;
+    let deadline = Instant::now() + site.start_timeout;
     let outcome = loop {
         if probe::answers(service, site.port_base) {
             break Ok(());
         }
         if let Some(status) = child.try_wait()? {
-            break Err(anyhow!("ended while starting ({status})"));
+            break Err(anyhow!("exited during startup ({status})"));
         }
         if Instant::now() >= deadline {
-            let limit = site.patience.as_secs();
+            let limit = site.start_timeout.as_secs();
             let hint = hint(site, service);
             break Err(anyhow!(
                 "did not answer within {limit} s (CONSIGN_SERVICES_TIMEOUT sets the limit){hint}"
             ));
         }
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
     };
     if outcome.is_err() {
         leader.kill()?;
         fs::remove_file(pid_file(site, service))?;
     }
-    // Collects the child if it ends before this runner does.
+    // Reap the child if it exits before xtask does.
     thread::spawn(move || child.wait());
     outcome
 }
 
-/// A cluster node that did not stop last waits for the one that did.
+/// Returns a hint for a startup timeout: a cluster node waits for the node that stopped last.
 fn hint(site: &Site, service: Service) -> &'static str {
     let others = Service::ALL.into_iter().filter(|other| other.joins() == Some(service));
     let mut members = others.filter(|&other| joined(site, other).is_file());
@@ -314,14 +312,14 @@ fn join_cluster(site: &Site, joiner: Service, first: Service, program: &Program)
     if joined.is_file() {
         return Ok(());
     }
-    // The first node never waits for the lock of another one, so this cannot end in a deadlock.
+    // This cannot deadlock, because the first node never waits for another node's lock.
     up(site, first)?;
     let _one_at_a_time = site.lock("join")?;
     rabbitmq::join(site, joiner, first, program)?;
     Ok(fs::write(joined, "")?)
 }
 
-/// Exists from when a node joined its cluster on.
+/// Returns the path of the file that records that a node has joined its cluster.
 fn joined(site: &Site, joiner: Service) -> PathBuf {
     site.data(joiner).join(".joined")
 }
@@ -329,23 +327,27 @@ fn joined(site: &Site, joiner: Service) -> PathBuf {
 fn end(site: &Site, service: Service) -> Result<()> {
     if let Some(leader) = leader(site, service) {
         let started = Instant::now();
-        // A stopped process does not act on a request to end.
+        // Resume first, because a suspended process does not handle signals.
         leader.signal_all(Signal::CONT)?;
         match service {
-            // It waits for its clients after SIGTERM, but not after SIGINT.
-            Service::Postgres => leader.ask(Signal::INT),
-            // It keeps nothing, and takes half a minute to end by itself.
-            _ if service.fronts().is_some() => leader.ask(Signal::KILL),
-            // Two processes beside each other.
+            // PostgreSQL waits for its clients after SIGTERM, but not after SIGINT.
+            Service::Postgres => leader.signal_leader(Signal::INT),
+            // A standalone proxy has no state and needs half a minute for a graceful stop.
+            _ if service.backend().is_some() => leader.signal_leader(Signal::KILL),
+            // Signal both the name server and the broker.
             _ if service.is_rocketmq() => leader.signal_all(Signal::TERM)?,
-            _ => leader.ask(Signal::TERM),
+            _ => leader.signal_leader(Signal::TERM),
         }
         if !until(END_LIMIT, || !leader.is_alive()) {
-            say(&format!("{}: still there after {} s, killing it", service.name(), END_LIMIT.as_secs()));
+            progress(&format!(
+                "{}: still running after {} s, killing it",
+                service.name(),
+                END_LIMIT.as_secs()
+            ));
             leader.kill()?;
         }
         fs::remove_file(pid_file(site, service))?;
-        say(&format!("{}: down ({:.1} s)", service.name(), started.elapsed().as_secs_f64()));
+        progress(&format!("{}: down ({:.1} s)", service.name(), started.elapsed().as_secs_f64()));
     }
     if let Some(port) = service.epmd_port(site.port_base).filter(|&port| !probe::is_free(port)) {
         end_port_mapper(site, service, port);
@@ -353,7 +355,7 @@ fn end(site: &Site, service: Service) -> Result<()> {
     Ok(())
 }
 
-/// RabbitMQ leaves its port mapper behind. It stays while the cluster's other node needs it.
+/// Stops the Erlang port mapper that RabbitMQ leaves running, unless another node still uses it.
 fn end_port_mapper(site: &Site, service: Service, port: u16) {
     let shared_with_running = Service::ALL.into_iter().any(|other| {
         other != service && other.epmd_port(site.port_base) == Some(port) && leader(site, other).is_some()
@@ -364,7 +366,7 @@ fn end_port_mapper(site: &Site, service: Service, port: u16) {
             probe::is_free(port)
         });
     if !ended {
-        say(&format!("{}: the Erlang port mapper on port {port} is still there", service.name()));
+        progress(&format!("{}: the Erlang port mapper on port {port} is still running", service.name()));
     }
 }
 
@@ -373,8 +375,8 @@ fn wait_for_ports(site: &Site, service: Service) -> Result<()> {
     for port in own.into_iter().flatten().chain(service.inner_ports(site.port_base)) {
         ensure!(
             until(END_LIMIT, || probe::is_free(port)),
-            "{}: port {port} is taken by another process (a server of another checkout?); end that one, or set \
-             CONSIGN_SERVICES_PORT_BASE to another number than {}",
+            "{}: port {port} is in use, perhaps by a server of another checkout; stop that process, or set \
+             CONSIGN_SERVICES_PORT_BASE to a value other than {}",
             service.name(),
             site.port_base
         );
@@ -399,11 +401,11 @@ fn unstartable(command: &Command) -> String {
     format!("cannot start {}", Path::new(command.get_program()).display())
 }
 
-fn speaks_of_taken_port(log: &str) -> bool {
+fn mentions_port_in_use(log: &str) -> bool {
     log.contains("already in use") || log.contains("eaddrinuse")
 }
 
-/// The end of what the log holds behind `offset`.
+/// Returns the last lines of the log after `offset`.
 fn last_lines(log: &Path, offset: u64) -> String {
     let mut text = Vec::new();
     let read = File::open(log).and_then(|mut file| {

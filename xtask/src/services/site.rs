@@ -1,4 +1,4 @@
-//! The place where services live: folder, ports, and the account the servers run under.
+//! The environment that services run in: their folder, port range and user account.
 
 use std::fs::{self, File, TryLockError};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,29 +12,28 @@ use anyhow::{Context, Result, bail, ensure};
 use rustix::process::geteuid;
 
 use super::catalog::Service;
-use super::say;
+use super::progress;
 use crate::workspace;
 
-/// `never` has databases leave it to the kernel when their files reach the disk.
+/// Set this variable to `never` to stop databases from flushing to disk at each commit.
 pub const FLUSH: &str = "CONSIGN_SERVICES_FLUSH";
 const PORT_BASE: u16 = 23000;
-/// Offsets from the base reach this far, see `catalog.rs`. A set apart takes as many again.
+/// The size of the port range that `catalog.rs` uses. The isolated servers use a second range of this size.
 const PORT_SPAN: u16 = 500;
 
-/// Everything that is fixed by the environment.
+/// The settings read from the environment.
 #[derive(Clone, Debug)]
 pub struct Site {
-    /// All files are below this folder (absolute, symbolic links resolved).
+    /// The absolute folder for all files, with symbolic links resolved.
     pub folder: PathBuf,
-    /// Where packages are unpacked; several sets of servers may share it.
+    /// The folder for unpacked packages, which several sets of servers can share.
     pub programs: PathBuf,
     pub port_base: u16,
-    /// How long a server may take to answer after its start.
-    pub patience: Duration,
-    /// Whether databases wait for the disk at each commit. Those that don't lose nothing when they are killed: the kernel
-    /// has what they wrote.
+    /// Maximum wait for a server to become ready.
+    pub start_timeout: Duration,
+    /// Whether databases flush at each commit. A killed server loses nothing either way: the kernel has it.
     pub flushes: bool,
-    /// The account that servers run under; none when the runner is itself an ordinary user.
+    /// The account that servers run under. `None` if xtask does not run as root.
     account: Option<Account>,
 }
 
@@ -46,20 +45,19 @@ struct Account {
 }
 
 impl Site {
-    /// Reads `CONSIGN_SERVICES_DIR`, `CONSIGN_SERVICES_PROGRAMS`, `CONSIGN_SERVICES_PORT_BASE`,
-    /// `CONSIGN_SERVICES_TIMEOUT` (seconds), `CONSIGN_SERVICES_FLUSH` and `CONSIGN_SERVICES_USER`, and makes the folders.
+    /// Reads `CONSIGN_SERVICES_{DIR,PROGRAMS,PORT_BASE,TIMEOUT,FLUSH,USER}` and creates the folders.
     pub fn from_environment() -> Result<Self> {
         let port_base = number("CONSIGN_SERVICES_PORT_BASE", PORT_BASE)?;
         ensure!(
             (1024..=u16::MAX - 2 * PORT_SPAN).contains(&port_base),
-            "CONSIGN_SERVICES_PORT_BASE={port_base} must lie between 1024 and {}",
+            "CONSIGN_SERVICES_PORT_BASE={port_base} must be between 1024 and {}",
             u16::MAX - 2 * PORT_SPAN
         );
-        let patience = Duration::from_secs(number("CONSIGN_SERVICES_TIMEOUT", 180)?);
+        let start_timeout = Duration::from_secs(number("CONSIGN_SERVICES_TIMEOUT", 180)?);
         let flushes = match std::env::var(FLUSH).as_deref() {
             Err(_) | Ok("") => true,
             Ok("never") => false,
-            Ok(other) => bail!("{FLUSH}={other} is unknown: write never, or leave it out"),
+            Ok(other) => bail!("{FLUSH}={other} is invalid: set it to `never` or unset it"),
         };
         let account = if geteuid().is_root() { Some(service_account()?) } else { None };
         let folder = make_folder(account.is_some())?;
@@ -68,18 +66,18 @@ impl Site {
             None => folder.join("prog"),
         };
         for part in [&programs, &folder.join("run")] {
-            fs::create_dir_all(part).with_context(|| format!("cannot make {}", part.display()))?;
+            fs::create_dir_all(part).with_context(|| format!("cannot create {}", part.display()))?;
             open_to_others(part);
         }
-        Ok(Self { folder, programs, port_base, patience, flushes, account })
+        Ok(Self { folder, programs, port_base, start_timeout, flushes, account })
     }
 
-    /// The place of a second set of servers, from the same programs, which may be broken while others use the first.
-    pub fn apart(&self) -> Self {
+    /// Returns the site for a second set of servers, which tests can break without affecting the first set.
+    pub fn isolated(&self) -> Self {
         Self { folder: self.folder.join("apart"), port_base: self.port_base + PORT_SPAN, ..self.clone() }
     }
 
-    /// Tells a runner that is started with these variables to work here.
+    /// Returns the environment variables that make a child xtask use this site.
     pub fn variables(&self) -> [(String, String); 3] {
         [
             ("CONSIGN_SERVICES_DIR".into(), self.folder.display().to_string()),
@@ -88,28 +86,31 @@ impl Site {
         ]
     }
 
-    /// Where a package is unpacked.
+    /// Returns the folder of an unpacked package.
     pub fn program(&self, name: &str) -> PathBuf {
         self.programs.join(name)
     }
 
-    /// Where a service keeps its data, log and pid.
+    /// Returns the folder for a service's data, log and pid file.
     pub fn data(&self, service: Service) -> PathBuf {
         self.folder.join("run").join(service.name())
     }
 
-    /// The certificates of a service's TLS listener, see `certificate.rs`.
+    /// Returns the folder for a service's TLS certificates.
     pub fn certificates(&self, service: Service) -> PathBuf {
         self.data(service).join("tls")
     }
 
-    /// Holds the lock of a service, and says so when that means waiting for another run.
+    /// Locks a service, and prints a message if it has to wait for another xtask.
     pub fn lock_service(&self, service: Service) -> Result<File> {
         let (file, path) = lock_file(&self.folder, service.name())?;
         match file.try_lock() {
             Ok(()) => return Ok(file),
             Err(TryLockError::WouldBlock) => {
-                say(&format!("{}: waiting for another xtask that is at work on it", service.name()));
+                progress(&format!(
+                    "{}: waiting for another xtask process that is using this service",
+                    service.name()
+                ));
             }
             Err(TryLockError::Error(error)) => {
                 return Err(error).with_context(|| format!("cannot lock {}", path.display()));
@@ -119,43 +120,43 @@ impl Site {
         Ok(file)
     }
 
-    /// Holds the named lock until the returned file is dropped; two runs at once take turns.
+    /// Takes the named lock, which is held until the returned file is dropped.
     pub fn lock(&self, name: &str) -> Result<File> {
         lock(&self.folder, name)
     }
 
-    /// The same for a package that is being unpacked, across all sets of servers that share the programs.
+    /// Locks a package for unpacking, across all sites that share the programs folder.
     pub fn lock_program(&self, name: &str) -> Result<File> {
         lock(&self.programs, name)
     }
 
-    /// A command of a server: under the service account, with an environment of its own, in the data folder.
+    /// Returns a command that runs in the data folder, under the service account, with a clean environment.
     pub fn command(&self, program: impl AsRef<Path>, service: Service) -> Command {
         let data = self.data(service);
         let mut command = Command::new(program.as_ref());
         command.env_clear();
         command.env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("LC_ALL", "C.UTF-8").env("HOME", &data);
-        // A MySQL that starts deletes the temporary tables it finds there, and a MariaDB that loses one crashes.
+        // Use a private TMPDIR: at startup, MySQL deletes temporary tables there, which crashes MariaDB.
         command.env("TMPDIR", &data);
         command.current_dir(data).stdin(Stdio::null());
         if let Some(account) = &self.account {
-            // Supplementary groups are dropped along with the user id.
+            // Setting the user id also drops supplementary groups.
             command.gid(account.group).uid(account.user);
         }
         command
     }
 
-    /// Gives the data folder to the service account and proves that it can work there.
-    pub fn hand_over(&self, service: Service) -> Result<()> {
+    /// Makes the service account the owner of the data folder and checks that it can write there.
+    pub fn chown_data_folder(&self, service: Service) -> Result<()> {
         let Some(account) = &self.account else { return Ok(()) };
         let data = self.data(service);
-        give(&data, account)?;
+        chown_recursively(&data, account)?;
         let reached =
             self.command("test", service).args(["-w", "."]).status().is_ok_and(|status| status.success());
         ensure!(
             reached,
-            "user `{}` cannot reach {}: make the folders above it searchable (chmod o+x) or set \
-             CONSIGN_SERVICES_DIR to a folder that is",
+            "user `{}` cannot access {}: make its parent folders searchable (chmod o+x), or set \
+             CONSIGN_SERVICES_DIR to an accessible folder",
             account.name,
             data.display()
         );
@@ -180,7 +181,7 @@ fn lock_file(folder: &Path, name: &str) -> Result<(File, PathBuf)> {
 fn number<N: std::str::FromStr>(variable: &str, otherwise: N) -> Result<N> {
     match std::env::var(variable) {
         Ok(text) if !text.is_empty() => {
-            text.parse().ok().with_context(|| format!("{variable}={text} must be a number that fits"))
+            text.parse().ok().with_context(|| format!("{variable}={text} is not a number in the valid range"))
         }
         _ => Ok(otherwise),
     }
@@ -190,13 +191,15 @@ fn service_account() -> Result<Account> {
     let name = std::env::var("CONSIGN_SERVICES_USER").unwrap_or_else(|_| "nobody".into());
     let accounts = fs::read_to_string("/etc/passwd").context("cannot read the list of users")?;
     let Some((user, group)) = ids_of(&name, &accounts) else {
-        bail!("there is no user `{name}` to run servers under: set CONSIGN_SERVICES_USER to one that exists");
+        bail!(
+            "user `{name}` does not exist: set CONSIGN_SERVICES_USER to the user that servers should run as"
+        );
     };
-    ensure!(user != 0, "CONSIGN_SERVICES_USER={name} is root, under which database servers refuse to run");
+    ensure!(user != 0, "CONSIGN_SERVICES_USER={name} is root, and database servers refuse to run as root");
     Ok(Account { name, user, group })
 }
 
-/// User and group id of `name` in a passwd file.
+/// Returns the user and group id of `name` from a passwd file.
 fn ids_of(name: &str, accounts: &str) -> Option<(u32, u32)> {
     let mut fields = accounts
         .lines()
@@ -222,15 +225,15 @@ fn chosen_folder(variable: &str) -> Result<Option<PathBuf>> {
     Ok(chosen.map(std::path::absolute).transpose()?)
 }
 
-/// Makes the folder, resolves its links, and refuses what the start scripts of Erlang and the library paths of
-/// programs cannot quote.
+/// Creates and canonicalises the folder. Rejects paths that Erlang's scripts or library paths cannot quote.
 fn plain(folder: &Path, variable: &str) -> Result<PathBuf> {
-    fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let folder = folder.canonicalize()?;
     let plain = folder.to_str().is_some_and(|path| !path.contains([':', '$', '\'', '"']) && !has_space(path));
     ensure!(
         plain,
-        "{} has characters that servers cannot take: set {variable} to a plain path",
+        "{} contains whitespace, quotes, `:` or `$`, which the servers cannot handle: set {variable} to \
+         another path",
         folder.display()
     );
     Ok(folder)
@@ -240,8 +243,7 @@ fn has_space(path: &str) -> bool {
     path.contains(char::is_whitespace)
 }
 
-/// `target/services`, or a private folder beside other temporary files when the servers' account could not
-/// enter the checkout (a clone in somebody's home).
+/// Returns `target/services`, or a private temporary folder if the service account cannot enter the checkout.
 fn usual_folder(for_other_account: bool) -> Result<PathBuf> {
     let root = workspace::root();
     let inside = root.join("target/services");
@@ -255,10 +257,10 @@ fn usual_folder(for_other_account: bool) -> Result<PathBuf> {
     let owner = fs::symlink_metadata(&outside)?;
     ensure!(
         owner.is_dir() && owner.uid() == geteuid().as_raw(),
-        "{} belongs to somebody else: set CONSIGN_SERVICES_DIR to a folder of your own",
+        "{} belongs to another user: set CONSIGN_SERVICES_DIR to a folder that you own",
         outside.display()
     );
-    say(&format!("the checkout is closed to other users, so servers live in {}", outside.display()));
+    progress(&format!("other users cannot access the checkout, so the servers use {}", outside.display()));
     Ok(outside)
 }
 
@@ -266,17 +268,17 @@ fn is_searchable(folder: &Path) -> bool {
     fs::metadata(folder).is_ok_and(|metadata| metadata.mode() & 0o001 != 0)
 }
 
-/// Best effort: a strict umask must not lock the service account out; [`Site::hand_over`] checks the result.
+/// Keeps a strict umask from locking out the service account. [`Site::chown_data_folder`] checks the result.
 fn open_to_others(folder: &Path) {
     let _ = fs::set_permissions(folder, fs::Permissions::from_mode(0o755));
 }
 
-fn give(path: &Path, account: &Account) -> Result<()> {
+fn chown_recursively(path: &Path, account: &Account) -> Result<()> {
     std::os::unix::fs::lchown(path, Some(account.user), Some(account.group))
-        .with_context(|| format!("cannot give {} to user `{}`", path.display(), account.name))?;
+        .with_context(|| format!("cannot change the owner of {} to `{}`", path.display(), account.name))?;
     if fs::symlink_metadata(path)?.is_dir() {
         for entry in fs::read_dir(path)? {
-            give(&entry?.path(), account)?;
+            chown_recursively(&entry?.path(), account)?;
         }
     }
     Ok(())

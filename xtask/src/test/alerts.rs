@@ -1,4 +1,4 @@
-//! The unit tests of the alert rules, by Prometheus' own tool. No server is started for them.
+//! Runs the unit tests of the alert rules with `promtool`, which needs no server.
 
 use std::process::Command;
 
@@ -10,7 +10,7 @@ use crate::services::program;
 use crate::services::site::Site;
 use crate::workspace;
 
-/// Runs them; tells why not, when the tool cannot be had.
+/// Runs the tests. Returns a warning instead if `promtool` cannot be downloaded.
 pub fn test(site: &Site) -> Result<Option<String>> {
     let prometheus = match program::fetch(site, &PROMETHEUS) {
         Ok(prometheus) => prometheus,

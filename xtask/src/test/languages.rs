@@ -1,13 +1,13 @@
-//! The examples in other languages run where their toolchains are; their drivers for MySQL are Debian's.
+//! Finds the toolchains for the examples in other languages, and installs their MySQL drivers from Debian.
 
 use std::path::Path;
 
 use crate::services::host;
 
-/// Tells the tests which toolchains to use.
+/// The environment variable that lists the available toolchains for the tests.
 pub const VARIABLE: &str = "CONSIGN_TEST_LANGUAGES";
 
-/// A toolchain, its driver, and something that comes with the driver.
+/// Each entry is a toolchain, its driver package, and a path that exists if the driver is installed.
 const LANGUAGES: [(&str, &str, &str); 4] = [
     ("php", "php-mysql", "/var/lib/dpkg/info/php-mysql.list"),
     ("java", "libmariadb-java", "/usr/share/java/mariadb-java-client.jar"),
@@ -15,13 +15,13 @@ const LANGUAGES: [(&str, &str, &str); 4] = [
     ("python3", "python3-pymysql", "/usr/lib/python3/dist-packages/pymysql"),
 ];
 
-/// The toolchains that are ready, separated by blanks. Each other one gets a warning.
+/// Returns the available toolchains, separated by spaces, and adds a warning for each missing one.
 pub fn ready(warnings: &mut Vec<String>) -> String {
     let mut ready = Vec::new();
     for (toolchain, driver, sign) in LANGUAGES {
-        // A runtime of Java alone compiles nothing.
+        // Java needs the compiler, not only the runtime.
         let lack = if host::on_path(if toolchain == "java" { "javac" } else { toolchain }).is_none() {
-            Some("it is not on this host".to_owned())
+            Some("the toolchain is not installed".to_owned())
         } else if Path::new(sign).exists() {
             None
         } else {

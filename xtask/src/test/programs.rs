@@ -1,4 +1,4 @@
-//! The test programs: cargo names them, and they run side by side, since most of them wait for leases, locks and servers.
+//! Runs cargo's test binaries in parallel, because most of them wait for leases, locks or servers.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
@@ -16,18 +16,18 @@ use serde_json::{Value, json};
 
 use crate::workspace;
 
-/// The word that makes this runner the launcher through which cargo starts test programs.
+/// The xtask subcommand through which cargo starts test binaries.
 pub const LAUNCH: &str = "launch-test";
-/// Names the file into which the launcher writes programs instead of starting them.
+/// If set, the launcher appends each binary to this file instead of running it.
 const LIST: &str = "CONSIGN_TEST_LIST";
-/// Programs that run at once.
-const SIDE_BY_SIDE: usize = 2;
-/// Their tests wait for servers most of the time: with so many at once they take a third of the time.
+/// Number of test binaries that run in parallel.
+const PARALLELISM: usize = 2;
+/// Packages whose tests mostly wait for servers, and run three times as fast with `WAITING_THREADS`.
 const WAITING: [&str; 6] =
     ["consign-amqp", "consign-broker", "consign-cli", "consign-filter", "consign-rocketmq", "consign-store"];
 const WAITING_THREADS: &str = "4";
-/// The longest begins, and beside it those that mostly wait, while the simulator can use what they leave. The last of these fills
-/// both cores by itself.
+/// The start order: the longest binary, then those that mostly wait and leave CPU time for the simulator. The
+/// last one uses both cores.
 const FIRST: [&str; 6] = [
     "consign-cli chain",
     "consign-broker it",
@@ -36,39 +36,36 @@ const FIRST: [&str; 6] = [
     "consign-rocketmq it",
     "consign-store it",
 ];
-/// It breaks servers, so it has some of its own. It waits for them most of the time, and runs beside all others.
+/// The binary that breaks servers and so has its own. It mostly waits, and runs in parallel with all others.
 const BREAKING: &str = "consign-cli outage";
 
-/// A test program as cargo would start it.
+/// A test binary, with the arguments and environment that cargo would use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// Package and target.
+    /// The package and target, separated by a space.
     pub name: String,
     path: PathBuf,
     arguments: Vec<String>,
     folder: PathBuf,
-    /// What cargo tells it.
     environment: BTreeMap<String, String>,
 }
 
-/// How a program went.
+/// The result of one test binary.
 #[derive(Debug)]
 pub struct Finished {
     pub name: String,
-    /// Tests that passed, as it says.
+    /// Number of passed tests, parsed from the output.
     pub passed: u64,
-    /// From its start to its end.
     pub took: Duration,
-    /// Why it failed.
     pub failure: Option<String>,
 }
 
-/// Cargo's setting for starting test programs through [`launch`].
+/// Returns the cargo setting that starts test binaries through [`launch`].
 fn launcher() -> String {
     format!("target.'cfg(unix)'.runner = [{:?}, {LAUNCH:?}]", workspace::runner().display().to_string())
 }
 
-/// Has cargo write down the programs that `cargo test` with these words would start. It starts the doc tests itself.
+/// Returns the binaries that `cargo test` would run with these arguments. Cargo runs the doc tests itself.
 pub fn listed(mut cargo_test: Command, words: &[String], folder: &Path) -> Result<Vec<Program>> {
     let list = folder.join(format!("tests-{}", std::process::id()));
     File::create(&list).with_context(|| format!("cannot write {}", list.display()))?;
@@ -80,10 +77,10 @@ pub fn listed(mut cargo_test: Command, words: &[String], folder: &Path) -> Resul
     written.lines().map(Program::read).collect()
 }
 
-/// What cargo calls for each test program in `words`: writes it down, or becomes it.
+/// Handles cargo's request to run a test binary: adds the binary to the list, or executes it.
 pub fn launch(words: &[&str]) -> Result<ExitCode> {
-    let [path, arguments @ ..] = words else { anyhow::bail!("there is no test program to start") };
-    // A doc test is deleted as soon as it has run.
+    let [path, arguments @ ..] = words else { anyhow::bail!("no test binary was given") };
+    // Doc tests must run now, because their binaries are deleted immediately afterwards.
     let lasts = Path::new(path).parent().is_some_and(|folder| folder.ends_with("deps"));
     if let Some(list) = std::env::var_os(LIST).filter(|_| lasts) {
         let program = Program::called(path, arguments)?;
@@ -94,18 +91,18 @@ pub fn launch(words: &[&str]) -> Result<ExitCode> {
 }
 
 impl Program {
-    /// The program that cargo starts by this runner.
+    /// Captures a binary with the current environment, as cargo passed it to the launcher.
     fn called(path: &str, arguments: &[&str]) -> Result<Self> {
         let path = std::path::absolute(path)?;
         let file = path.file_name().unwrap_or_default().to_string_lossy();
-        // Cargo adds a dash and a hash.
+        // Cargo appends a dash and a hash to the target name.
         let target = file.rsplit_once('-').map_or(&*file, |(target, _)| target);
-        let told = |name: &str| name.starts_with("CARGO") || name == "LD_LIBRARY_PATH";
+        let captured = |name: &str| name.starts_with("CARGO") || name == "LD_LIBRARY_PATH";
         Ok(Self {
             name: format!("{} {target}", std::env::var("CARGO_PKG_NAME").unwrap_or_default()),
             arguments: arguments.iter().map(|&word| word.to_owned()).collect(),
             folder: std::env::current_dir()?,
-            environment: std::env::vars().filter(|(name, _)| told(name)).collect(),
+            environment: std::env::vars().filter(|(name, _)| captured(name)).collect(),
             path,
         })
     }
@@ -118,7 +115,7 @@ impl Program {
     }
 
     fn read(line: &str) -> Result<Self> {
-        let line: Value = serde_json::from_str(line).context("the list of test programs is broken")?;
+        let line: Value = serde_json::from_str(line).context("cannot parse the list of test binaries")?;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let arguments = line["arguments"].as_array().into_iter().flatten().map(text).collect();
         let environment = line["environment"].as_object().into_iter().flatten();
@@ -131,8 +128,8 @@ impl Program {
         })
     }
 
-    /// Runs it to its end, then tells what it said in one piece.
-    fn run(&self, variables: &BTreeMap<String, String>, folder: &Path, tell: Tell<'_>) -> Finished {
+    /// Runs the binary to completion and then prints its output as one block.
+    fn run(&self, variables: &BTreeMap<String, String>, folder: &Path, emit: Emit<'_>) -> Finished {
         let started = Instant::now();
         let log = folder.join(format!("{}.log", self.name.replace(' ', "-")));
         let status = File::create(&log).and_then(|output| {
@@ -144,73 +141,74 @@ impl Program {
             }
             command.stderr(output.try_clone()?).stdout(output).status()
         });
-        let said = fs::read(&log).map(|said| String::from_utf8_lossy(&said).into_owned()).unwrap_or_default();
+        let output_text = fs::read(&log)
+            .map(|output_text| String::from_utf8_lossy(&output_text).into_owned())
+            .unwrap_or_default();
         let took = started.elapsed();
-        let mut text = format!("\n-- {} --\n{said}", self.name);
+        let mut text = format!("\n-- {} --\n{output_text}", self.name);
         let _ = writeln!(text, "-- {}: {:.1} s --", self.name, took.as_secs_f64());
-        tell(&text);
+        emit(&text);
         let failure = match status {
             Ok(status) if status.success() => None,
             Ok(status) => Some(status.to_string()),
             Err(error) => Some(format!("cannot run {}: {error}", self.path.display())),
         };
-        Finished { name: self.name.clone(), passed: passed(&said), took, failure }
+        Finished { name: self.name.clone(), passed: passed(&output_text), took, failure }
     }
 }
 
-/// Hears what a program said.
-type Tell<'a> = &'a (dyn Fn(&str) + Sync);
+type Emit<'a> = &'a (dyn Fn(&str) + Sync);
 
-/// Prints in one piece. A reader that went away ends no test.
+/// Prints the text as one block. Ignores write errors, so that a closed pipe does not stop the tests.
 pub fn print(text: &str) {
     let _ = io::stdout().lock().write_all(text.as_bytes());
 }
 
-/// Where programs find their servers.
+/// The environment variables through which test binaries find their servers.
 #[derive(Debug)]
 pub struct Environment {
     pub usual: BTreeMap<String, String>,
-    /// For the program that breaks its servers.
-    pub apart: BTreeMap<String, String>,
+    /// For the binary that breaks its servers.
+    pub isolated: BTreeMap<String, String>,
 }
 
-/// Runs the programs, several at a time, and tells what each said. Their logs stay in `folder`. `spare` is called when the
-/// servers apart are needed no more.
+/// Runs the binaries in parallel and keeps their logs in `folder`. Calls `stop_unused` once the isolated servers
+/// are no longer needed.
 pub fn run(
     programs: Vec<Program>,
     environment: &Environment,
     folder: &Path,
-    tell: Tell<'_>,
-    spare: &(dyn Fn() + Sync),
+    emit: Emit<'_>,
+    stop_unused: &(dyn Fn() + Sync),
 ) -> Result<Vec<Finished>> {
-    fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let (breaking, mut others): (Vec<_>, Vec<_>) =
         programs.into_iter().partition(|program| program.name == BREAKING);
     others.sort_by_key(|program| FIRST.iter().position(|&name| name == program.name).unwrap_or(FIRST.len()));
     let waiting = Mutex::new(VecDeque::from(others));
     let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
     let run_all = |programs: &mut dyn Iterator<Item = Program>, variables| {
-        programs.map(|program| program.run(variables, folder, tell)).collect::<Vec<_>>()
+        programs.map(|program| program.run(variables, folder, emit)).collect::<Vec<_>>()
     };
     Ok(thread::scope(|scope| {
         let usual = || run_all(&mut std::iter::from_fn(next), &environment.usual);
-        let mut workers: Vec<_> = (0..SIDE_BY_SIDE).map(|_| scope.spawn(usual)).collect();
+        let mut workers: Vec<_> = (0..PARALLELISM).map(|_| scope.spawn(usual)).collect();
         workers.push(scope.spawn(|| {
-            let finished = run_all(&mut breaking.into_iter(), &environment.apart);
-            spare();
+            let finished = run_all(&mut breaking.into_iter(), &environment.isolated);
+            stop_unused();
             finished
         }));
         let join = |worker: thread::ScopedJoinHandle<'_, Vec<Finished>>| {
-            worker.join().expect("running a program reports errors, it never panics")
+            worker.join().expect("running a test binary returns errors instead of panicking")
         };
         workers.into_iter().flat_map(join).collect()
     }))
 }
 
-/// The tests that passed, by the closing lines of a test program.
-fn passed(said: &str) -> u64 {
+/// Sums the passed tests in the `test result:` lines of the output.
+fn passed(output_text: &str) -> u64 {
     let count = |line: &str| line.strip_prefix("test result: ")?.split(' ').nth(1)?.parse::<u64>().ok();
-    said.lines().filter_map(count).sum()
+    output_text.lines().filter_map(count).sum()
 }
 
 #[cfg(test)]
@@ -218,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn program_is_read_as_it_was_written_down() {
+    fn program_round_trips_through_the_list() {
         let program = Program::called("target/debug/deps/chain-0a1b", &["storm", "--nocapture"]).unwrap();
 
         let read = Program::read(&program.line().to_string()).unwrap();
@@ -229,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_that_fail_or_are_missing_are_told_and_the_rest_runs() {
+    fn failed_or_missing_binaries_are_reported_and_the_others_still_run() {
         let folder = std::env::temp_dir().join(format!("consign-programs-{}", std::process::id()));
         let program = |name: &str, path: &str, arguments: &[&str]| Program {
             name: name.into(),
@@ -244,12 +242,12 @@ mod tests {
             program("some it", "/bin/echo", &["test result: ok. 7 passed; 0 failed"]),
         ];
 
-        let told = Mutex::new(String::new());
+        let captured = Mutex::new(String::new());
 
-        let tell = |text: &str| told.lock().unwrap().push_str(text);
+        let emit = |text: &str| captured.lock().unwrap().push_str(text);
         let servers = |number: &str| BTreeMap::from([("SERVERS".to_owned(), number.to_owned())]);
-        let environment = Environment { usual: servers("0"), apart: servers("3") };
-        let mut finished = run(programs, &environment, &folder, &tell, &|| ()).unwrap();
+        let environment = Environment { usual: servers("0"), isolated: servers("3") };
+        let mut finished = run(programs, &environment, &folder, &emit, &|| ()).unwrap();
 
         fs::remove_dir_all(&folder).unwrap();
         finished.sort_by(|one, other| one.name.cmp(&other.name));
@@ -257,6 +255,6 @@ mod tests {
         assert!(outage.failure.as_ref().is_some_and(|failure| failure.contains('3')), "{outage:?}");
         assert!(absent.failure.as_ref().is_some_and(|failure| failure.contains("nowhere")), "{absent:?}");
         assert_eq!((&it.failure, it.passed), (&None, 7));
-        assert!(told.into_inner().unwrap().contains("7 passed"));
+        assert!(captured.into_inner().unwrap().contains("7 passed"));
     }
 }

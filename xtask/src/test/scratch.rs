@@ -1,5 +1,5 @@
-//! A folder in memory for the files of tests. SQLite waits for the disk at every commit, and a process that is killed loses nothing
-//! that the kernel has: tests prove as much without one.
+//! An in-memory folder for test files, which avoids SQLite's disk flush at every commit. The tests prove just
+//! as much, because a killed process loses nothing that the kernel already has.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{StatVfsMountFlags, statvfs};
 
 const MEMORY: &str = "/dev/shm";
-/// A container has 64 MiB there unless it is told otherwise.
+/// The minimum free space. Containers have only 64 MiB of shared memory by default.
 const BYTES_MIN: u64 = 2 << 30;
 
-/// Deleted when it is dropped.
+/// A temporary folder that is deleted on drop.
 #[derive(Debug)]
 pub struct Scratch(PathBuf);
 
 impl Scratch {
-    /// None where there is no such place, or Go could not run there what it builds.
+    /// Returns `None` if shared memory is missing, too small, or `noexec`, which would break Go's builds.
     pub fn new() -> Option<Self> {
         let memory = statvfs(MEMORY).ok()?;
         let suits = memory.f_bavail * memory.f_frsize >= BYTES_MIN
@@ -24,7 +24,7 @@ impl Scratch {
         (suits && fs::create_dir(&folder).is_ok()).then(|| Self(folder))
     }
 
-    /// What leads temporary files here.
+    /// Returns the environment variable that redirects temporary files to this folder.
     pub fn variable(&self) -> (String, String) {
         ("TMPDIR".into(), self.0.display().to_string())
     }

@@ -1,4 +1,4 @@
-//! The servers that the tests use: those that the environment names, and the others started for this run.
+//! Provides the test servers: uses those that environment variables name and starts the others.
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -7,12 +7,11 @@ use anyhow::{Result, bail};
 
 use crate::services::archive::Unavailable;
 use crate::services::catalog::Service;
-use crate::services::server::{self, Raised};
+use crate::services::server::{self, UpResult};
 use crate::services::site::{FLUSH, Site};
-use crate::services::{self, say};
+use crate::services::{self, progress};
 use crate::workspace;
 
-/// The servers that tests use.
 const SERVICES: [Service; 8] = [
     Service::Mysql,
     Service::Mariadb,
@@ -24,41 +23,39 @@ const SERVICES: [Service; 8] = [
     Service::Rocketmqproxy,
 ];
 
-/// The servers of this run.
 #[derive(Debug, Default)]
 pub struct Servers {
-    /// For the environment of the tests.
+    /// The environment variables for the tests.
     pub variables: BTreeMap<String, String>,
-    /// Those that this run started, and so ends.
+    /// The servers that this run started and must stop.
     pub started: Vec<Service>,
-    /// Name and version, or where else a server came from.
+    /// For the summary: each server's name with its version or source.
     pub used: Vec<String>,
-    /// The torture needs MySQL itself.
+    /// MariaDB stands in for MySQL, so the torture cannot run.
     pub lack_mysql: bool,
-    /// What a reader of the result must know.
     pub warnings: Vec<String>,
 }
 
 impl Servers {
-    /// Starts every server that the environment does not name already.
-    pub fn raise(&mut self, site: &Site) -> Result<()> {
+    /// Starts every server that no environment variable provides.
+    pub fn start_all(&mut self, site: &Site) -> Result<()> {
         self.set("CONSIGN_XTASK", workspace::runner().display().to_string());
         self.variables.extend(site.variables());
-        // For tests that start a server again.
+        // Tests that restart a server need this setting too.
         self.set(FLUSH, "never".into());
-        // What is only a further proxy needs its whole first, and nothing but a whole of this run can be had for it.
-        let (further, whole): (Vec<_>, Vec<_>) = SERVICES
+        // Start a standalone proxy after its backend, and only if this run starts that backend.
+        let (proxies, others): (Vec<_>, Vec<_>) = SERVICES
             .into_iter()
-            .filter(|&service| !is_given(service) && !service.fronts().is_some_and(is_given))
-            .partition(|service| service.fronts().is_some());
-        let mut outcomes = side_by_side(site, &whole);
-        outcomes.extend(side_by_side(site, &further));
+            .filter(|&service| !is_given(service) && !service.backend().is_some_and(is_given))
+            .partition(|service| service.backend().is_some());
+        let mut outcomes = start_in_parallel(site, &others);
+        outcomes.extend(start_in_parallel(site, &proxies));
         for service in SERVICES.into_iter().filter(|&service| is_given(service)) {
             self.used.push(format!("{} from {}", service.name(), service.url_variable()));
         }
         let failures: Vec<_> = outcomes
             .into_iter()
-            .filter_map(|(service, outcome)| self.account(site, service, outcome))
+            .filter_map(|(service, outcome)| self.record(site, service, outcome))
             .collect();
         if failures.is_empty() {
             return Ok(());
@@ -66,21 +63,21 @@ impl Servers {
         bail!("{}", failures.join("\n"))
     }
 
-    /// The environment of tests that start servers by themselves at `apart`, to break them there.
-    pub fn variables_apart(&self, apart: &Site) -> BTreeMap<String, String> {
+    /// Returns the environment for tests that start and break their own servers.
+    pub fn isolated_variables(&self, isolated: &Site) -> BTreeMap<String, String> {
         let mut variables = self.variables.clone();
-        variables.extend(apart.variables());
-        variables.extend(SERVICES.into_iter().flat_map(|service| services::variables(apart, service)));
+        variables.extend(isolated.variables());
+        variables.extend(SERVICES.into_iter().flat_map(|service| services::variables(isolated, service)));
         variables
     }
 
-    /// Takes a server into the environment; or tells why it is missing, unless the run can do without.
-    fn account(&mut self, site: &Site, service: Service, outcome: Result<Raised>) -> Option<String> {
+    /// Records a started server. Returns the error if a server that the run needs failed to start.
+    fn record(&mut self, site: &Site, service: Service, outcome: Result<UpResult>) -> Option<String> {
         let error = match outcome {
             Ok(raised) => {
                 let version = &raised.program().version;
                 self.used.push(format!("{} {version}", service.name()));
-                if matches!(raised, Raised::Started(_)) {
+                if matches!(raised, UpResult::Started(_)) {
                     self.started.push(service);
                 }
                 self.variables.extend(services::variables(site, service));
@@ -98,23 +95,22 @@ impl Servers {
                 );
                 self.lack_mysql = true;
                 self.warnings.push(format!(
-                    "MySQL COULD NOT BE HAD: its tests ran against MariaDB and prove nothing about MySQL, and nothing was \
-                     tortured ({error:#})"
+                    "MySQL IS UNAVAILABLE: its tests ran against MariaDB and prove nothing about MySQL, and \
+                     the torture was skipped ({error:#})"
                 ));
                 None
             }
             Service::Rabbitmq43 if is_unavailable => {
                 self.warnings
-                    .push(format!("RabbitMQ 4.3 COULD NOT BE HAD: nothing ran against it ({error:#})"));
+                    .push(format!("RabbitMQ 4.3 IS UNAVAILABLE: no tests ran against it ({error:#})"));
                 None
             }
             Service::Rocketmq | Service::Rocketmqproxy if is_unavailable => {
-                self.warnings
-                    .push(format!("RocketMQ COULD NOT BE HAD: its tests cannot pass without it ({error:#})"));
+                self.warnings.push(format!("RocketMQ IS UNAVAILABLE: its tests will fail ({error:#})"));
                 None
             }
             _ => {
-                say(&format!("error: {error:#}"));
+                progress(&format!("error: {error:#}"));
                 Some(format!("{error:#}"))
             }
         }
@@ -125,18 +121,18 @@ impl Servers {
     }
 }
 
-fn side_by_side(site: &Site, services: &[Service]) -> Vec<(Service, Result<Raised>)> {
+fn start_in_parallel(site: &Site, services: &[Service]) -> Vec<(Service, Result<UpResult>)> {
     thread::scope(|scope| {
         let start = |&service| (service, scope.spawn(move || server::up(site, service)));
         let threads: Vec<_> = services.iter().map(start).collect();
         let join = |(service, thread): (Service, thread::ScopedJoinHandle<'_, _>)| {
-            (service, thread.join().expect("starting a server reports errors, it never panics"))
+            (service, thread.join().expect("starting a server returns errors instead of panicking"))
         };
         threads.into_iter().map(join).collect()
     })
 }
 
-/// Whether the environment names a server to use instead of starting one.
+/// Returns true if an environment variable provides this server.
 fn is_given(service: Service) -> bool {
     std::env::var(service.url_variable()).is_ok_and(|url| !url.is_empty())
 }
@@ -146,13 +142,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn missing_mysql_is_replaced_only_when_it_could_not_be_had() {
+    fn mariadb_replaces_mysql_only_if_the_download_failed() {
         let site = Site::from_environment().unwrap();
         let mut servers = Servers::default();
         let unavailable = anyhow::anyhow!(Unavailable("no network".into())).context("mysql");
 
-        let fetched = servers.account(&site, Service::Mysql, Err(unavailable));
-        let crashed = servers.account(&site, Service::Mysql, Err(anyhow::anyhow!("ended while starting")));
+        let fetched = servers.record(&site, Service::Mysql, Err(unavailable));
+        let crashed = servers.record(&site, Service::Mysql, Err(anyhow::anyhow!("ended while starting")));
 
         assert_eq!(fetched, None);
         assert!(servers.variables["CONSIGN_TEST_MYSQL_URL"].starts_with("mysql://"));

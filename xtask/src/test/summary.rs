@@ -1,4 +1,4 @@
-//! The closing lines of a run.
+//! The summary that is printed at the end of a test run.
 
 use std::time::{Duration, Instant};
 
@@ -8,17 +8,16 @@ use super::Step;
 use super::programs::Finished;
 use super::servers::Servers;
 
-/// How each step went.
 #[derive(Debug, Default)]
 pub struct Summary {
     pub rows: Vec<(&'static str, Duration, Option<String>)>,
     pub programs: Vec<Finished>,
-    /// What could not be checked.
+    /// Checks that could not run.
     pub warnings: Vec<String>,
 }
 
 impl Summary {
-    /// Does a step under a heading of its own.
+    /// Prints a heading and runs the step.
     pub fn check(&mut self, (step, check): (Step, impl FnOnce() -> Result<()>)) {
         eprintln!("\n== {} ==", step.name());
         self.time(step.name(), check);
@@ -42,9 +41,9 @@ impl Summary {
         };
         println!("\n== summary ==");
         self.programs.sort_by_key(|program| std::cmp::Reverse(program.took));
-        // One that ran no test has nothing to tell, unless it failed.
-        let telling = self.programs.iter().filter(|program| program.passed > 0 || program.failure.is_some());
-        for Finished { name, passed, took, failure } in telling {
+        // Omit binaries that ran no tests, unless they failed.
+        let shown = self.programs.iter().filter(|program| program.passed > 0 || program.failure.is_some());
+        for Finished { name, passed, took, failure } in shown {
             println!("{name:<34} {:>7.1} s  {passed:>5} passed  {}", took.as_secs_f64(), verdict(failure));
         }
         for (name, took, failure) in &self.rows {

@@ -1,10 +1,10 @@
-//! Every advice has been followed: `docs/internals/proof/advice.md` has a row, with its test, for each code of a finding.
+//! Checks that `docs/internals/proof/advice.md` lists a test for the suggested fix of every finding code.
 
 use std::path::Path;
 
 const PAGE: &str = "docs/internals/proof/advice.md";
 
-/// Words with a hyphen that are no codes, in files about findings.
+/// Hyphenated strings that look like finding codes but are not.
 const OTHERS: [&str; 10] = [
     "at-most-once",
     "drop-head",
@@ -18,8 +18,7 @@ const OTHERS: [&str; 10] = [
     "time-zone",
 ];
 
-/// Checks one file against the page. A code may reach its finding through any function, so that every text that looks like one is
-/// taken for one.
+/// Checks one source file. Any function can pass a code, so every string that looks like a code counts.
 pub fn check(root: &Path, path: &Path, content: &str) -> Vec<String> {
     let name = path.to_string_lossy();
     let ships = name.starts_with("crates/") && name.contains("/src/") && !name.contains("/tests");
@@ -32,13 +31,14 @@ pub fn check(root: &Path, path: &Path, content: &str) -> Vec<String> {
     lacking
         .map(|code| {
             format!(
-                "{name}: {PAGE} has no row with a test for {code}: follow its fix in a test, and name that"
+                "{name}: {PAGE} lists no test for the finding {code}: add a test that applies the suggested \
+                 fix, and list it there"
             )
         })
         .collect()
 }
 
-/// What looks like the code of an error or a warning.
+/// Returns the strings that look like the code of an error or warning.
 fn codes(content: &str) -> impl Iterator<Item = &str> {
     let mut before = "";
     content.split('"').filter(move |text| {
@@ -48,7 +48,7 @@ fn codes(content: &str) -> impl Iterator<Item = &str> {
             && text
                 .split('-')
                 .all(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_lowercase()));
-        // RabbitMQ's arguments begin with an x.
+        // RabbitMQ arguments start with `x-`.
         is_word && !is_fine && !text.starts_with("x-") && !OTHERS.contains(text)
     })
 }
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_are_found_wherever_they_stand() {
+    fn codes_are_found_in_any_position() {
         let source = r#"
             Finding::error("table-lost", "a b", "in two words", "fix-me now");
             helper(const_code, ("queue-gone", "x-expires"));
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_counts_with_its_test() {
+    fn a_row_counts_only_if_it_names_a_test() {
         let page = "| `table-lost` | the table is made | `store/tests/it/a.rs::b` |\n| `queue-gone` | it is made | |";
 
         assert!(has_row(page, "table-lost"));

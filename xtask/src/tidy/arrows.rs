@@ -1,18 +1,18 @@
-//! Which crate may depend on which: arrows point from the application down to the core.
+//! Checks the allowed dependencies between crates, which point from the application down to the core.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::workspace;
 
-/// A crate and what it must never depend on, not even for its tests. A name that ends in `*` is a beginning.
+/// Forbidden dependencies of a crate, including dev-dependencies. A trailing `*` matches any suffix.
 struct Rule {
     package: &'static str,
     never: &'static [&'static str],
     why: &'static str,
 }
 
-/// What a client of a broker has no need of.
+/// Crates that a broker client must not depend on.
 const NOT_A_CLIENTS: &[&str] = &["consign", "consign-broker", "consign-core", "consign-store"];
 
 const RULES: &[Rule] = &[
@@ -37,10 +37,14 @@ const RULES: &[Rule] = &[
     Rule {
         package: "consign-socket",
         never: &["consign*"],
-        why: "a socket does not know what is spoken on it",
+        why: "the socket layer must not know about protocols",
     },
-    Rule { package: "consign-amqp", never: NOT_A_CLIENTS, why: "the AMQP client stands alone" },
-    Rule { package: "consign-rocketmq", never: NOT_A_CLIENTS, why: "the RocketMQ client stands alone" },
+    Rule { package: "consign-amqp", never: NOT_A_CLIENTS, why: "the AMQP client is independent of consign" },
+    Rule {
+        package: "consign-rocketmq",
+        never: NOT_A_CLIENTS,
+        why: "the RocketMQ client is independent of consign",
+    },
     Rule {
         package: "consign-conformance",
         never: &["consign", "consign-amqp", "consign-broker", "consign-store"],
@@ -56,13 +60,17 @@ const RULES: &[Rule] = &[
         never: &["consign", "consign-store"],
         why: "a broker adapter knows nothing of stores or of the application",
     },
-    Rule { package: "consign-stub", never: &["consign*"], why: "a judge shares no code with whom it judges" },
+    Rule {
+        package: "consign-stub",
+        never: &["consign*"],
+        why: "the stub must not share code with the product that it checks",
+    },
     Rule { package: "consign-failpoint", never: &["consign*"], why: "every crate may have crash points" },
     Rule { package: "seeded-fuzz", never: &["consign*"], why: "every crate may have fuzz targets" },
     Rule {
         package: "consign-torture",
         never: &["consign", "consign-broker", "consign-core", "consign-filter", "consign-store"],
-        why: "the torture knows the product by its program, its tables and its messages only",
+        why: "the torture may use the product only through its binary, tables and messages",
     },
     Rule {
         package: "consign-filter",
@@ -77,23 +85,23 @@ const RULES: &[Rule] = &[
     Rule {
         package: "consign-model",
         never: &["consign*", "tokio*", "sqlx*"],
-        why: "a model stands beside the product, not on it",
+        why: "the models must be independent of the product's code",
     },
     Rule {
         package: "xtask",
         never: &["consign*"],
-        why: "the task runner builds in seconds, whatever is broken",
+        why: "xtask must build quickly, even when other crates are broken",
     },
 ];
 
-/// A crate that only these may depend on.
+/// A crate that only the listed crates may depend on.
 struct Reserved {
     package: &'static str,
     users: &'static [&'static str],
     why: &'static str,
 }
 
-/// What stands on the config, beside the program itself.
+/// The crates that implement commands and may use the config.
 const COMMANDS: &[&str] =
     &["consign-bench", "consign-cli", "consign-dashboard", "consign-lab", "consign-operations"];
 
@@ -103,27 +111,27 @@ const RESERVED: &[Reserved] = &[
     Reserved {
         package: "consign-config",
         users: COMMANDS,
-        why: "library, stores and brokers are told what to do, not where it is written",
+        why: "the library, stores and brokers receive settings and do not read the config file",
     },
     Reserved {
         package: "consign-operations",
         users: COMMANDS,
-        why: "only commands and pages run operations",
+        why: "only commands and the dashboard run operations",
     },
     Reserved {
         package: "consign-bench",
         users: &["consign-cli"],
-        why: "what measures stands on what ships, not under it",
+        why: "product crates must not depend on the benchmark",
     },
     Reserved {
         package: "consign-lab",
         users: &["consign-cli"],
-        why: "what proves stands on what ships, not under it",
+        why: "product crates must not depend on the lab",
     },
     Reserved {
         package: "consign-sim",
         users: &["consign-cli"],
-        why: "whatever else runs, runs real parts only",
+        why: "all other crates must run real components only",
     },
 ];
 
@@ -133,11 +141,11 @@ pub fn check() -> Result<Vec<String>> {
     let message = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "cargo metadata failed: {}", message.trim());
     let metadata: Value = serde_json::from_slice(&output.stdout)?;
-    let packages = metadata["packages"].as_array().context("cargo metadata names no packages")?;
+    let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
     Ok(packages.iter().flat_map(findings).collect())
 }
 
-/// The forbidden dependencies of one package of the metadata.
+/// Returns a finding for each forbidden dependency of a package.
 fn findings(package: &Value) -> Vec<String> {
     let name = package["name"].as_str().unwrap_or_default();
     let manifest = package["manifest_path"].as_str().unwrap_or_default();
@@ -154,7 +162,7 @@ fn findings(package: &Value) -> Vec<String> {
         .collect()
 }
 
-/// Why a package must not depend on another; `None` when it may.
+/// Returns the reason why the dependency is forbidden, or `None` if it is allowed.
 fn why_not(name: &str, dependency: &str) -> Option<&'static str> {
     let never =
         |rule: &&Rule| rule.package == name && rule.never.iter().any(|pattern| matches(pattern, dependency));
@@ -179,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn arrow_against_the_direction_is_found_and_explained() {
+    fn forbidden_dependency_is_found_and_explained() {
         let found = findings(&package("consign-broker", &["consign-core", "consign-store"]));
 
         assert_eq!(found.len(), 1);
@@ -197,12 +205,12 @@ mod tests {
     }
 
     #[test]
-    fn nobody_imports_the_command_line() {
+    fn no_crate_may_depend_on_the_cli() {
         assert_eq!(findings(&package("consign-lab", &["consign", "consign-cli"])).len(), 1);
     }
 
     #[test]
-    fn what_proves_and_the_config_are_for_commands_only() {
+    fn only_commands_may_depend_on_config_lab_and_bench() {
         let found =
             |name| findings(&package(name, &["consign-config", "consign-lab", "consign-bench"])).len();
 

@@ -1,8 +1,8 @@
-//! The tables in `docs/internals/proof` that name tests: each test is there.
+//! Checks that every test named in `docs/internals/proof` exists.
 
 use std::path::Path;
 
-/// Whether `proof` names a test that exists: its file below `crates/`, `proof/` or the root, then `::`, and its name.
+/// Returns true if `FILE::TEST` exists. `FILE` is relative to `crates/`, `proof/` or the root.
 pub fn exists(proof: &str, file: impl Fn(&str) -> Option<String>) -> bool {
     let Some((path, test)) = proof.split_once("::") else { return false };
     ["crates/", "proof/", ""]
@@ -11,7 +11,6 @@ pub fn exists(proof: &str, file: impl Fn(&str) -> Option<String>) -> bool {
         .is_some_and(|text| ["(", "<"].iter().any(|next| text.contains(&format!("fn {test}{next}"))))
 }
 
-/// Checks one page.
 pub fn check(root: &Path, path: &Path, content: &str) -> Vec<String> {
     if !path.starts_with("docs/internals/proof") {
         return Vec::new();
@@ -22,7 +21,7 @@ pub fn check(root: &Path, path: &Path, content: &str) -> Vec<String> {
         let quoted = line.split('`').skip(1).step_by(2);
         for proof in quoted.filter(|quoted| quoted.contains(".rs::") && !exists(quoted, read)) {
             findings.push(format!(
-                "{}:{}: there is no test {proof}: name the one that proves it now",
+                "{}:{}: the test {proof} does not exist: update the reference",
                 path.display(),
                 number + 1
             ));

@@ -1,12 +1,12 @@
-//! The SQL files of the stores: every dialect has the same set.
+//! Checks that every SQL dialect has the same set of statement files.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// The folders to compare; one that does not exist yet is left out.
+/// The folders to compare. A missing folder is skipped.
 const DIALECTS: [&str; 2] = ["crates/store/src/mysql/sql", "crates/store/src/sqlite/sql"];
 
-/// What only a server needs: relays that share, packets and triggers of others, accounts and ciphers.
+/// Statements that only a database server needs, for coordinating relays and inspecting the server.
 const SERVER_ONLY: [&str; 24] = [
     "attempt_move.sql",
     "create_consign_partition.sql",
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn statement_that_one_dialect_lacks_is_named() {
+    fn statement_missing_from_one_dialect_is_reported() {
         let found = check(&paths(&[
             "crates/store/src/mysql/sql/claim.sql",
             "crates/store/src/mysql/sql/sweep.sql",
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn dialect_that_does_not_exist_yet_is_left_out() {
+    fn missing_dialect_is_skipped() {
         assert!(check(&paths(&["crates/store/src/mysql/sql/claim.sql"])).is_empty());
     }
 }

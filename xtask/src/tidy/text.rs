@@ -1,31 +1,29 @@
-//! Length, names and words of single files.
+//! Checks single files for length, module names and banned words.
 
 use std::path::Path;
 
 const LINES_MAX: usize = 600;
 
-/// Names that say nothing about what is inside.
+/// Module names that do not describe their contents.
 const NAMELESS: [&str; 8] = ["common", "helpers", "manager", "misc", "mod", "models", "types", "utils"];
 
-/// Code that a generator wrote lies in folders of this name: nobody splits it.
+/// Folders with this name hold generated code, which is exempt from the length limit.
 const GENERATED: &str = "generated";
 
-/// What must not be in Rust code, and what to do instead. Split, so that this file passes its own check.
+/// Banned Rust snippets, each with advice. The strings are split so that this file passes its own check.
 const NOT_IN_CODE: [(&str, &str); 4] = [
-    (concat!("to", "do!("), "write it, or leave it out"),
-    (concat!("unimple", "mented!("), "write it, or leave it out"),
-    (concat!("#[ig", "nore"), "a test that cannot run is a failure, not a skip"),
+    (concat!("to", "do!("), "implement it or remove it"),
+    (concat!("unimple", "mented!("), "implement it or remove it"),
+    (concat!("#[ig", "nore"), "a test that cannot run must fail instead of being skipped"),
     (concat!("sleep(Duration::", "from_secs"), "wait for a condition with a deadline"),
 ];
 
-/// Marks of unfinished work.
 const UNFINISHED: [&str; 3] = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X")];
 
-/// Paths that exist on one machine only.
 const MACHINE_PATHS: [&str; 4] =
     [concat!("/wo", "rk/"), concat!("/ro", "ot/"), concat!("/ho", "me/"), concat!("/tm", "p/")];
 
-/// Hosts of package registries: which one is used is for the machine to say, not for this repository.
+/// Package registry hosts, which belong in the machine's configuration and not in the repository.
 const REGISTRIES: [&str; 8] = [
     concat!("crates", ".io/"),
     concat!("deb.", "debian.org"),
@@ -37,7 +35,7 @@ const REGISTRIES: [&str; 8] = [
     concat!("repo1.", "maven.org"),
 ];
 
-/// The findings in one file, whose path is relative to the root.
+/// Returns the findings for one file. The path is relative to the root.
 pub fn check(file: &Path, content: &str) -> Vec<String> {
     let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     if name == "Cargo.lock" {
@@ -53,7 +51,9 @@ pub fn check(file: &Path, content: &str) -> Vec<String> {
     if extension == "sql" && !content.starts_with("--") {
         report(
             1,
-            "an SQL file starts with a comment (`-- …`): purpose, locks in order, index, guards".into(),
+            "start the SQL file with a comment (`-- …`) that states its purpose, lock order, index and \
+             guards"
+                .into(),
         );
     }
     for (index, line) in content.lines().enumerate() {
@@ -63,18 +63,18 @@ pub fn check(file: &Path, content: &str) -> Vec<String> {
             }
         }
         if let Some(mark) = UNFINISHED.iter().find(|mark| has_word(line, mark)) {
-            report(index + 1, format!("`{mark}`: finish it, or open an issue and leave the mark out"));
+            report(index + 1, format!("`{mark}`: finish the work, or open an issue and remove the comment"));
         }
         if let Some(path) = MACHINE_PATHS.iter().find(|path| has_path(line, path)) {
             report(
                 index + 1,
-                format!("`{path}…` exists on one machine only; use a relative path or a variable"),
+                format!("`{path}…` is specific to one machine; use a relative path or a variable"),
             );
         }
         if let Some(host) = REGISTRIES.iter().find(|host| line.contains(*host)) {
             report(
                 index + 1,
-                format!("`{host}` is a package registry; its address belongs to the machine's set-up"),
+                format!("`{host}` is a package registry; configure its address on the machine instead"),
             );
         }
     }
@@ -87,17 +87,17 @@ fn check_module(file: &Path, content: &str, report: &mut impl FnMut(usize, Strin
     if lines > LINES_MAX && !generated {
         report(
             LINES_MAX + 1,
-            format!("{lines} lines are more than {LINES_MAX}; split the file by its nouns"),
+            format!("the file has {lines} lines, but the limit is {LINES_MAX}; split it by subject"),
         );
     }
     let parts = file.with_extension("");
     let nameless = parts.iter().filter_map(|part| part.to_str()).find(|part| NAMELESS.contains(part));
     if let Some(part) = nameless {
-        report(1, format!("a module named `{part}` says nothing; find the noun it is about"));
+        report(1, format!("the module name `{part}` is too generic; name the module after its subject"));
     }
 }
 
-/// Whether the word stands alone, not inside an identifier.
+/// Returns true if the word occurs on its own, not as part of an identifier.
 fn has_word(line: &str, word: &str) -> bool {
     let is_part = |character: char| character.is_alphanumeric() || character == '_';
     line.match_indices(word).any(|(start, _)| {
@@ -105,7 +105,7 @@ fn has_word(line: &str, word: &str) -> bool {
     })
 }
 
-/// Whether an absolute path begins so, rather than a relative one or an address containing it.
+/// Returns true if the line has an absolute path with this prefix. Relative paths and URLs do not count.
 fn has_path(line: &str, beginning: &str) -> bool {
     let continues = |character: char| character.is_alphanumeric() || "._-~/})*$".contains(character);
     line.match_indices(beginning).any(|(start, _)| !line[..start].ends_with(continues))
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn relative_path_and_identifier_are_left_alone() {
+    fn relative_path_and_identifier_are_allowed() {
         let path = MACHINE_PATHS[0];
         let mark = UNFINISHED[0];
 

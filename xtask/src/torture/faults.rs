@@ -1,4 +1,4 @@
-//! The fault catalogue, which is the table in `docs/internals/proof/faults.md`: read, checked against the code, and printed.
+//! Parses the fault catalogue in `docs/internals/proof/faults.md`, checks it against the code, and prints it.
 
 use std::path::Path;
 
@@ -8,18 +8,17 @@ use serde_json::{Value, json};
 use crate::tidy::proofs;
 
 const CATALOGUE: &str = include_str!("../../../docs/internals/proof/faults.md");
-/// Where the torture lists its faults.
+/// The source file that defines the torture's faults.
 const FAULTS: &str = "proof/torture/src/fault.rs";
-/// How many faults there are of each kind.
+/// The expected number of faults for each id prefix.
 const KINDS: [(char, usize); 4] = [('F', 16), ('D', 22), ('B', 29), ('E', 18)];
 
-/// One row of the table.
 #[derive(Debug, PartialEq, Eq)]
 struct Fault {
     number: String,
     what: String,
     automated: Automated,
-    /// `torture:NAME`, or `FILE::TEST`.
+    /// The tests that cover the fault, as `torture:NAME` or `FILE::TEST`.
     by: Vec<String>,
     missing: String,
 }
@@ -41,7 +40,7 @@ impl Automated {
     }
 }
 
-/// Runs `cargo xtask torture --list`: the table, checked.
+/// Checks and prints the catalogue for `cargo xtask torture --list`.
 pub fn list(root: &Path, as_json: bool) -> Result<()> {
     let faults = read(CATALOGUE)?;
     let findings = findings(&faults, |file| std::fs::read_to_string(root.join(file)).ok());
@@ -61,7 +60,7 @@ pub fn list(root: &Path, as_json: bool) -> Result<()> {
     }
     let count = |automated| faults.iter().filter(|fault| fault.automated == automated).count();
     println!(
-        "{} faults: {} automated, {} in part, {} not",
+        "{} faults: {} automated, {} partly automated, {} not automated",
         faults.len(),
         count(Automated::Yes),
         count(Automated::Part),
@@ -93,7 +92,7 @@ fn row(line: &str) -> Result<Fault> {
     let automated = [Automated::Yes, Automated::Part, Automated::No]
         .into_iter()
         .find(|known| known.word() == *automated)
-        .with_context(|| format!("{number}: {automated:?} is none of yes, part and no"))?;
+        .with_context(|| format!("{number}: expected yes, part or no, but found {automated:?}"))?;
     Ok(Fault {
         number: (*number).to_owned(),
         what: (*what).to_owned(),
@@ -103,7 +102,7 @@ fn row(line: &str) -> Result<Fault> {
     })
 }
 
-/// What is wrong with the table, given how to read a file of the repository.
+/// Returns the problems in the catalogue. `file` reads a file of the repository.
 fn findings(faults: &[Fault], file: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let wanted: Vec<String> = KINDS
         .iter()
@@ -112,17 +111,19 @@ fn findings(faults: &[Fault], file: impl Fn(&str) -> Option<String>) -> Vec<Stri
     let found: Vec<&str> = faults.iter().map(|fault| fault.number.as_str()).collect();
     let mut findings = Vec::new();
     if found != wanted {
-        findings.push(format!("the numbers are {found:?} instead of {wanted:?}"));
+        findings.push(format!("the fault ids are {found:?} instead of {wanted:?}"));
     }
     let torture = file(FAULTS).unwrap_or_default();
     for fault in faults {
         let number = &fault.number;
         if (fault.automated == Automated::No) != fault.by.is_empty() {
-            findings.push(format!("{number}: what is automated names its tests, and nothing else does"));
+            findings
+                .push(format!("{number}: list tests if and only if the fault is at least partly automated"));
         }
         if (fault.automated == Automated::Yes) != fault.missing.is_empty() {
-            findings
-                .push(format!("{number}: what is not automated says what is missing, and nothing else does"));
+            findings.push(format!(
+                "{number}: describe what is missing if and only if the fault is not fully automated"
+            ));
         }
         for proof in &fault.by {
             let exists = match proof.strip_prefix("torture:") {
@@ -133,7 +134,7 @@ fn findings(faults: &[Fault], file: impl Fn(&str) -> Option<String>) -> Vec<Stri
                 None => proofs::exists(proof, &file),
             };
             if !exists {
-                findings.push(format!("{number}: there is no {proof}"));
+                findings.push(format!("{number}: {proof} does not exist"));
             }
         }
     }
@@ -156,16 +157,16 @@ mod tests {
     }
 
     #[test]
-    fn test_that_does_not_exist_is_found_and_so_is_a_missing_reason() {
+    fn missing_tests_and_missing_reasons_are_reported() {
         let table = "| F1 | a | yes | `torture:gone` `x.rs::here` `x.rs::gone` |  |\n| F2 | b | no |  |  |\n";
 
         let findings = findings(&read(table).unwrap(), |_| Some("fn here() {}".into()));
 
-        assert!(findings.iter().any(|finding| finding == "F1: there is no torture:gone"), "{findings:?}");
-        assert!(findings.iter().any(|finding| finding == "F1: there is no x.rs::gone"), "{findings:?}");
+        assert!(findings.iter().any(|finding| finding == "F1: torture:gone does not exist"), "{findings:?}");
+        assert!(findings.iter().any(|finding| finding == "F1: x.rs::gone does not exist"), "{findings:?}");
         assert!(!findings.iter().any(|finding| finding.contains("x.rs::here")), "{findings:?}");
         assert!(
-            findings.iter().any(|finding| finding.starts_with("F2: what is not automated")),
+            findings.iter().any(|finding| finding.starts_with("F2: describe what is missing")),
             "{findings:?}"
         );
     }
