@@ -1,4 +1,4 @@
-//! The broker suite: one destination, and sources of the queue behind it.
+//! The conformance suite for brokers, which tests one destination and the sources that read its queue.
 
 pub mod consume;
 pub mod fault;
@@ -14,7 +14,7 @@ use consign_core::time::Monotonic;
 
 use crate::proxy::Proxy;
 
-/// The header that says that a body stands for an SQL NULL.
+/// The header that marks an empty body as an SQL NULL payload.
 pub const NULL_PAYLOAD_HEADER: &str = "consign-null";
 
 /// Expands the broker suite for a [`BrokerFixture`] into `mod $module`, one `#[test]` per behaviour.
@@ -25,65 +25,65 @@ macro_rules! broker_suite {
             $module, $fixture, $kind, broker,
             publish: [
                 a_publish_is_confirmed_and_delivered_once_unchanged,
-                both_lanes_confirm,
+                both_publish_modes_confirm,
                 a_message_without_a_route_is_unroutable,
                 a_binding_added_later_makes_the_message_routable,
-                returned_messages_are_told_from_their_neighbours,
+                returns_are_matched_to_the_right_concurrent_publishes,
                 many_publishes_at_once_are_each_confirmed,
                 a_large_body_is_delivered_unchanged,
                 a_binary_body_is_delivered_unchanged,
-                empty_and_null_payloads_are_told_apart,
+                empty_and_null_payloads_stay_distinct,
                 names_in_any_script_are_delivered_unchanged,
-                an_odd_header_is_delivered_or_rejected_alone,
+                an_oversized_header_affects_only_its_own_message,
                 a_deadline_that_has_passed_is_never_confirmed,
-                a_dropped_publish_hurts_nobody,
+                a_dropped_publish_does_not_affect_later_ones,
                 a_reachable_destination_accepts,
             ]
             consume: [
                 an_ack_removes_the_message,
                 a_retry_delivers_the_message_again,
                 a_retried_message_does_not_hold_up_the_others,
-                a_dropped_consumer_gives_its_messages_back,
+                a_dropped_source_requeues_its_unacknowledged_messages,
                 two_sources_share_one_queue,
                 stop_ends_the_source_and_leaves_receipts_valid,
-                a_closed_source_leaves_behind_what_was_not_settled,
+                a_closed_source_requeues_only_unacknowledged_messages,
                 a_source_waits_for_messages_to_come,
                 a_dropped_next_loses_no_message,
             ]
             fault: [
                 a_confirmed_message_survives_a_restart,
-                a_destination_and_a_source_live_on_after_a_restart,
+                a_destination_and_a_source_recover_after_a_restart,
                 a_frozen_broker_never_confirms,
                 swallowed_confirms_leave_the_outcome_unknown,
                 swallowed_publishes_are_never_confirmed,
-                a_cut_connection_leaves_the_outcome_open_and_heals,
+                a_publish_on_a_cut_connection_is_unconfirmed_and_the_next_one_succeeds,
                 a_connection_cut_in_the_middle_of_a_message_is_never_confirmed,
-                an_unreachable_broker_refuses_and_is_waited_for,
-                a_receipt_of_a_lost_connection_settles_nothing_of_the_next_one,
+                an_unreachable_broker_is_reported_unavailable_until_it_recovers,
+                a_receipt_from_a_lost_connection_acknowledges_no_other_message,
             ]
         }
     };
 }
 
-/// What a broker can and cannot do.
-#[expect(clippy::struct_excessive_bools, reason = "each is a capability of its own")]
+/// The optional features of a broker.
+#[expect(clippy::struct_excessive_bools, reason = "independent flags, not states")]
 #[derive(Clone, Copy, Debug)]
 pub struct BrokerCapabilities {
-    /// A message that reaches no queue comes back. Without it such a message is confirmed and gone.
+    /// The broker returns a message that matches no queue. Otherwise it confirms and drops the message.
     pub mandatory_return: bool,
-    /// The broker counts deliveries of a message. Without it `delivery_count` stays 1 and only `redelivered` tells.
+    /// The broker counts deliveries. Otherwise `delivery_count` stays 1 and only `redelivered` is set.
     pub delivery_count: bool,
-    /// Messages come in the order in which they were published. Without it they may lie in several queues.
+    /// Messages arrive in publish order. Otherwise they may be spread over several queues.
     pub keeps_order: bool,
-    /// The broker takes messages without a body. Without it an empty or NULL payload is rejected.
+    /// The broker accepts an empty body. Otherwise empty and NULL payloads are rejected.
     pub empty_body: bool,
-    /// A receipt belongs to its message and not to a connection. Without it a lost connection makes it stale.
+    /// A receipt stays valid after its connection is lost.
     pub receipts_outlive_connections: bool,
 }
 
-/// A fresh queue, a destination that leads to it and the means to hurt both.
+/// A new queue, a destination that publishes to it, and methods that inject faults.
 pub trait BrokerFixture: Send + Sync + Sized + 'static {
-    /// Which of several servers, tables or queues. It is a value and no type, so that each behaviour is compiled once.
+    /// Selects the server or queue variant. A value instead of a type, so that each test compiles once.
     type Kind: Copy + Send + 'static;
 
     /// The destination under test.
@@ -91,43 +91,41 @@ pub trait BrokerFixture: Send + Sync + Sized + 'static {
     /// The source under test.
     type Source: Source + Send + 'static;
 
-    /// A fresh, empty, durable queue bound to [`BrokerFixture::bound_route`].
+    /// Creates an empty, durable queue that is bound to [`BrokerFixture::bound_route`].
     fn fresh(kind: Self::Kind) -> impl Future<Output = Self> + Send;
 
-    /// What the broker can do.
     fn capabilities(&self) -> BrokerCapabilities;
 
-    /// The destination; one for the fixture's whole life.
+    /// Returns the same destination for the lifetime of the fixture.
     fn destination(&self) -> &Self::Destination;
 
-    /// A new source of the queue. A delivery it loses without settling must come again within seconds.
+    /// Opens a new source. The broker must redeliver its abandoned deliveries within seconds.
     fn source(&self) -> impl Future<Output = Self::Source> + Send;
 
-    /// The clock that deadlines are measured on.
+    /// Returns the current time on the clock that deadlines use.
     fn now(&self) -> Monotonic;
 
-    /// A route into the queue.
+    /// Returns a route to the queue.
     fn bound_route(&self) -> Route;
 
-    /// A route that leads nowhere until [`BrokerFixture::bind`].
+    /// Returns a route that matches no queue until [`BrokerFixture::bind`] is called.
     fn unbound_route(&self) -> Route;
 
     /// Binds the queue to the unbound route.
     fn bind(&self) -> impl Future<Output = ()> + Send;
 
-    /// How many messages the queue holds that no consumer has in hand.
+    /// Returns the number of queued messages that are not currently delivered to a consumer.
     fn ready(&self) -> impl Future<Output = u64> + Send;
 
-    /// Stops the broker and starts it again, or closes and opens an embedded one.
+    /// Restarts the broker, or reopens an embedded one.
     fn restart(&self) -> impl Future<Output = ()> + Send;
 
-    /// Lets the broker answer nothing, without closing connections.
+    /// Makes the broker stop answering without closing its connections.
     fn freeze(&self) -> impl Future<Output = ()> + Send;
 
-    /// Ends [`BrokerFixture::freeze`].
+    /// Undoes [`BrokerFixture::freeze`].
     fn thaw(&self) -> impl Future<Output = ()> + Send;
 
-    /// The proxy all connections of destination and sources go through; `None` when there is no connection, so that
-    /// an answer can never get lost on its way.
+    /// Returns the proxy that all connections use, or `None` for a broker without a network connection.
     fn proxy(&self) -> Option<&Proxy>;
 }

@@ -1,7 +1,5 @@
-//! The inbox suite: markers, business changes and records of one consumer's database, driven through
-//! [`Inbox`](consign_core::inbox::Inbox) as in production.
-//!
-//! Every behaviour plays the points story: `points-award` adds points to one account, once per paid order.
+//! The conformance suite for a consumer's database, driven through [`Inbox`](consign_core::inbox::Inbox) as
+//! in production. In every test, the consumer `points-award` adds points to an account once per paid order.
 
 pub mod batch;
 pub mod guard;
@@ -12,7 +10,7 @@ pub mod race;
 pub mod record;
 pub mod rollback;
 
-mod story;
+mod points;
 
 use std::fmt::Debug;
 use std::future::Future;
@@ -26,126 +24,123 @@ macro_rules! inbox_suite {
         $crate::expand_suite! {
             $module, $fixture, $kind, inbox,
             process: [
-                a_first_delivery_is_applied_and_a_repeat_is_a_duplicate,
+                a_first_delivery_is_applied_and_later_ones_are_duplicates,
                 the_same_fact_under_another_event_id_is_a_duplicate,
                 another_comparison_under_the_same_key_is_a_conflict,
                 two_consumers_apply_the_same_event_each_on_its_own,
                 the_marker_holds_the_event_and_the_comparison,
-                fingerprints_tell_a_duplicate_from_a_conflict,
-                numbers_beyond_every_float_are_told_apart,
+                fingerprints_distinguish_duplicates_from_conflicts,
+                integers_beyond_float_precision_stay_distinct,
                 a_statement_counts_the_rows_it_matched,
                 bound_values_arrive_as_they_are,
-                markers_are_judged_by_the_version_that_wrote_them,
+                markers_are_compared_by_the_version_that_wrote_them,
             ]
             batch: [
                 many_markers_are_read_in_order_at_once,
-                a_taken_key_among_many_takes_none,
-                a_batch_comes_to_what_its_deliveries_come_to_alone,
-                a_statement_for_each_comes_to_what_one_after_another_does,
-                a_statement_for_each_never_hides_a_wrong_row_count,
+                one_existing_key_fails_the_whole_marker_insert,
+                a_batch_gives_the_same_results_as_single_deliveries,
+                a_batched_statement_matches_sequential_execution,
+                a_batched_statement_never_hides_a_wrong_row_count,
             ]
             guard: [
                 progress_is_kept_for_each_consumer_and_aggregate,
-                a_first_step_somebody_else_took_is_contended,
+                a_concurrent_first_progress_insert_is_contended,
                 versions_are_skipped_when_older_and_wait_when_early,
-                an_aggregate_longer_than_its_column_is_refused,
+                an_aggregate_longer_than_its_column_is_rejected,
             ]
             parking: [
-                a_parked_delivery_comes_back_whole_to_one_holder,
+                a_parked_delivery_is_returned_unchanged_to_one_lease_holder,
                 a_parked_delivery_waits_for_its_time_and_its_consumer,
                 parking_again_replaces_and_ends_the_lease,
-                strays_go_to_the_consumer_that_takes_their_type,
+                unhandled_messages_are_adopted_by_the_consumer_of_their_type,
                 an_early_step_waits_for_the_step_before_it,
                 a_step_that_waited_too_long_is_overdue,
-                what_is_given_back_or_released_is_due_at_once,
+                returned_and_released_deliveries_are_due_immediately,
                 a_step_is_not_overdue_while_the_one_before_it_waits_for_its_next_try,
             ]
             rollback: [
-                a_refusing_handler_leaves_neither_marker_nor_effect,
-                an_effect_on_no_row_is_refused_and_rolled_back,
+                a_failing_handler_leaves_neither_marker_nor_effect,
+                an_update_that_matches_no_row_fails_and_rolls_back,
                 a_failing_statement_leaves_neither_marker_nor_effect,
                 an_open_transaction_is_invisible_until_it_commits,
                 a_dropped_transaction_leaves_nothing,
-                a_taken_key_leaves_the_connection_usable,
+                a_duplicate_key_leaves_the_connection_usable,
                 a_dropped_process_leaves_nothing_half_done,
             ]
             race: [
-                concurrent_copies_make_one_effect,
-                concurrent_copies_survive_the_first_ones_rollback,
+                concurrent_duplicates_are_applied_once,
+                one_concurrent_duplicate_is_applied_after_the_first_rolls_back,
                 concurrent_different_keys_are_all_applied,
                 concurrent_batches_with_common_keys_make_one_effect_each,
             ]
             record: [
                 a_conflict_is_recorded_once_and_counted,
-                conflicts_of_other_content_are_recorded_apart,
+                different_conflicts_are_recorded_separately,
                 a_dead_delivery_is_recorded_before_its_ack,
-                odd_messages_can_be_recorded,
+                malformed_messages_can_be_dead_lettered,
             ]
             keys: [
                 keys_that_differ_by_case_or_trailing_space_are_different_operations,
                 a_key_longer_than_its_column_is_an_error_and_never_cut,
-                a_key_of_the_longest_length_is_taken,
+                a_key_of_the_maximum_length_is_accepted,
             ]
         }
     };
 }
 
-/// What a consumer's server can and cannot do.
+/// The optional features of a consumer's database.
 #[derive(Clone, Copy, Debug)]
 pub struct InboxCapabilities {
-    /// The marker table has the optional columns, `fingerprint` and `comparison_version`.
+    /// The marker table has the optional columns `fingerprint` and `comparison_version`.
     pub fingerprint: bool,
-    /// Two transactions can write at the same time as long as their keys differ. Without it the second waits.
+    /// Transactions with different keys can write concurrently. Otherwise the second one waits.
     pub concurrent_writers: bool,
 }
 
-/// A conflict as recorded.
+/// A row of the conflict table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConflictRecord {
     pub consumer: String,
     pub business_key: String,
-    /// How often this content came.
+    /// Number of times this conflicting content arrived.
     pub count: u64,
 }
 
-/// A fresh schema: the marker table with comparison columns `user_id` and `amount` (whole numbers), consign's own tables,
-/// and `points_account(user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)`.
+/// A new schema with consign's tables, a marker table that compares the integer columns `user_id` and
+/// `amount`, and `points_account(user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)`.
 pub trait InboxFixture: Send + Sync + Sized + 'static {
-    /// Which of several servers, tables or queues. It is a value and no type, so that each behaviour is compiled once.
+    /// Selects the server or table variant. A value instead of a type, so that each test compiles once.
     type Kind: Copy + Send + 'static;
 
     /// The store under test.
     type Store: InboxStore<Transaction: Debug> + Parking + Clone + Send + Sync + 'static;
 
-    /// The longest business key its column takes, in characters.
+    /// Maximum length of a business key, in characters.
     const KEY_CHARS_MAX: usize;
 
-    /// A fresh schema without accounts.
+    /// Creates a schema without accounts.
     fn fresh(kind: Self::Kind) -> impl Future<Output = Self> + Send;
 
-    /// What the server can do.
     fn capabilities(&self) -> InboxCapabilities;
 
     fn store(&self) -> Self::Store;
 
-    /// A second store on the same schema with connections of its own, as another consumer process has it.
+    /// Returns a second store with its own connections, like another consumer process.
     fn another_store(&self) -> impl Future<Output = Self::Store> + Send;
 
-    /// Opens an account with no points.
+    /// Creates an account with zero points.
     fn open_account(&self, user_id: i64) -> impl Future<Output = ()> + Send;
 
-    /// An account's points.
     fn points(&self, user_id: i64) -> impl Future<Output = i64> + Send;
 
-    /// How many markers a consumer has.
+    /// Returns the number of markers of a consumer.
     fn markers(&self, consumer: &str) -> impl Future<Output = u64> + Send;
 
-    /// Every recorded conflict.
     fn conflicts(&self) -> impl Future<Output = Vec<ConflictRecord>> + Send;
 
-    /// How many dead deliveries are recorded for a consumer.
+    /// Returns the number of dead letters recorded for a consumer.
     fn dead_deliveries(&self, consumer: &str) -> impl Future<Output = u64> + Send;
 
-    /// How many transactions sessions other than the fixture's have open on this schema.
+    /// Returns the number of transactions that other sessions have open on this schema.
     fn open_transactions(&self) -> impl Future<Output = u32> + Send;
 }

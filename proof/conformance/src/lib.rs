@@ -1,7 +1,6 @@
-//! Behaviour suites: what every store, inbox and broker adapter must do, written against the ports of `consign-core`.
+//! Conformance suites that every store, inbox and broker adapter must pass, written against the ports of `consign-core`.
 //!
-//! An adapter's tests implement a fixture and expand a suite; each behaviour becomes one `#[test]`, so that the
-//! runner lists, runs and repeats them singly:
+//! An adapter implements a fixture trait and calls a suite's macro, which generates one `#[test]` per behaviour:
 //!
 //! ```text
 //! consign_conformance::store_suite!(sqlite_outbox, Sqlite, MIGRATED);
@@ -11,11 +10,11 @@
 //! ```
 //!
 //! - [`store`]: [`OutboxStore`](consign_core::ports::OutboxStore). [`inbox`]: [`InboxStore`](consign_core::ports::InboxStore).
-//! - [`ordered`]: the same in the order of each aggregate.
+//! - [`ordered`]: an outbox store in ordered mode.
 //! - [`broker`]: [`Destination`](consign_core::ports::Destination) and [`Source`](consign_core::ports::Source).
 //! - [`proxy`]: a TCP proxy with faults. [`waiting`]: conditions with deadlines.
 //!
-//! What a server cannot do is declared as a capability and tested in its negative form; no behaviour is skipped.
+//! No test is skipped. If a fixture declares that a capability is missing, the test checks the fallback behaviour.
 
 pub mod broker;
 pub mod inbox;
@@ -24,7 +23,7 @@ pub mod proxy;
 pub mod store;
 pub mod waiting;
 
-/// Expands one behaviour per `#[test]`; the suites' own macros call it.
+/// Generates one `#[test]` per behaviour. Used by the suite macros.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! expand_suite {

@@ -1,4 +1,4 @@
-//! The suite of ordered stores: per aggregate, no row is claimed before an earlier one of it is finished.
+//! The conformance suite for ordered mode: a row is not claimed before the earlier rows of its aggregate.
 
 pub mod claim;
 pub mod dead;
@@ -25,44 +25,44 @@ macro_rules! ordered_suite {
                 a_chain_ends_before_a_row_that_is_not_due,
                 a_head_that_became_due_after_its_followers_is_claimed_before_them,
                 rows_without_an_aggregate_have_no_order,
-                aggregates_are_told_apart_by_every_byte_of_their_keys,
+                aggregate_keys_are_compared_byte_for_byte,
                 a_limit_cuts_the_ends_of_chains,
                 a_swept_chain_waits_until_all_of_it_is_swept,
-                a_chain_given_back_comes_again_in_order,
+                a_released_chain_is_claimed_again_in_order,
             ]
             dead: [
                 a_dead_row_blocks_its_aggregate_and_no_other,
                 a_dead_row_is_skipped_where_the_policy_says_so,
                 a_requeued_row_goes_before_those_it_blocked,
                 a_discarded_row_blocks_nothing,
-                a_malformed_row_sends_back_what_is_behind_it,
+                a_malformed_row_releases_the_later_rows_of_its_aggregate,
                 a_malformed_row_is_skipped_where_the_policy_says_so,
                 healthy_aggregates_behind_a_blocked_one_are_claimed,
             ]
             race: [
-                claimers_side_by_side_keep_the_order_of_every_aggregate,
+                concurrent_relays_keep_the_order_of_every_aggregate,
             ]
         }
     };
 }
 
-/// A row to be written behind the store's back.
+/// A row that a test inserts directly, bypassing the store.
 #[derive(Clone, Debug)]
 pub struct OrderedRow {
-    /// `event_id`.
+    /// The `event_id` column.
     pub id: String,
-    /// `aggregate_id`; a number where the column holds numbers.
+    /// The `aggregate_id` column. Must be numeric if the column is.
     pub aggregate: Option<String>,
-    /// `aggregate_type`, on tables that have it.
+    /// The `aggregate_type` column, if the table has one.
     pub kind: Option<String>,
-    /// `available_at`, in milliseconds from the database's now; negative for the past.
+    /// `available_at` as milliseconds from the database's current time. Negative values are in the past.
     pub due_in_millis: i64,
     pub status: &'static str,
     pub attempts: i32,
 }
 
 impl OrderedRow {
-    /// A NEW row that is due since ten seconds.
+    /// Returns a NEW row that became due ten seconds ago.
     pub fn new(id: impl Into<String>, aggregate: impl Into<String>) -> Self {
         Self {
             id: id.into(),
@@ -74,14 +74,12 @@ impl OrderedRow {
         }
     }
 
-    /// The same row, due at `millis` from the database's now.
     #[must_use]
     pub fn due_in_millis(mut self, millis: i64) -> Self {
         self.due_in_millis = millis;
         self
     }
 
-    /// The same row in another status.
     #[must_use]
     pub fn status(mut self, status: &'static str) -> Self {
         self.status = status;
@@ -89,33 +87,32 @@ impl OrderedRow {
     }
 }
 
-/// A fresh table and the means to look behind the store.
+/// A new outbox table, with methods that access it directly.
 pub trait OrderedFixture: Send + Sync + Sized + 'static {
-    /// Which of several servers, tables or queues. It is a value and no type, so that each behaviour is compiled once.
+    /// Selects the server or table variant. A value instead of a type, so that each test compiles once.
     type Kind: Copy + Send + 'static;
 
     /// The store under test.
     type Store: OutboxStore + Clone + Send + Sync + 'static;
 
-    /// Whether aggregates are named by text and have a type; else by a number only.
+    /// Returns true if aggregates have a text id and a type, and false if they have only a numeric id.
     fn full(&self) -> bool;
 
-    /// A fresh, empty schema.
+    /// Creates an empty schema.
     fn fresh(kind: Self::Kind) -> impl Future<Output = Self> + Send;
 
-    /// A store with connections of its own, as another relay process has it.
+    /// Returns a store with its own connections, like a separate relay process.
     fn store(&self, dead: DeadHead) -> impl Future<Output = Self::Store> + Send;
 
-    /// Inserts rows; this is the order of their aggregates, after all rows inserted before.
+    /// Appends rows to their aggregates in the given order.
     fn append(&self, rows: &[OrderedRow]) -> impl Future<Output = ()> + Send;
 
-    /// `status` of a row.
     fn status(&self, id: &str) -> impl Future<Output = String> + Send;
 
-    /// Sets `status` of a row, as a person would.
+    /// Sets a row's status directly, as an operator would.
     fn set_status(&self, id: &str, status: &str) -> impl Future<Output = ()> + Send;
 
-    /// `available_at` of a row, in milliseconds from the database's now; negative for the past.
+    /// Returns `available_at` as milliseconds from the database's current time.
     fn due_in_millis(&self, id: &str) -> impl Future<Output = i64> + Send;
 
     fn set_due(&self, id: &str, millis: i64) -> impl Future<Output = ()> + Send;
@@ -124,12 +121,12 @@ pub trait OrderedFixture: Send + Sync + Sized + 'static {
     fn expire_lease(&self, id: &str) -> impl Future<Output = ()> + Send;
 }
 
-/// Settles everything that was claimed SENT.
+/// Marks all claimed rows SENT.
 pub(crate) async fn send_all<S: OutboxStore>(store: &S, claimed: Claimed) {
     settle(store, claimed.claims.into_iter().map(sent).collect()).await;
 }
 
-/// Rows `{aggregate}-{first}` and on, of one aggregate.
+/// Returns rows of one aggregate with the ids `{aggregate}-{number}`.
 pub(crate) fn rows(aggregate: &str, numbers: std::ops::Range<u32>) -> Vec<OrderedRow> {
     numbers.map(|number| OrderedRow::new(format!("{aggregate}-{number:04}"), aggregate)).collect()
 }

@@ -1,4 +1,4 @@
-//! The store suite: claims, settles and sweeps of one outbox table.
+//! The conformance suite for outbox stores: claims, settles and sweeps on one table.
 
 pub mod cancel;
 pub mod claim;
@@ -7,7 +7,7 @@ pub mod request;
 pub mod settle;
 pub mod settlement;
 pub mod sweep;
-pub mod trouble;
+pub mod systemic_failure;
 
 use std::fmt::Debug;
 use std::future::Future;
@@ -25,21 +25,21 @@ macro_rules! store_suite {
                 a_claim_takes_at_most_its_limit_and_says_that_more_are_due,
                 a_claim_writes_status_token_and_attempt,
                 every_claim_writes_its_own_token,
-                rows_of_the_future_wait,
+                rows_that_are_not_due_are_not_claimed,
                 rows_that_are_not_new_are_never_claimed,
                 an_empty_table_gives_an_empty_claim,
                 a_locked_row_does_not_hold_up_the_others,
-                two_claimers_share_nothing,
+                two_claims_never_return_the_same_row,
                 many_claimers_claim_every_row_once,
                 a_claim_reads_at_most_its_bytes,
                 a_row_larger_than_the_byte_limit_is_claimed_alone,
-                a_malformed_row_hinders_nobody,
-                a_row_with_a_retry_behind_it_is_claimed_once_by_eight_relays,
+                a_malformed_row_does_not_block_other_rows,
+                retried_rows_are_claimed_once_by_concurrent_relays,
             ]
             settle: [
                 sent_ends_the_row,
                 retry_keeps_the_attempt_and_waits_for_the_delay,
-                release_gives_the_attempt_back,
+                release_does_not_count_the_attempt,
                 dead_keeps_its_reason,
                 an_old_token_is_fenced_and_changes_nothing,
                 a_late_settle_does_not_undo_a_later_one,
@@ -47,40 +47,40 @@ macro_rules! store_suite {
                 a_repeated_settle_after_another_claim_is_fenced,
                 a_first_settle_of_a_settled_row_is_fenced,
                 a_mixed_batch_is_answered_in_its_order,
-                a_settle_of_a_vanished_row_is_fenced,
+                a_settle_of_a_deleted_row_is_fenced,
                 a_large_batch_settles_whole,
-                an_endless_reason_never_fails_a_settle,
+                a_huge_reason_never_fails_a_settle,
             ]
             sweep: [
                 an_expired_lease_goes_back_to_new_after_the_delay,
-                a_live_lease_is_left_alone,
+                a_valid_lease_is_not_swept,
                 a_row_swept_again_and_again_goes_dead_at_the_attempts_cap,
                 a_row_whose_last_attempt_was_settled_outlives_a_sweep,
                 a_sweep_takes_at_most_its_limit,
                 a_swept_row_is_fenced_for_its_old_owner,
                 a_row_swept_once_is_claimed_with_others,
                 a_row_swept_twice_is_claimed_alone_and_suspected,
-                a_suspect_that_was_sent_back_by_a_settle_is_a_suspect_no_more,
+                a_settle_clears_the_poison_suspicion,
                 rows_that_were_retried_often_are_claimed_together,
                 a_locked_expired_row_does_not_hold_up_the_sweep,
                 many_sweepers_sweep_every_row_once,
             ]
             payload: [
                 payload_text_is_passed_on_unchanged,
-                binary_payloads_are_passed_on_or_refused_by_the_table,
+                binary_payloads_are_passed_on_or_rejected_by_the_table,
                 a_payload_of_eight_mebibytes_is_passed_on_unchanged,
-                null_and_empty_payloads_are_told_apart,
+                null_and_empty_payloads_stay_distinct,
                 ids_that_differ_by_case_or_trailing_space_are_different_rows,
                 headers_and_names_come_with_the_event,
             ]
-            trouble: [
-                what_one_relay_says_the_others_hear,
-                one_relay_at_a_time_tries_whether_a_pause_is_over,
-                a_success_ends_a_pause_and_counts_for_all,
-                a_success_from_before_the_trouble_ends_no_pause,
-                trouble_after_a_success_is_new,
-                news_of_a_pause_that_is_over_begins_none,
-                a_success_where_nothing_fails_leaves_no_trace,
+            systemic_failure: [
+                a_failure_shared_by_one_relay_is_visible_to_others,
+                only_one_relay_probes_an_open_circuit,
+                a_success_closes_the_circuit_for_all_relays,
+                a_success_from_before_the_failure_does_not_close_the_circuit,
+                a_failure_after_a_success_starts_a_new_outage,
+                a_late_failure_report_does_not_reopen_the_circuit,
+                a_success_without_a_failure_stores_nothing,
             ]
             cancel: [
                 a_dropped_claim_leaves_nothing_half_done,
@@ -91,46 +91,45 @@ macro_rules! store_suite {
     };
 }
 
-/// What a store's server can and cannot do.
-#[expect(clippy::struct_excessive_bools, reason = "independent facts, not states of one thing")]
+/// The optional features of an outbox store.
+#[expect(clippy::struct_excessive_bools, reason = "independent flags, not states")]
 #[derive(Clone, Copy, Debug)]
 pub struct StoreCapabilities {
-    /// Rows locked by another session are skipped one by one. Without it a lock covers the whole table: a claim
-    /// waits or says `Contended`, and changes nothing.
+    /// Claims skip rows that another session has locked. Otherwise a lock covers the whole table, and a claim
+    /// waits or fails with `Contended`.
     pub skip_locked: bool,
-    /// The payload column keeps bytes as written, JSON or not. Without it (a JSON column) the content is kept
-    /// by value and other bytes are refused at insertion.
+    /// The payload column stores any bytes unchanged. Otherwise it is a JSON column that accepts only JSON.
     pub exact_payload: bool,
-    /// The payload column keeps text as written, as long as it is JSON.
+    /// The payload column stores JSON text unchanged.
     pub exact_json_text: bool,
-    /// A sent row stays as SENT. Without it the settle deletes the row.
+    /// Sent rows are kept with the status SENT. Otherwise the settle deletes them.
     pub keeps_sent: bool,
     /// The table has the optional columns: headers, destination, route key, aggregate type and version, business
     /// key, last error and last outcome.
     pub full_table: bool,
-    /// A claimed row still tells what the claim before it came to.
+    /// A claimed row still records the outcome of its previous claim.
     pub keeps_outcome: bool,
 }
 
-/// A row to be written behind the store's back, as a producer in any language would.
+/// A row that a test inserts directly, as a producer in any language would.
 #[derive(Clone, Debug)]
 pub struct NewRow {
-    /// `event_id`.
+    /// The `event_id` column.
     pub id: String,
     pub event_type: String,
-    /// `payload`; `None` is SQL NULL.
+    /// The `payload` column. `None` is SQL NULL.
     pub payload: Option<Vec<u8>>,
     pub aggregate_id: i64,
     pub attempts: u32,
-    /// `available_at`, in milliseconds from the database's now; negative for the past.
+    /// `available_at` as milliseconds from the database's current time. Negative values are in the past.
     pub due_in_millis: i64,
     pub status: &'static str,
-    /// `headers` as JSON text, on full tables only.
+    /// The `headers` column as JSON text. Requires [`StoreCapabilities::full_table`].
     pub headers: Option<String>,
 }
 
 impl NewRow {
-    /// A NEW row that is due since a second.
+    /// Returns a NEW row that became due one second ago.
     pub fn new(id: impl Into<String>) -> Self {
         Self {
             id: id.into(),
@@ -144,14 +143,12 @@ impl NewRow {
         }
     }
 
-    /// The same row, due at `millis` from the database's now.
     #[must_use]
     pub fn due_in_millis(mut self, millis: i64) -> Self {
         self.due_in_millis = millis;
         self
     }
 
-    /// The same row with another payload.
     #[must_use]
     pub fn with_payload(mut self, payload: impl Into<Vec<u8>>) -> Self {
         self.payload = Some(payload.into());
@@ -159,48 +156,47 @@ impl NewRow {
     }
 }
 
-/// A row as it stands, read behind the store's back.
+/// A row that a test has read directly from the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredRow {
     pub status: String,
     pub attempts: u32,
-    /// `lease_token`.
+    /// The `lease_token` column.
     pub token: Option<String>,
-    /// True when `locked_until` is set.
+    /// Whether `locked_until` is set.
     pub leased: bool,
-    /// `available_at`, in milliseconds from the database's now; negative for the past.
+    /// `available_at` as milliseconds from the database's current time.
     pub due_in_millis: i64,
-    /// `last_error`, on full tables.
+    /// The `last_error` column, if the table has one.
     pub last_error: Option<String>,
 }
 
-/// A fresh table and the means to look behind the store.
+/// A new outbox table, with methods that access it directly.
 pub trait StoreFixture: Send + Sync + Sized + 'static {
-    /// Which of several servers, tables or queues. It is a value and no type, so that each behaviour is compiled once.
+    /// Selects the server or table variant. A value instead of a type, so that each test compiles once.
     type Kind: Copy + Send + 'static;
 
     /// The store under test.
     type Store: OutboxStore + Clone + Send + Sync + 'static;
-    /// A row lock held by another session; released when dropped or by [`StoreFixture::unlock`].
+    /// A row lock held by another session. Dropping it or calling [`StoreFixture::unlock`] releases it.
     type Lock: Send + Debug;
 
-    /// A fresh, empty schema.
+    /// Creates an empty schema.
     fn fresh(kind: Self::Kind) -> impl Future<Output = Self> + Send;
 
-    /// What the server can do.
     fn capabilities(&self) -> StoreCapabilities;
 
     fn store(&self) -> Self::Store;
 
-    /// A second store on the same table with connections of its own, as another relay process has it.
+    /// Returns a second store with its own connections, like another relay process.
     fn another_store(&self) -> impl Future<Output = Self::Store> + Send;
 
-    /// A store that soon gives up waiting for a lock. The others may wait for as long as a busy machine takes.
+    /// Returns a store with a short lock wait timeout. Other stores wait long enough for a busy machine.
     fn hasty_store(&self) -> impl Future<Output = Self::Store> + Send {
         async { self.store() }
     }
 
-    /// Inserts a row; gives the server's refusal as an error.
+    /// Inserts a row, or returns the server's error message.
     fn insert(&self, row: NewRow) -> impl Future<Output = Result<(), String>> + Send;
 
     fn row(&self, id: &str) -> impl Future<Output = Option<StoredRow>> + Send;
@@ -219,19 +215,17 @@ pub trait StoreFixture: Send + Sync + Sized + 'static {
     /// Rolls the locking transaction back.
     fn unlock(&self, lock: Self::Lock) -> impl Future<Output = ()> + Send;
 
-    /// How many transactions sessions other than the fixture's have open on this schema.
+    /// Returns the number of transactions that other sessions have open on this schema.
     fn open_transactions(&self) -> impl Future<Output = u32> + Send;
 }
 
-/// Inserts rows that the table must take.
 pub(crate) async fn insert_all<F: StoreFixture>(fixture: &F, rows: impl IntoIterator<Item = NewRow>) {
     for row in rows {
         let id = row.id.clone();
-        fixture.insert(row).await.unwrap_or_else(|error| panic!("row {id:?} was refused: {error}"));
+        fixture.insert(row).await.unwrap_or_else(|error| panic!("cannot insert row {id:?}: {error}"));
     }
 }
 
-/// Reads a row that must be there.
 pub(crate) async fn row<F: StoreFixture>(fixture: &F, id: &str) -> StoredRow {
-    fixture.row(id).await.unwrap_or_else(|| panic!("row {id:?} is gone"))
+    fixture.row(id).await.unwrap_or_else(|| panic!("row {id:?} does not exist"))
 }

@@ -1,11 +1,11 @@
-//! Consuming.
+//! Tests for receiving, acknowledging and retrying messages.
 
 use std::time::Duration;
 
 use consign_core::ports::Source;
 
 use super::BrokerFixture;
-use super::traffic::{PATIENCE, accept, assert_confirmed, drain, event, next, publish, retry};
+use super::traffic::{TIMEOUT, accept, assert_confirmed, drain, event, next, publish, retry};
 use crate::waiting::{drop_after, eventually, within};
 
 async fn with_messages<F: BrokerFixture>(kind: F::Kind, ids: &[&str]) -> F {
@@ -16,20 +16,19 @@ async fn with_messages<F: BrokerFixture>(kind: F::Kind, ids: &[&str]) -> F {
     fixture
 }
 
-/// Acknowledged is gone, also for the next consumer.
 pub async fn an_ack_removes_the_message<F: BrokerFixture>(kind: F::Kind) {
     let fixture = with_messages::<F>(kind, &["event"]).await;
     let mut source = fixture.source().await;
 
     let delivery = next(&mut source).await;
-    accept(delivery).await.expect("the receipt is live");
+    accept(delivery).await.expect("the receipt is valid");
 
     assert!(drain(source).await.is_empty());
-    eventually(PATIENCE, || async { fixture.ready().await == 0 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 0 }).await;
     assert!(drain(fixture.source().await).await.is_empty());
 }
 
-/// Handed back, the message comes again, says so and keeps its content.
+/// A retried message is redelivered with the same content and is flagged as a redelivery.
 pub async fn a_retry_delivers_the_message_again<F: BrokerFixture>(kind: F::Kind) {
     let fixture = with_messages::<F>(kind, &["event"]).await;
     let mut source = fixture.source().await;
@@ -37,19 +36,18 @@ pub async fn a_retry_delivers_the_message_again<F: BrokerFixture>(kind: F::Kind)
     assert!(!first.message.redelivered);
     let body = first.message.body.clone();
 
-    retry(first, Duration::from_millis(10)).await.expect("the receipt is live");
+    retry(first, Duration::from_millis(10)).await.expect("the receipt is valid");
 
     let second = next(&mut source).await;
     assert_eq!((second.message.id.as_deref(), &second.message.body), (Some("event"), &body));
     let counted = fixture.capabilities().delivery_count;
     assert!(second.message.redelivered || second.message.delivery_count > 1, "{:?}", second.message);
     assert_eq!(second.message.delivery_count, if counted { 2 } else { 1 });
-    accept(second).await.expect("the receipt is live");
+    accept(second).await.expect("the receipt is valid");
     assert!(drain(source).await.is_empty());
 }
 
-/// While one message waits for its next try, others are delivered.
-/// `rabbitmq/rabbitmq-server#11937`: a poison message must not take its neighbours along.
+/// A poison message must not block other messages (`rabbitmq/rabbitmq-server#11937`).
 pub async fn a_retried_message_does_not_hold_up_the_others<F: BrokerFixture>(kind: F::Kind) {
     let fixture = with_messages::<F>(kind, &["poison", "a", "b"]).await;
     let mut source = fixture.source().await;
@@ -58,10 +56,10 @@ pub async fn a_retried_message_does_not_hold_up_the_others<F: BrokerFixture>(kin
     while accepted.len() < 2 {
         let delivery = next(&mut source).await;
         if delivery.message.id.as_deref() == Some("poison") {
-            retry(delivery, Duration::from_millis(50)).await.expect("the receipt is live");
+            retry(delivery, Duration::from_millis(50)).await.expect("the receipt is valid");
         } else {
             accepted.push(delivery.message.id.clone().expect("published with an id"));
-            accept(delivery).await.expect("the receipt is live");
+            accept(delivery).await.expect("the receipt is valid");
         }
     }
 
@@ -71,11 +69,10 @@ pub async fn a_retried_message_does_not_hold_up_the_others<F: BrokerFixture>(kin
     assert_eq!(accepted, ["a", "b"]);
     let poison = next(&mut source).await;
     assert_eq!(poison.message.id.as_deref(), Some("poison"));
-    accept(poison).await.expect("the receipt is live");
+    accept(poison).await.expect("the receipt is valid");
 }
 
-/// What a consumer had in hand when it went away comes to the next one.
-pub async fn a_dropped_consumer_gives_its_messages_back<F: BrokerFixture>(kind: F::Kind) {
+pub async fn a_dropped_source_requeues_its_unacknowledged_messages<F: BrokerFixture>(kind: F::Kind) {
     let fixture = with_messages::<F>(kind, &["a", "b"]).await;
     let mut source = fixture.source().await;
     let held = next(&mut source).await;
@@ -89,11 +86,11 @@ pub async fn a_dropped_consumer_gives_its_messages_back<F: BrokerFixture>(kind: 
     for _ in 0..2 {
         let delivery = next(&mut source).await;
         if delivery.message.id == id {
-            let told = delivery.message.redelivered || delivery.message.delivery_count > 1;
-            assert!(told, "it was delivered before: {:?}", delivery.message);
+            let flagged = delivery.message.redelivered || delivery.message.delivery_count > 1;
+            assert!(flagged, "the message must be flagged as a redelivery: {:?}", delivery.message);
         }
         seen.push(delivery.message.id.clone());
-        accept(delivery).await.expect("the receipt is live");
+        accept(delivery).await.expect("the receipt is valid");
     }
     seen.sort();
     assert_eq!(seen, [Some("a".to_owned()), Some("b".to_owned())]);
@@ -112,7 +109,7 @@ pub async fn two_sources_share_one_queue<F: BrokerFixture>(kind: F::Kind) {
 
     let mut seen = Vec::new();
     while seen.len() < MESSAGES {
-        let id = within(PATIENCE, async {
+        let id = within(TIMEOUT, async {
             tokio::select! {
                 delivery = one.next() => accept_some(delivery).await,
                 delivery = two.next() => accept_some(delivery).await,
@@ -131,45 +128,43 @@ async fn accept_some<R: consign_core::delivery::Receipt>(
 ) -> String {
     let delivery = delivery.expect("the source was not stopped");
     let id = delivery.message.id.clone().expect("published with an id");
-    accept(delivery).await.expect("the receipt is live");
+    accept(delivery).await.expect("the receipt is valid");
     id
 }
 
-/// After a stop nothing new comes, `next` ends, and receipts already handed out still settle.
+/// After `stop`, `next` returns `None`, and deliveries received earlier can still be acknowledged.
 pub async fn stop_ends_the_source_and_leaves_receipts_valid<F: BrokerFixture>(kind: F::Kind) {
     let fixture = with_messages::<F>(kind, &["held"]).await;
     let mut source = fixture.source().await;
     let held = next(&mut source).await;
 
-    within(PATIENCE, source.stop()).await;
-    assert!(within(PATIENCE, source.next()).await.is_none());
+    within(TIMEOUT, source.stop()).await;
+    assert!(within(TIMEOUT, source.next()).await.is_none());
     assert_confirmed(&publish(&fixture, event("later", "{}")).await);
-    assert!(within(PATIENCE, source.next()).await.is_none());
+    assert!(within(TIMEOUT, source.next()).await.is_none());
 
     accept(held).await.expect("the receipt outlives the stop");
     drop(source);
-    eventually(PATIENCE, || async { fixture.ready().await == 1 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 1 }).await;
     let mut source = fixture.source().await;
     assert_eq!(next(&mut source).await.message.id.as_deref(), Some("later"));
 }
 
-/// Once closed, the source has settled what was settled and given back the rest.
-/// Reported as `MassTransit/MassTransit#1478`.
-pub async fn a_closed_source_leaves_behind_what_was_not_settled<F: BrokerFixture>(kind: F::Kind) {
+/// Closing a source must complete its acks and requeue all other messages (`MassTransit/MassTransit#1478`).
+pub async fn a_closed_source_requeues_only_unacknowledged_messages<F: BrokerFixture>(kind: F::Kind) {
     let fixture = with_messages::<F>(kind, &["a", "b", "c", "d"]).await;
     let mut source = fixture.source().await;
     let taken = [next(&mut source).await, next(&mut source).await];
 
-    within(PATIENCE, source.stop()).await;
+    within(TIMEOUT, source.stop()).await;
     for delivery in taken {
         accept(delivery).await.expect("the receipt outlives the stop");
     }
-    within(PATIENCE, source.close()).await;
+    within(TIMEOUT, source.close()).await;
 
-    eventually(PATIENCE, || async { fixture.ready().await == 2 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 2 }).await;
 }
 
-/// A source of an empty queue waits and delivers what comes.
 pub async fn a_source_waits_for_messages_to_come<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let mut source = fixture.source().await;
@@ -178,11 +173,10 @@ pub async fn a_source_waits_for_messages_to_come<F: BrokerFixture>(kind: F::Kind
 
     assert_confirmed(&outcome);
     assert_eq!(delivery.message.id.as_deref(), Some("event"));
-    accept(delivery).await.expect("the receipt is live");
+    accept(delivery).await.expect("the receipt is valid");
 }
 
-/// `next` may be dropped at any point, as in a `select!`, without losing a message.
-/// Reported as `tokio-rs/tokio#5947`.
+/// `next` must be cancel-safe, so that it can be used in `select!` (`tokio-rs/tokio#5947`).
 pub async fn a_dropped_next_loses_no_message<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let mut source = fixture.source().await;
@@ -201,14 +195,14 @@ pub async fn a_dropped_next_loses_no_message<F: BrokerFixture>(kind: F::Kind) {
     assert_eq!(seen, (0..6).map(|polls| format!("event-{polls}")).collect::<Vec<_>>());
 }
 
-/// Drops `next` after some polls; a delivery that came first is handed back.
+/// Drops `next` after `polls` polls. If a delivery arrived before that, requeues it.
 async fn drop_after_unless_delivered<S: Source>(polls: usize, source: &mut S) {
-    let mut came = None;
+    let mut received = None;
     drop_after(polls, async {
-        came = source.next().await;
+        received = source.next().await;
     })
     .await;
-    if let Some(delivery) = came {
-        retry(delivery, Duration::ZERO).await.expect("the receipt is live");
+    if let Some(delivery) = received {
+        retry(delivery, Duration::ZERO).await.expect("the receipt is valid");
     }
 }

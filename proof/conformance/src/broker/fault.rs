@@ -1,7 +1,7 @@
-//! Restarts, silence and broken connections.
+//! Tests for broker restarts, lost replies and broken connections.
 //!
-//! Where there is no connection to break, the negative form holds: an answer cannot get lost, so a publish is
-//! Confirmed exactly when its message is in the queue.
+//! A broker without a network connection cannot lose a reply. For such a broker, these tests check instead
+//! that a confirmed message is in the queue.
 
 use std::time::Duration;
 
@@ -11,25 +11,25 @@ use consign_core::ports::{Destination, Readiness};
 
 use super::BrokerFixture;
 use super::traffic::{
-    PATIENCE, accept, assert_confirmed, assert_open, event, next, publish, publish_by,
+    TIMEOUT, accept, assert_confirmed, assert_unconfirmed, event, next, publish, publish_by,
     publish_until_confirmed, ready,
 };
 use crate::proxy::{Cut, Direction, Flow, Proxy};
 use crate::waiting::{eventually, within};
 
-/// A wait for an outcome that will not come.
+/// The deadline for a publish that is expected to time out.
 const SHORT_WAIT: Duration = Duration::from_secs(2);
 
-/// What holds where no answer can get lost.
-async fn assert_answer_and_message_come_together<F: BrokerFixture>(fixture: &F) {
+/// The replacement check for brokers that cannot lose a reply.
+async fn assert_confirmed_message_is_queued<F: BrokerFixture>(fixture: &F) {
     assert_confirmed(&publish(fixture, event("certain", "{}")).await);
     assert_eq!(fixture.ready().await, 1);
 }
 
-/// Accepts deliveries until `id` came; copies of it that come later are none of a behaviour's business.
+/// Acknowledges deliveries until the message `id` arrives. Later duplicates are ignored.
 async fn accept_until<F: BrokerFixture>(fixture: &F, id: &str) {
     let mut source = fixture.source().await;
-    within(PATIENCE, async {
+    within(TIMEOUT, async {
         loop {
             let delivery = next(&mut source).await;
             let found = delivery.message.id.as_deref() == Some(id);
@@ -41,7 +41,6 @@ async fn accept_until<F: BrokerFixture>(fixture: &F, id: &str) {
     .await;
 }
 
-/// Confirmed messages are durable.
 pub async fn a_confirmed_message_survives_a_restart<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     assert_confirmed(&publish(&fixture, event("durable", r#"{"kept":true}"#)).await);
@@ -52,25 +51,24 @@ pub async fn a_confirmed_message_survives_a_restart<F: BrokerFixture>(kind: F::K
     let delivery = next(&mut source).await;
     assert_eq!(delivery.message.id.as_deref(), Some("durable"));
     assert_eq!(&delivery.message.body[..], br#"{"kept":true}"#);
-    accept(delivery).await.expect("the receipt is live");
+    accept(delivery).await.expect("the receipt is valid");
 }
 
-/// The same destination and the same source work again after a restart, without help.
-pub async fn a_destination_and_a_source_live_on_after_a_restart<F: BrokerFixture>(kind: F::Kind) {
+pub async fn a_destination_and_a_source_recover_after_a_restart<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let mut source = fixture.source().await;
     assert_confirmed(&publish(&fixture, event("before", "{}")).await);
-    accept(next(&mut source).await).await.expect("the receipt is live");
+    accept(next(&mut source).await).await.expect("the receipt is valid");
 
     fixture.restart().await;
 
     publish_until_confirmed(&fixture, event("after", "{}")).await;
     let delivery = next(&mut source).await;
     assert_eq!(delivery.message.id.as_deref(), Some("after"));
-    accept(delivery).await.expect("the receipt is live");
+    accept(delivery).await.expect("the receipt is valid");
 }
 
-/// A broker that stands still proves nothing, and the publish resolves by its deadline all the same.
+/// A publish to an unresponsive broker must end by its deadline, and not as confirmed.
 pub async fn a_frozen_broker_never_confirms<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     ready(&fixture).await;
@@ -79,35 +77,34 @@ pub async fn a_frozen_broker_never_confirms<F: BrokerFixture>(kind: F::Kind) {
     let outcome = publish_by(&fixture, event("frozen", "{}"), fixture.bound_route(), SHORT_WAIT).await;
 
     fixture.thaw().await;
-    assert_open(&outcome);
+    assert_unconfirmed(&outcome);
     publish_until_confirmed(&fixture, event("thawed", "{}")).await;
     accept_until(&fixture, "thawed").await;
 }
 
-/// The broker took the message and its confirm got lost: Unknown, and the message is there.
-/// `nats-io/nats-server#2921`: the retry carries the same id, so that consumers can tell.
+/// If the confirm is lost, the outcome is unknown although the message is queued. The retry uses the same id,
+/// so that consumers can deduplicate it (`nats-io/nats-server#2921`).
 pub async fn swallowed_confirms_leave_the_outcome_unknown<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let Some(proxy) = fixture.proxy() else {
-        return assert_answer_and_message_come_together(&fixture).await;
+        return assert_confirmed_message_is_queued(&fixture).await;
     };
     ready(&fixture).await;
     proxy.set(Direction::ToClient, Flow::Swallow);
 
-    let outcome = publish_by(&fixture, event("unheard", "{}"), fixture.bound_route(), SHORT_WAIT).await;
+    let outcome = publish_by(&fixture, event("unconfirmed", "{}"), fixture.bound_route(), SHORT_WAIT).await;
 
     assert!(matches!(outcome, Outcome::Unknown(_)), "{outcome:?}");
-    eventually(PATIENCE, || async { fixture.ready().await == 1 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 1 }).await;
     heal(proxy);
-    publish_until_confirmed(&fixture, event("unheard", "{}")).await;
-    eventually(PATIENCE, || async { fixture.ready().await == 2 }).await;
+    publish_until_confirmed(&fixture, event("unconfirmed", "{}")).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 2 }).await;
 }
 
-/// Bytes that got lost on their way are no proof either.
 pub async fn swallowed_publishes_are_never_confirmed<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let Some(proxy) = fixture.proxy() else {
-        return assert_answer_and_message_come_together(&fixture).await;
+        return assert_confirmed_message_is_queued(&fixture).await;
     };
     ready(&fixture).await;
     proxy.set(Direction::ToServer, Flow::Swallow);
@@ -120,19 +117,20 @@ pub async fn swallowed_publishes_are_never_confirmed<F: BrokerFixture>(kind: F::
     accept_until(&fixture, "swallowed").await;
 }
 
-/// A connection that breaks leaves the outcome open; the next one serves the next publish.
-pub async fn a_cut_connection_leaves_the_outcome_open_and_heals<F: BrokerFixture>(kind: F::Kind) {
+pub async fn a_publish_on_a_cut_connection_is_unconfirmed_and_the_next_one_succeeds<F: BrokerFixture>(
+    kind: F::Kind,
+) {
     let fixture = F::fresh(kind).await;
     let Some(proxy) = fixture.proxy() else {
-        return assert_answer_and_message_come_together(&fixture).await;
+        return assert_confirmed_message_is_queued(&fixture).await;
     };
     for how in [Cut::Reset, Cut::Close] {
         ready(&fixture).await;
-        // Without its confirm the publish is still open when the connection goes.
+        // Drop the confirm, so that the publish is still pending when the connection is cut.
         proxy.set(Direction::ToClient, Flow::Swallow);
         let bytes = proxy.bytes(Direction::ToServer);
         let cut = async {
-            eventually(PATIENCE, || async { proxy.bytes(Direction::ToServer) > bytes }).await;
+            eventually(TIMEOUT, || async { proxy.bytes(Direction::ToServer) > bytes }).await;
             proxy.cut(how);
         };
         let publish =
@@ -140,18 +138,17 @@ pub async fn a_cut_connection_leaves_the_outcome_open_and_heals<F: BrokerFixture
 
         let (outcome, ()) = tokio::join!(publish, cut);
 
-        assert_open(&outcome);
+        assert_unconfirmed(&outcome);
         proxy.heal();
         publish_until_confirmed(&fixture, event("cut", "{}")).await;
     }
     accept_until(&fixture, "cut").await;
 }
 
-/// A message of which only a part went out was not taken.
 pub async fn a_connection_cut_in_the_middle_of_a_message_is_never_confirmed<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let Some(proxy) = fixture.proxy() else {
-        return assert_answer_and_message_come_together(&fixture).await;
+        return assert_confirmed_message_is_queued(&fixture).await;
     };
     ready(&fixture).await;
     let (before, budget) = (proxy.bytes(Direction::ToServer), 100_000);
@@ -160,48 +157,51 @@ pub async fn a_connection_cut_in_the_middle_of_a_message_is_never_confirmed<F: B
     let body = Bytes::from(vec![b'x'; 1024 * 1024]);
     let outcome = publish_by(&fixture, event("half", body.clone()), fixture.bound_route(), SHORT_WAIT).await;
 
-    assert_open(&outcome);
+    assert_unconfirmed(&outcome);
     if proxy.bytes(Direction::ToServer) < before + budget {
-        // The deadline came before the cut, and a healed proxy would let the rest of the message through.
+        // The deadline passed before the cut. Cut now, or the rest of the message would pass after healing.
         proxy.cut(Cut::Reset);
     }
     proxy.heal();
-    assert_eq!(fixture.ready().await, 0, "half a message is no message");
+    assert_eq!(fixture.ready().await, 0, "a partial message must not be queued");
     publish_until_confirmed(&fixture, event("half", body)).await;
-    eventually(PATIENCE, || async { fixture.ready().await == 1 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 1 }).await;
 }
 
-/// No connection: Refused, since provably nothing left; the destination says that it is unavailable, and when it is not.
-pub async fn an_unreachable_broker_refuses_and_is_waited_for<F: BrokerFixture>(kind: F::Kind) {
+/// Without a connection nothing is sent, so the outcome must be `Refused` instead of `Unknown`.
+pub async fn an_unreachable_broker_is_reported_unavailable_until_it_recovers<F: BrokerFixture>(
+    kind: F::Kind,
+) {
     let fixture = F::fresh(kind).await;
     let Some(proxy) = fixture.proxy() else {
-        return assert_answer_and_message_come_together(&fixture).await;
+        return assert_confirmed_message_is_queued(&fixture).await;
     };
     ready(&fixture).await;
     proxy.refuse();
     proxy.cut(Cut::Reset);
 
-    let known = within(PATIENCE, fixture.destination().readiness_after(&Readiness::Accepting)).await;
+    let known = within(TIMEOUT, fixture.destination().readiness_after(&Readiness::Accepting)).await;
     assert!(matches!(known, Readiness::Unavailable(_)), "{known:?}");
     let outcome = publish_by(&fixture, event("refused", "{}"), fixture.bound_route(), SHORT_WAIT).await;
 
     assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
-    eventually(PATIENCE, || async { proxy.refused() > 0 }).await;
+    eventually(TIMEOUT, || async { proxy.refused() > 0 }).await;
     proxy.heal();
     ready(&fixture).await;
     publish_until_confirmed(&fixture, event("refused", "{}")).await;
-    // A broker's count may lag behind its confirm.
-    eventually(PATIENCE, || async { fixture.ready().await > 0 }).await;
-    assert_eq!(fixture.ready().await, 1, "the refused copy never left");
+    // The broker's message count can lag behind its confirm.
+    eventually(TIMEOUT, || async { fixture.ready().await > 0 }).await;
+    assert_eq!(fixture.ready().await, 1, "the failed publish must not have been sent");
 }
 
-/// A receipt whose connection is gone settles nothing on the next one, and its message comes again.
-/// Where receipts belong to messages, it settles its own message all the same.
-/// `rabbitmq/rabbitmq-java-client#343`: an old tag on a new channel kills it or acknowledges a stranger.
-pub async fn a_receipt_of_a_lost_connection_settles_nothing_of_the_next_one<F: BrokerFixture>(kind: F::Kind) {
+/// A receipt from a lost connection must fail, and its message is redelivered. Using the old delivery tag on
+/// a new channel would close that channel or acknowledge another message
+/// (`rabbitmq/rabbitmq-java-client#343`). With `receipts_outlive_connections`, the receipt must instead
+/// acknowledge its own message.
+pub async fn a_receipt_from_a_lost_connection_acknowledges_no_other_message<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let Some(proxy) = fixture.proxy() else {
-        return assert_answer_and_message_come_together(&fixture).await;
+        return assert_confirmed_message_is_queued(&fixture).await;
     };
     for id in ["a", "b"] {
         assert_confirmed(&publish(&fixture, event(id, "{}")).await);
@@ -212,33 +212,33 @@ pub async fn a_receipt_of_a_lost_connection_settles_nothing_of_the_next_one<F: B
 
     proxy.cut(Cut::Reset);
     if fixture.capabilities().receipts_outlive_connections {
-        accept(stale).await.expect("the receipt is the message's");
+        accept(stale).await.expect("the receipt outlives the connection");
         let other = next(&mut source).await;
-        assert_ne!(other.message.id, id, "an accepted message does not come again");
-        accept(other).await.expect("the receipt is live");
-        eventually(PATIENCE, || async { fixture.ready().await == 0 }).await;
+        assert_ne!(other.message.id, id, "an acknowledged message must not be redelivered");
+        accept(other).await.expect("the receipt is valid");
+        eventually(TIMEOUT, || async { fixture.ready().await == 0 }).await;
         return;
     }
     let mut again = next(&mut source).await;
     while !again.message.redelivered && again.message.id != id {
-        // The neighbour was prefetched on the old connection or comes first on the new one.
+        // The other message was prefetched on the old connection or arrives first on the new one.
         let _ = accept(again).await;
         again = next(&mut source).await;
     }
-    assert!(accept(stale).await.is_err(), "the receipt knows that its connection is gone");
+    assert!(accept(stale).await.is_err(), "a receipt from a lost connection must fail");
 
     let mut seen = vec![again.message.id.clone()];
-    accept(again).await.expect("the receipt is live");
+    accept(again).await.expect("the receipt is valid");
     while !seen.contains(&id) {
         let delivery = next(&mut source).await;
         seen.push(delivery.message.id.clone());
-        accept(delivery).await.expect("the receipt is live");
+        accept(delivery).await.expect("the receipt is valid");
     }
-    eventually(PATIENCE, || async { fixture.ready().await == 0 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 0 }).await;
 }
 
 fn heal(proxy: &Proxy) {
-    // What was swallowed has torn the stream: only a new connection can go on.
+    // The dropped bytes have corrupted the stream, so the client needs a new connection.
     proxy.cut(Cut::Reset);
     proxy.heal();
 }

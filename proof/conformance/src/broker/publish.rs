@@ -1,4 +1,4 @@
-//! Publishing.
+//! Tests for publishing messages.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use consign_core::ports::Lane;
 use tokio::task::JoinSet;
 
 use super::traffic::{
-    PATIENCE, PUBLISH_WAIT, accept, assert_confirmed, assert_open, drain, event, next, publish, publish_by,
-    publish_on, ready,
+    PUBLISH_WAIT, TIMEOUT, accept, assert_confirmed, assert_unconfirmed, drain, event, next, publish,
+    publish_by, publish_on, ready,
 };
 use super::{BrokerFixture, NULL_PAYLOAD_HEADER};
 use crate::waiting::{drop_after, eventually};
 
-/// Confirmed means taken: the queue delivers it once, with id, type, headers and body unchanged.
+/// A confirmed message is delivered once, with its id, type, headers and body unchanged.
 pub async fn a_publish_is_confirmed_and_delivered_once_unchanged<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let sent = event("event-1", r#"{"orderId": 42, "b":1, "a":1.10}"#);
@@ -32,12 +32,11 @@ pub async fn a_publish_is_confirmed_and_delivered_once_unchanged<F: BrokerFixtur
     assert!(message.headers.contains(&sent.headers[0]), "{:?}", message.headers);
     assert!(!message.redelivered && message.undecodable.is_none());
     assert_eq!(message.delivery_count, 1);
-    accept(delivery).await.expect("the receipt is live");
-    assert!(drain(source).await.is_empty(), "delivered once");
+    accept(delivery).await.expect("the receipt is valid");
+    assert!(drain(source).await.is_empty(), "the message must be delivered only once");
 }
 
-/// Both lanes lead to the same queue.
-pub async fn both_lanes_confirm<F: BrokerFixture>(kind: F::Kind) {
+pub async fn both_publish_modes_confirm<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
     for (id, lane) in
@@ -47,10 +46,10 @@ pub async fn both_lanes_confirm<F: BrokerFixture>(kind: F::Kind) {
         assert_confirmed(&outcome);
     }
 
-    eventually(PATIENCE, || async { fixture.ready().await == 3 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 3 }).await;
 }
 
-/// No queue, no proof: the message is Unroutable, never Confirmed.
+/// If the broker supports returns, a message that matches no queue is `Unroutable` instead of `Confirmed`.
 pub async fn a_message_without_a_route_is_unroutable<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
@@ -67,7 +66,7 @@ pub async fn a_message_without_a_route_is_unroutable<F: BrokerFixture>(kind: F::
     assert_eq!(fixture.ready().await, 0);
 }
 
-/// Topology is often deployed late: the same message is taken once its binding is there.
+/// Bindings are often deployed after the producer, so a retry must succeed once the binding exists.
 pub async fn a_binding_added_later_makes_the_message_routable<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let route = fixture.unbound_route();
@@ -81,7 +80,7 @@ pub async fn a_binding_added_later_makes_the_message_routable<F: BrokerFixture>(
     assert_eq!(next(&mut source).await.message.id.as_deref(), Some("late"));
 }
 
-/// Publishes all at once and gives each outcome with its id.
+/// Publishes all events concurrently and returns each id with its outcome.
 async fn publish_all<F: BrokerFixture>(
     fixture: F,
     events: Vec<(Event, consign_core::route::Route)>,
@@ -96,13 +95,13 @@ async fn publish_all<F: BrokerFixture>(
         });
     }
     let outcomes = flights.join_all().await;
-    let fixture = std::sync::Arc::into_inner(fixture).expect("every flight has landed");
+    let fixture = std::sync::Arc::into_inner(fixture).expect("all publish tasks have finished");
     (fixture, outcomes)
 }
 
-/// Among many in flight, exactly the unroutable ones are blamed: returns carry no delivery tag.
-/// Measured on a client that pairs by position (research H1): the wrong message was blamed in 40 of 40 runs.
-pub async fn returned_messages_are_told_from_their_neighbours<F: BrokerFixture>(kind: F::Kind) {
+/// Returns carry no delivery tag, so the client must match them to publishes itself. A client that matched
+/// them by position reported the wrong message in 40 of 40 runs.
+pub async fn returns_are_matched_to_the_right_concurrent_publishes<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let lost = |number: usize| number % 3 == 1;
     let events = (0..120)
@@ -121,10 +120,9 @@ pub async fn returned_messages_are_told_from_their_neighbours<F: BrokerFixture>(
         assert!(returned || confirmed, "message {id}: {outcome:?}");
         assert_eq!(returned, lost(number) && fixture.capabilities().mandatory_return, "message {id}");
     }
-    eventually(PATIENCE, || async { fixture.ready().await == 80 }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == 80 }).await;
 }
 
-/// A window full of publishes is confirmed message by message, and all of them are there.
 pub async fn many_publishes_at_once_are_each_confirmed<F: BrokerFixture>(kind: F::Kind) {
     const MESSAGES: usize = 300;
     let fixture = F::fresh(kind).await;
@@ -141,7 +139,7 @@ pub async fn many_publishes_at_once_are_each_confirmed<F: BrokerFixture>(kind: F
     for _ in 0..MESSAGES {
         let delivery = next(&mut source).await;
         seen.insert(delivery.message.id.clone());
-        accept(delivery).await.expect("the receipt is live");
+        accept(delivery).await.expect("the receipt is valid");
     }
     assert_eq!(seen.len(), MESSAGES);
 }
@@ -152,27 +150,27 @@ async fn delivered_body<F: BrokerFixture>(kind: F::Kind, body: Bytes) -> Bytes {
     let mut source = fixture.source().await;
     let delivery = next(&mut source).await;
     let body = delivery.message.body.clone();
-    accept(delivery).await.expect("the receipt is live");
+    accept(delivery).await.expect("the receipt is valid");
     body
 }
 
-/// A body of many frames.
+/// The body spans many protocol frames.
 pub async fn a_large_body_is_delivered_unchanged<F: BrokerFixture>(kind: F::Kind) {
     let body: Bytes = (0..4 * 1024 * 1024_u32).map(|at| at.to_le_bytes()[at as usize % 4]).collect();
 
-    assert!(delivered_body::<F>(kind, body.clone()).await == body, "the bytes are the same");
+    assert!(delivered_body::<F>(kind, body.clone()).await == body, "the body was changed");
 }
 
-/// Bytes that are no text, the frame end octet among them.
+/// The body is not valid text and contains the AMQP frame-end octet.
 pub async fn a_binary_body_is_delivered_unchanged<F: BrokerFixture>(kind: F::Kind) {
     let body: Bytes = (0..=255).chain([0xce, 0x00, 0xce]).collect();
 
     assert_eq!(delivered_body::<F>(kind, body.clone()).await, body);
 }
 
-/// Both have an empty body; a header tells which one was NULL. Where there are no empty bodies, both are rejected.
-/// Reported as `debezium/debezium.github.io#328`.
-pub async fn empty_and_null_payloads_are_told_apart<F: BrokerFixture>(kind: F::Kind) {
+/// Both have an empty body, and a header marks NULL (`debezium/debezium.github.io#328`). A broker that does
+/// not support empty bodies must reject both.
+pub async fn empty_and_null_payloads_stay_distinct<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let null = Event { payload: None, ..event("null", "") };
     let outcomes = [publish(&fixture, event("empty", "")).await, publish(&fixture, null).await];
@@ -190,11 +188,11 @@ pub async fn empty_and_null_payloads_are_told_apart<F: BrokerFixture>(kind: F::K
         let marked = message.headers.iter().any(|(name, value)| name == NULL_PAYLOAD_HEADER && value == "1");
         assert!(message.body.is_empty());
         assert_eq!(marked, message.id.as_deref() == Some("null"), "{message:?}");
-        accept(delivery).await.expect("the receipt is live");
+        accept(delivery).await.expect("the receipt is valid");
     }
 }
 
-/// Ids, types and header values in any script, up to what a broker's short string holds.
+/// Ids, types and header values can use any Unicode text, up to the length of an AMQP short string.
 pub async fn names_in_any_script_are_delivered_unchanged<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let id = "\u{4e2d}".repeat(85);
@@ -215,9 +213,8 @@ pub async fn names_in_any_script_are_delivered_unchanged<F: BrokerFixture>(kind:
     assert!(message.headers.contains(&header), "{:?}", message.headers);
 }
 
-/// A header no broker-safe form exists for ends its own message at most.
-/// `streadway/amqp#76`: one header must not take the connection and everybody on it along.
-pub async fn an_odd_header_is_delivered_or_rejected_alone<F: BrokerFixture>(kind: F::Kind) {
+/// An invalid header must not close the connection and fail other messages (`streadway/amqp#76`).
+pub async fn an_oversized_header_affects_only_its_own_message<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let headers = vec![("h".repeat(300), "value".to_owned())];
     let odd = Event { headers: headers.clone(), ..event("odd", "{}") };
@@ -237,22 +234,20 @@ pub async fn an_odd_header_is_delivered_or_rejected_alone<F: BrokerFixture>(kind
         assert_confirmed(outcome);
         delivered += u64::from(id == "odd");
     }
-    eventually(PATIENCE, || async { fixture.ready().await == delivered }).await;
+    eventually(TIMEOUT, || async { fixture.ready().await == delivered }).await;
 }
 
-/// A timeout is never a proof.
 pub async fn a_deadline_that_has_passed_is_never_confirmed<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     ready(&fixture).await;
 
     let outcome = publish_by(&fixture, event("late", "{}"), fixture.bound_route(), Duration::ZERO).await;
 
-    assert_open(&outcome);
+    assert_unconfirmed(&outcome);
     assert_confirmed(&publish(&fixture, event("in time", "{}")).await);
 }
 
-/// Publishes whose futures are dropped at any point leave the destination as useful as before.
-pub async fn a_dropped_publish_hurts_nobody<F: BrokerFixture>(kind: F::Kind) {
+pub async fn a_dropped_publish_does_not_affect_later_ones<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
     for polls in 0..6 {
@@ -264,7 +259,6 @@ pub async fn a_dropped_publish_hurts_nobody<F: BrokerFixture>(kind: F::Kind) {
     assert_eq!(matches!(lost, Outcome::Unroutable { .. }), fixture.capabilities().mandatory_return);
 }
 
-/// A destination whose broker is there says so.
 pub async fn a_reachable_destination_accepts<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 

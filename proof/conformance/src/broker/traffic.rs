@@ -1,4 +1,4 @@
-//! Messages on their way out and in.
+//! Functions that publish and receive messages for the broker tests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,15 +21,15 @@ use consign_core::value::Value;
 use super::BrokerFixture;
 use crate::waiting::within;
 
-/// No step of a behaviour takes longer.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
-/// How long a publish may take when all is well.
-pub(crate) const PUBLISH_WAIT: Duration = PATIENCE;
-/// How long one of several tries may take.
+/// The timeout for each step of a test.
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
+/// The deadline for a publish that is expected to succeed.
+pub(crate) const PUBLISH_WAIT: Duration = TIMEOUT;
+/// The deadline for each attempt in a retry loop.
 const TRY_WAIT: Duration = Duration::from_secs(15);
 
-/// An event with everything a broker carries. Each is of an aggregate of its own: where a broker keeps the order of an
-/// aggregate, none of them waits for another.
+/// Returns an event with all fields that a broker carries. Each event has its own aggregate, so that brokers
+/// which order by aggregate do not delay it.
 pub(crate) fn event(id: impl Into<Box<str>>, payload: impl Into<Bytes>) -> Event {
     let id = id.into();
     Event {
@@ -48,7 +48,7 @@ pub(crate) fn event(id: impl Into<Box<str>>, payload: impl Into<Bytes>) -> Event
     }
 }
 
-/// Publishes under `route` with `wait` for an outcome.
+/// Publishes on `route` with a deadline of `wait`.
 pub(crate) async fn publish_by<F: BrokerFixture>(
     fixture: &F,
     event: Event,
@@ -58,7 +58,7 @@ pub(crate) async fn publish_by<F: BrokerFixture>(
     publish_on(fixture, Lane::Window, event, route, wait).await
 }
 
-/// The same on a chosen lane.
+/// Publishes in the given publish mode.
 pub(crate) async fn publish_on<F: BrokerFixture>(
     fixture: &F,
     lane: Lane,
@@ -67,18 +67,18 @@ pub(crate) async fn publish_on<F: BrokerFixture>(
     wait: Duration,
 ) -> Outcome {
     let publish = Publish { event: Arc::new(event), route, deadline: fixture.now().plus(wait) };
-    // "Resolves by the deadline": the slack is for the machine, not for the adapter.
+    // The publish must end by its deadline. The extra time only allows for a slow machine.
     within(wait + Duration::from_secs(5), fixture.destination().publish(lane, publish)).await
 }
 
-/// Publishes into the queue.
+/// Publishes to the fixture's queue.
 pub(crate) async fn publish<F: BrokerFixture>(fixture: &F, event: Event) -> Outcome {
     publish_by(fixture, event, fixture.bound_route(), PUBLISH_WAIT).await
 }
 
-/// Publishes into the queue until it is confirmed, as the relay does over its retries.
+/// Retries a publish until it is confirmed, as the relay does.
 pub(crate) async fn publish_until_confirmed<F: BrokerFixture>(fixture: &F, event: Event) {
-    within(PATIENCE, async {
+    within(TIMEOUT, async {
         loop {
             ready(fixture).await;
             let outcome = publish_by(fixture, event.clone(), fixture.bound_route(), TRY_WAIT).await;
@@ -90,10 +90,10 @@ pub(crate) async fn publish_until_confirmed<F: BrokerFixture>(fixture: &F, event
     .await;
 }
 
-/// Waits until the destination takes publishes.
+/// Waits until the destination accepts publishes.
 pub(crate) async fn ready<F: BrokerFixture>(fixture: &F) {
-    within(PATIENCE, async {
-        let mut known = Readiness::Unavailable("never asked".into());
+    within(TIMEOUT, async {
+        let mut known = Readiness::Unavailable("not checked yet".into());
         while known != Readiness::Accepting {
             known = fixture.destination().readiness_after(&known).await;
         }
@@ -105,28 +105,28 @@ pub(crate) fn assert_confirmed(outcome: &Outcome) {
     assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
 }
 
-/// Unknown, or Refused when provably nothing left.
-pub(crate) fn assert_open(outcome: &Outcome) {
+/// Asserts that the outcome is `Unknown`, or `Refused` if the message was certainly not sent.
+pub(crate) fn assert_unconfirmed(outcome: &Outcome) {
     assert!(matches!(outcome, Outcome::Unknown(_) | Outcome::Refused { .. }), "{outcome:?}");
 }
 
-/// The next delivery, which must come.
+/// Waits for the next delivery and panics on timeout.
 pub(crate) async fn next<S: Source>(source: &mut S) -> Delivery<S::Receipt> {
-    within(PATIENCE, source.next()).await.expect("the source was not stopped")
+    within(TIMEOUT, source.next()).await.expect("the source was not stopped")
 }
 
-/// Acknowledges the only way there is: through a committed result.
+/// Acknowledges a delivery by committing it to a dummy store, because an ack requires a commit.
 pub(crate) async fn accept<R: consign_core::delivery::Receipt>(
     delivery: Delivery<R>,
 ) -> Result<Processed, ReceiptLost> {
     let operation = Operation { consumer: "suite".into(), ..Operation::default() };
-    match Inbox::new(Applying).process(delivery, &operation, &Applying).await {
+    match Inbox::new(NoopStore).process(delivery, &operation, &NoopStore).await {
         Ok(committed) => committed.ack().await,
-        Err(failed) => panic!("a store that applies everything failed: {}", failed.error),
+        Err(failed) => panic!("the dummy store failed: {}", failed.error),
     }
 }
 
-/// Hands the delivery back.
+/// Requeues the delivery after `delay`.
 pub(crate) async fn retry<R: consign_core::delivery::Receipt>(
     delivery: Delivery<R>,
     delay: Duration,
@@ -134,23 +134,23 @@ pub(crate) async fn retry<R: consign_core::delivery::Receipt>(
     Failed::refused(delivery, "not now").retry(delay).await
 }
 
-/// Stops the source and accepts what was still on its way; gives the ids.
+/// Stops the source, acknowledges the remaining deliveries and returns their ids.
 pub(crate) async fn drain<S: Source>(mut source: S) -> Vec<Option<String>> {
-    within(PATIENCE, source.stop()).await;
+    within(TIMEOUT, source.stop()).await;
     let mut ids = Vec::new();
-    while let Some(delivery) = within(PATIENCE, source.next()).await {
+    while let Some(delivery) = within(TIMEOUT, source.next()).await {
         ids.push(delivery.message.id.clone());
-        // A stopped source may have lost its channel meanwhile; the message then stays in the queue.
+        // A stopped source may have lost its channel, in which case the message stays in the queue.
         let _ = accept(delivery).await;
     }
     ids
 }
 
-/// A store that applies everything and keeps nothing.
+/// A store and handler that accept everything and persist nothing.
 #[derive(Clone, Copy, Debug)]
-struct Applying;
+struct NoopStore;
 
-impl InboxTransaction for Applying {
+impl InboxTransaction for NoopStore {
     async fn mark(&mut self, _: &Operation) -> Result<Mark, StoreError> {
         Ok(Mark::Inserted)
     }
@@ -176,7 +176,7 @@ impl InboxTransaction for Applying {
     }
 }
 
-impl InboxStore for Applying {
+impl InboxStore for NoopStore {
     type Transaction = Self;
 
     async fn begin(&self) -> Result<Self, StoreError> {
@@ -196,8 +196,8 @@ impl InboxStore for Applying {
     }
 }
 
-impl Handler<Applying> for Applying {
-    async fn apply(&self, _: &mut Applying, _: &Operation, _: &Message) -> Result<(), HandlerError> {
+impl Handler<NoopStore> for NoopStore {
+    async fn apply(&self, _: &mut NoopStore, _: &Operation, _: &Message) -> Result<(), HandlerError> {
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Many operations at once come to what each comes to alone.
+//! Tests that a batch gives the same results as processing its deliveries one at a time.
 
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::inbox::{Inbox, ProcessError, Processed, Unit};
@@ -7,7 +7,9 @@ use consign_core::ports::{EachError, InboxStore, InboxTransaction, Mark, StoreEr
 use consign_core::value::Value;
 
 use super::InboxFixture;
-use super::story::{Award, CONSUMER, Fate, Fates, USER, award, message, processed, with_account};
+use super::points::{
+    Award, CONSUMER, ReceiptCall, ReceiptLog, USER, award, message, processed, with_account,
+};
 
 const MANY: i64 = 300;
 
@@ -15,7 +17,7 @@ fn many() -> Vec<Operation> {
     (0..MANY).map(|number| award(&number.to_string(), number)).collect()
 }
 
-/// Every marker of a list is found, in the list's order, whatever its length; keys without one are told apart.
+/// Markers are returned in the order of the request, with `None` for missing keys, for a list of any length.
 pub async fn many_markers_are_read_in_order_at_once<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -39,8 +41,8 @@ pub async fn many_markers_are_read_in_order_at_once<F: InboxFixture>(kind: F::Ki
     assert_eq!(store.markers(&[]).await, Ok(Vec::new()));
 }
 
-/// One taken key among many leaves none of the others behind.
-pub async fn a_taken_key_among_many_takes_none<F: InboxFixture>(kind: F::Kind) {
+/// If one key of a batch already exists, no markers of that batch are stored.
+pub async fn one_existing_key_fails_the_whole_marker_insert<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
     processed(&store, &award("250", 250), &Award(1)).await;
@@ -54,9 +56,8 @@ pub async fn a_taken_key_among_many_takes_none<F: InboxFixture>(kind: F::Kind) {
     assert_eq!(fixture.markers(CONSUMER).await, 1);
 }
 
-/// A batch with repeats, conflicts, copies of one key and a delivery that is refused comes to what its deliveries
-/// come to one by one, each with its receipt.
-pub async fn a_batch_comes_to_what_its_deliveries_come_to_alone<F: InboxFixture>(kind: F::Kind) {
+/// The batch mixes duplicates, conflicts, repeated keys and a failing delivery.
+pub async fn a_batch_gives_the_same_results_as_single_deliveries<F: InboxFixture>(kind: F::Kind) {
     for look_first in [false, true] {
         let fixture = with_account::<F>(kind).await;
         let store = fixture.store();
@@ -72,10 +73,10 @@ pub async fn a_batch_comes_to_what_its_deliveries_come_to_alone<F: InboxFixture>
             award("twice", 21),
             award("last", 300),
         ];
-        let fates = Fates::default();
+        let receipts = ReceiptLog::default();
         let points = [1, 100, 20, 4000, 999, 20, 21, 300];
         let units = operations.iter().zip(points).map(|(operation, points)| Unit {
-            delivery: fates.delivery(message(r#"{"orderId":42}"#)),
+            delivery: receipts.delivery(message(r#"{"orderId":42}"#)),
             operation: operation.clone(),
             handler: Award(points),
         });
@@ -85,17 +86,17 @@ pub async fn a_batch_comes_to_what_its_deliveries_come_to_alone<F: InboxFixture>
         let mut results = Vec::new();
         for concluded in concluded {
             results.push(match concluded.result {
-                Ok(committed) => Some(committed.ack().await.expect("the receipt is live")),
+                Ok(committed) => Some(committed.ack().await.expect("the receipt is valid")),
                 Err(failed) => {
                     assert!(matches!(failed.error, ProcessError::Handler(_)), "{:?}", failed.error);
                     None
                 }
             });
         }
-        let (applied, repeat) = (Some(Processed::Applied), Some(Processed::Duplicate));
+        let (applied, duplicate) = (Some(Processed::Applied), Some(Processed::Duplicate));
         let conflict = Some(Processed::Conflict);
-        assert_eq!(results, [applied, repeat, applied, None, conflict, repeat, conflict, applied]);
-        assert_eq!(fates.all(), [Fate::Acknowledged; 7]);
+        assert_eq!(results, [applied, duplicate, applied, None, conflict, duplicate, conflict, applied]);
+        assert_eq!(receipts.all(), [ReceiptCall::Acknowledged; 7]);
         assert_eq!((fixture.points(USER).await, fixture.markers(CONSUMER).await), (100 + 1 + 20 + 300, 4));
         assert_eq!(fixture.conflicts().await.len(), 2);
     }
@@ -120,8 +121,8 @@ async fn with_accounts<F: InboxFixture>(kind: F::Kind) -> F {
     fixture
 }
 
-/// Some accounts once, some often, some by nothing: each row ends where one statement after another leaves it.
-pub async fn a_statement_for_each_comes_to_what_one_after_another_does<F: InboxFixture>(kind: F::Kind) {
+/// Accounts are updated once, many times or by zero. The totals must equal those of sequential statements.
+pub async fn a_batched_statement_matches_sequential_execution<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_accounts::<F>(kind).await;
     let bound: Vec<[Value; 2]> =
         (0..MANY).map(|number| values((number % 7) * 1_000_003 - 9, number * number % ACCOUNTS)).collect();
@@ -139,9 +140,8 @@ pub async fn a_statement_for_each_comes_to_what_one_after_another_does<F: InboxF
     }
 }
 
-/// A missing account is an error, whether or not the store knows which operation missed it. No operation counts as
-/// done.
-pub async fn a_statement_for_each_never_hides_a_wrong_row_count<F: InboxFixture>(kind: F::Kind) {
+/// A missing account must be reported, even if the store cannot identify the operation that caused it.
+pub async fn a_batched_statement_never_hides_a_wrong_row_count<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_accounts::<F>(kind).await;
     let bound: Vec<[Value; 2]> =
         (0..ACCOUNTS).map(|number| values(1, if number == 17 { 404 } else { number })).collect();

@@ -1,4 +1,4 @@
-//! Guards: how far each consumer came with each aggregate.
+//! Tests for version guards, which track each consumer's progress per aggregate.
 
 use consign_core::guard::{Guard, Progress, Step};
 use consign_core::inbox::{ProcessError, Processed};
@@ -6,7 +6,7 @@ use consign_core::operation::Operation;
 use consign_core::ports::{Advance, InboxStore, InboxTransaction, StoreError};
 
 use super::InboxFixture;
-use super::story::{Award, CONSUMER, Fates, USER, award, process, processed, with_account};
+use super::points::{Award, CONSUMER, ReceiptLog, USER, award, process, processed, with_account};
 
 fn at(version: i64) -> Progress {
     Progress { version: Some(version), state: None }
@@ -45,8 +45,7 @@ async fn progress<F: InboxFixture>(
     found
 }
 
-/// Versions and states come back as written, for any number of aggregates; names that differ by case, accent or a space
-/// at the end are different aggregates, and each consumer has its own view.
+/// Aggregate names that differ in case, accents or a trailing space are distinct.
 pub async fn progress_is_kept_for_each_consumer_and_aggregate<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let names: Vec<String> = (0..150).map(|number| format!("order:{number:03}")).collect();
@@ -71,8 +70,8 @@ pub async fn progress_is_kept_for_each_consumer_and_aggregate<F: InboxFixture>(k
     assert_eq!(progress(&fixture, "sms", &[]).await, []);
 }
 
-/// Between reading nothing and writing the first step somebody else may have written it: the unit runs again.
-pub async fn a_first_step_somebody_else_took_is_contended<F: InboxFixture>(kind: F::Kind) {
+/// Another transaction may insert the first progress row after the read. The store must request a retry.
+pub async fn a_concurrent_first_progress_insert_is_contended<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     save(&fixture, CONSUMER, &[("order:42", at(1))]).await;
     let first = Advance { aggregate: "order:42", progress: at(1), first: true };
@@ -84,10 +83,10 @@ pub async fn a_first_step_somebody_else_took_is_contended<F: InboxFixture>(kind:
     tx.rollback().await.expect("the transaction rolls back");
 }
 
-/// An old version is stale and leaves nothing, its marker neither; a version that comes early waits.
+/// An old version is skipped and leaves no marker. A version that arrives too early fails with a gap error.
 pub async fn versions_are_skipped_when_older_and_wait_when_early<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
-    let (store, fates) = (fixture.store(), Fates::default());
+    let (store, receipts) = (fixture.store(), ReceiptLog::default());
     let newer = |version| step(version, |version| Step::ApplyIfNewer { version });
     let next = |version| Operation {
         consumer: "ledger".into(),
@@ -100,7 +99,7 @@ pub async fn versions_are_skipped_when_older_and_wait_when_early<F: InboxFixture
     assert_eq!(processed(&store, &newer(3), &Award(1)).await, Processed::Duplicate);
     assert_eq!((fixture.points(USER).await, fixture.markers(CONSUMER).await), (101, 2));
 
-    let early = process(&store, &fates, &next(2), &Award(1000)).await.expect_err("too early");
+    let early = process(&store, &receipts, &next(2), &Award(1000)).await.expect_err("too early");
     assert!(matches!(early.error, ProcessError::Gap { expected: 1, version: 2, .. }), "{:?}", early.error);
     for version in [1, 2] {
         assert_eq!(processed(&store, &next(version), &Award(1000)).await, Processed::Applied);
@@ -109,8 +108,8 @@ pub async fn versions_are_skipped_when_older_and_wait_when_early<F: InboxFixture
     assert_eq!(progress(&fixture, "ledger", &["order:42"]).await, [Some(at(2))]);
 }
 
-/// A cut aggregate would be another one.
-pub async fn an_aggregate_longer_than_its_column_is_refused<F: InboxFixture>(kind: F::Kind) {
+/// Truncating the name would merge different aggregates.
+pub async fn an_aggregate_longer_than_its_column_is_rejected<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let (longest, longer) = ("\u{4e2d}".repeat(255), "a".repeat(256));
     save(&fixture, CONSUMER, &[(&longest, at(1))]).await;

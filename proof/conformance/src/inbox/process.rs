@@ -1,4 +1,4 @@
-//! What processing comes to.
+//! Tests for the results of processing one delivery: applied, duplicate or conflict.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,9 @@ use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_core::value::Value;
 
 use super::InboxFixture;
-use super::story::{AWARD, Award, CONSUMER, Fates, USER, award, process, processed, with_account};
+use super::points::{AWARD, Award, CONSUMER, ReceiptLog, USER, award, process, processed, with_account};
 
-/// Applied once; every repeat is a duplicate without an effect.
-pub async fn a_first_delivery_is_applied_and_a_repeat_is_a_duplicate<F: InboxFixture>(kind: F::Kind) {
+pub async fn a_first_delivery_is_applied_and_later_ones_are_duplicates<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
 
@@ -24,7 +23,6 @@ pub async fn a_first_delivery_is_applied_and_a_repeat_is_a_duplicate<F: InboxFix
     assert!(fixture.conflicts().await.is_empty());
 }
 
-/// Re-wrapped under a new event id it is the same operation.
 pub async fn the_same_fact_under_another_event_id_is_a_duplicate<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -36,7 +34,7 @@ pub async fn the_same_fact_under_another_event_id_is_a_duplicate<F: InboxFixture
     assert_eq!(fixture.points(USER).await, 100);
 }
 
-/// With another amount it is a conflict: nothing is changed, the conflict is recorded.
+/// A known key with another amount changes nothing and is recorded as a conflict.
 pub async fn another_comparison_under_the_same_key_is_a_conflict<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -52,7 +50,6 @@ pub async fn another_comparison_under_the_same_key_is_a_conflict<F: InboxFixture
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Duplicate);
 }
 
-/// A second consumer handles the same key on its own.
 pub async fn two_consumers_apply_the_same_event_each_on_its_own<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -65,7 +62,6 @@ pub async fn two_consumers_apply_the_same_event_each_on_its_own<F: InboxFixture>
     assert_eq!(fixture.points(USER).await, 101);
 }
 
-/// The committed marker can be read back: event id, and comparison columns by name.
 pub async fn the_marker_holds_the_event_and_the_comparison<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -82,9 +78,9 @@ pub async fn the_marker_holds_the_event_and_the_comparison<F: InboxFixture>(kind
     assert_eq!(stored.columns, BTreeMap::from(columns));
 }
 
-/// A field that joins the comparison later does not turn history into conflicts: a marker is judged by the version
-/// that wrote it. A table without the column could not tell, and takes the first version only.
-pub async fn markers_are_judged_by_the_version_that_wrote_them<F: InboxFixture>(kind: F::Kind) {
+/// Adding a compared field must not turn old markers into conflicts, so each marker is compared by the
+/// version that wrote it. A table without the version column supports only version 1.
+pub async fn markers_are_compared_by_the_version_that_wrote_them<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
     let user = |user: i128| {
@@ -108,17 +104,17 @@ pub async fn markers_are_judged_by_the_version_that_wrote_them<F: InboxFixture>(
         assert_eq!(stored.and_then(|marker| marker.comparison_version), Some(2));
         assert_eq!(processed(&store, &other, &Award(100)).await, Processed::Duplicate);
         let third = Operation { comparison_version: 3, earlier: Vec::new(), ..other };
-        let refused = process(&store, &Fates::default(), &third, &Award(1)).await.expect_err("unknown");
+        let refused = process(&store, &ReceiptLog::default(), &third, &Award(1)).await.expect_err("unknown");
         assert!(matches!(refused.error, ProcessError::Store(StoreError::Schema(_))), "{:?}", refused.error);
     } else {
-        let refused = process(&store, &Fates::default(), &other, &Award(1)).await.expect_err("no column");
+        let refused =
+            process(&store, &ReceiptLog::default(), &other, &Award(1)).await.expect_err("no column");
         assert!(matches!(refused.error, ProcessError::Store(StoreError::Schema(_))), "{:?}", refused.error);
         assert_eq!(fixture.markers(CONSUMER).await, 1);
     }
 }
 
-/// A digest of selected fields decides as named columns do.
-pub async fn fingerprints_tell_a_duplicate_from_a_conflict<F: InboxFixture>(kind: F::Kind) {
+pub async fn fingerprints_distinguish_duplicates_from_conflicts<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
     let with_digest =
@@ -133,14 +129,14 @@ pub async fn fingerprints_tell_a_duplicate_from_a_conflict<F: InboxFixture>(kind
         let mut tx = store.begin().await.expect("a transaction begins");
         let refused = tx.mark(&with_digest("a")).await;
 
-        assert!(refused.is_err(), "a table without the column cannot keep a fingerprint: {refused:?}");
+        assert!(refused.is_err(), "a table without the column must reject a fingerprint: {refused:?}");
         tx.rollback().await.expect("the transaction rolls back");
         assert_eq!(fixture.markers(CONSUMER).await, 0);
     }
 }
 
-/// `serde-rs/json#1336`: two ids that are one float are two values.
-pub async fn numbers_beyond_every_float_are_told_apart<F: InboxFixture>(kind: F::Kind) {
+/// Integers that round to the same `f64` must still compare as different (`serde-rs/json#1336`).
+pub async fn integers_beyond_float_precision_stay_distinct<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
 
@@ -150,7 +146,7 @@ pub async fn numbers_beyond_every_float_are_told_apart<F: InboxFixture>(kind: F:
     assert_eq!(processed(&store, &award("42", big), &Award(1)).await, Processed::Duplicate);
 }
 
-/// Matched rows are counted, changed or not: an expected row count never depends on what the row held before.
+/// The count includes unchanged rows, so that an expected row count does not depend on the row's old values.
 pub async fn a_statement_counts_the_rows_it_matched<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -159,13 +155,13 @@ pub async fn a_statement_counts_the_rows_it_matched<F: InboxFixture>(kind: F::Ki
 
     let nothing_changes = [Value::Integer(0), Value::Integer(USER.into())];
     assert_eq!(tx.execute(AWARD, &nothing_changes).await, Ok(1));
-    let nobody = [Value::Integer(1), Value::Integer(404)];
-    assert_eq!(tx.execute(AWARD, &nobody).await, Ok(0));
+    let missing_user = [Value::Integer(1), Value::Integer(404)];
+    assert_eq!(tx.execute(AWARD, &missing_user).await, Ok(0));
 
     tx.rollback().await.expect("the transaction rolls back");
 }
 
-/// Values are bound, never pasted: quotes, question marks, zero bytes of text and large numbers arrive as they are.
+/// Values are bound as parameters, so quotes, question marks and large numbers arrive unchanged.
 pub async fn bound_values_arrive_as_they_are<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();

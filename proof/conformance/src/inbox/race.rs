@@ -1,4 +1,4 @@
-//! Copies that come at the same time: the unique key decides.
+//! Tests for concurrent duplicates, which the marker table's unique key must resolve.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +11,15 @@ use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
 use super::InboxFixture;
-use super::story::{Award, AwardThenRefuse, CONSUMER, Fates, USER, award, message, process, with_account};
+use super::points::{
+    Award, AwardThenError, CONSUMER, ReceiptLog, USER, award, message, process, with_account,
+};
 use crate::waiting::within;
 
 const CONSUMERS: usize = 8;
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What one of the racing consumers came to; a contended delivery comes again, as a broker would redeliver it.
+/// Runs concurrent consumers and returns their results. Each consumer retries after lock contention.
 async fn race<F, M>(fixture: &F, work: M) -> Vec<Result<Processed, ProcessError>>
 where
     F: InboxFixture,
@@ -27,15 +29,15 @@ where
     let mut consumers = JoinSet::new();
     for number in 0..CONSUMERS {
         let (store, barrier) = (fixture.another_store().await, Arc::clone(&barrier));
-        let (operation, refuses) = work(number);
+        let (operation, fails) = work(number);
         consumers.spawn(async move {
-            let fates = Fates::default();
+            let receipts = ReceiptLog::default();
             barrier.wait().await;
             loop {
-                let result = if refuses {
-                    process(&store, &fates, &operation, &AwardThenRefuse).await
+                let result = if fails {
+                    process(&store, &receipts, &operation, &AwardThenError).await
                 } else {
-                    process(&store, &fates, &operation, &Award(100)).await
+                    process(&store, &receipts, &operation, &Award(100)).await
                 };
                 match result {
                     Ok(committed) => return committed.ack().await.map_err(|_| unreachable!()),
@@ -47,16 +49,15 @@ where
             }
         });
     }
-    within(PATIENCE, consumers.join_all()).await
+    within(TIMEOUT, consumers.join_all()).await
 }
 
 fn count(results: &[Result<Processed, ProcessError>], wanted: Processed) -> usize {
     results.iter().filter(|result| **result == Ok(wanted)).count()
 }
 
-/// One effect for any number of copies at the same time.
-/// `idempot-dev/idempot-js#182`: check-then-set lets two copies through.
-pub async fn concurrent_copies_make_one_effect<F: InboxFixture>(kind: F::Kind) {
+/// A check-then-set implementation would apply two of the duplicates (`idempot-dev/idempot-js#182`).
+pub async fn concurrent_duplicates_are_applied_once<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
 
     let results = race(&fixture, |_| (award("42", 100), false)).await;
@@ -66,9 +67,9 @@ pub async fn concurrent_copies_make_one_effect<F: InboxFixture>(kind: F::Kind) {
     assert_eq!((fixture.points(USER).await, fixture.markers(CONSUMER).await), (100, 1));
 }
 
-/// When holders of the key roll back, exactly one of the waiting copies is applied.
-/// `mysqljs/mysql#2575`: waiters on a rolled-back key deadlock; that is a retry, never a conflict.
-pub async fn concurrent_copies_survive_the_first_ones_rollback<F: InboxFixture>(kind: F::Kind) {
+/// If the first writers roll back, exactly one waiting duplicate is applied. The waiters can deadlock, which
+/// must cause a retry and never a conflict (`mysqljs/mysql#2575`).
+pub async fn one_concurrent_duplicate_is_applied_after_the_first_rolls_back<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
 
     let results = race(&fixture, |number| (award("42", 100), number % 2 == 0)).await;
@@ -77,7 +78,7 @@ pub async fn concurrent_copies_survive_the_first_ones_rollback<F: InboxFixture>(
     assert!(
         results.iter().all(|result| match result {
             Ok(processed) => *processed != Processed::Conflict,
-            Err(error) => *error == ProcessError::Handler("not today".into()),
+            Err(error) => *error == ProcessError::Handler("handler failed".into()),
         }),
         "{results:?}"
     );
@@ -85,7 +86,7 @@ pub async fn concurrent_copies_survive_the_first_ones_rollback<F: InboxFixture>(
     assert!(fixture.conflicts().await.is_empty());
 }
 
-/// Different keys never shut each other out, also where writers have to wait for each other.
+/// This must hold even on databases that allow only one writer at a time.
 pub async fn concurrent_different_keys_are_all_applied<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
 
@@ -95,9 +96,8 @@ pub async fn concurrent_different_keys_are_all_applied<F: InboxFixture>(kind: F:
     assert_eq!((fixture.points(USER).await, fixture.markers(CONSUMER).await), (800, 8));
 }
 
-/// Batches that share keys and aggregates, in different orders, side by side: every operation has one effect, and what
-/// is contended comes again.
-/// `cenkalti/dalga#25`: rows locked in different orders.
+/// Concurrent batches lock shared keys and aggregates in different orders (`cenkalti/dalga#25`). With retries
+/// after contention, every operation must be applied once.
 pub async fn concurrent_batches_with_common_keys_make_one_effect_each<F: InboxFixture>(kind: F::Kind) {
     const OPERATIONS: i64 = 60;
     let fixture = with_account::<F>(kind).await;
@@ -115,9 +115,9 @@ pub async fn concurrent_batches_with_common_keys_make_one_effect_each<F: InboxFi
             barrier.wait().await;
             let (mut applied, mut look_first) = (0, false);
             while !left.is_empty() {
-                let fates = Fates::default();
+                let receipts = ReceiptLog::default();
                 let units = left.iter().map(|order| Unit {
-                    delivery: fates.delivery(message("")),
+                    delivery: receipts.delivery(message("")),
                     operation: guarded(*order),
                     handler: Award(1),
                 });
@@ -139,14 +139,17 @@ pub async fn concurrent_batches_with_common_keys_make_one_effect_each<F: InboxFi
         });
     }
 
-    let applied: usize = within(PATIENCE, consumers.join_all()).await.into_iter().sum();
+    let applied: usize = within(TIMEOUT, consumers.join_all()).await.into_iter().sum();
 
     let markers = fixture.markers(CONSUMER).await;
-    assert_eq!((applied, markers), (usize::try_from(OPERATIONS).expect("few"), applied as u64));
+    assert_eq!(
+        (applied, markers),
+        (usize::try_from(OPERATIONS).expect("the count fits into a usize"), applied as u64)
+    );
     assert_eq!(fixture.points(USER).await, OPERATIONS);
 }
 
-/// Some of the operations are guarded, each by an aggregate of its own.
+/// Returns an operation for the order. Every third one has a version guard on its own aggregate.
 fn guarded(order: i64) -> Operation {
     let step = Step::ApplyIfNewer { version: order };
     let guard = (order % 3 == 0).then(|| Guard { aggregate: format!("order:{order}"), step });

@@ -1,4 +1,4 @@
-//! Records for operators: conflicts and dead deliveries.
+//! Tests for the records that operators inspect: conflicts and dead letters.
 
 use bytes::Bytes;
 use consign_core::delivery::Message;
@@ -6,9 +6,11 @@ use consign_core::inbox::{Failed, Processed};
 use consign_core::ports::{DeadDelivery, InboxStore};
 
 use super::InboxFixture;
-use super::story::{Award, CONSUMER, Fate, Fates, USER, award, message, processed, with_account};
+use super::points::{
+    Award, CONSUMER, ReceiptCall, ReceiptLog, USER, award, message, processed, with_account,
+};
 
-/// The same conflicting content again raises the record's count instead of filling the table.
+/// Repeating the same conflict increments a count instead of adding rows.
 pub async fn a_conflict_is_recorded_once_and_counted<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -23,8 +25,7 @@ pub async fn a_conflict_is_recorded_once_and_counted<F: InboxFixture>(kind: F::K
     assert_eq!(fixture.points(USER).await, 100);
 }
 
-/// Other conflicting content under the same key, or another key, is a record of its own.
-pub async fn conflicts_of_other_content_are_recorded_apart<F: InboxFixture>(kind: F::Kind) {
+pub async fn different_conflicts_are_recorded_separately<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
     processed(&store, &award("42", 100), &Award(100)).await;
@@ -41,23 +42,23 @@ pub async fn conflicts_of_other_content_are_recorded_apart<F: InboxFixture>(kind
     assert_eq!(counts, [(of("42"), 1), (of("42"), 2), (of("43"), 1)]);
 }
 
-/// A dead delivery is committed first and acknowledged then.
-/// `rabbitmq/rabbitmq-server#3100`: a broker's own dead-lettering may lose the message on its way.
+/// The dead letter is committed before the ack, because a broker's own dead-lettering can lose messages
+/// (`rabbitmq/rabbitmq-server#3100`).
 pub async fn a_dead_delivery_is_recorded_before_its_ack<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
-    let (store, fates) = (fixture.store(), Fates::default());
-    let failed = Failed::refused(fates.delivery(message("{")), "the body is not JSON");
+    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let failed = Failed::refused(receipts.delivery(message("{")), "the body is not JSON");
 
     let receipt = failed.record_dead(&store, CONSUMER, Some("order:42:paid")).await;
 
     assert!(matches!(receipt, Ok(Ok(()))));
-    assert_eq!(fates.all(), [Fate::Acknowledged]);
+    assert_eq!(receipts.all(), [ReceiptCall::Acknowledged]);
     assert_eq!(fixture.dead_deliveries(CONSUMER).await, 1);
     assert_eq!(fixture.markers(CONSUMER).await, 0);
 }
 
-/// Whatever a message looks like, it can be put aside: no id, no key, bytes that are no text, an endless reason.
-pub async fn odd_messages_can_be_recorded<F: InboxFixture>(kind: F::Kind) {
+/// Any message can be dead-lettered, even without an id or key, or with binary content or a huge reason.
+pub async fn malformed_messages_can_be_dead_lettered<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
     let reason = "\u{1f6ab}".repeat(100_000);
@@ -74,7 +75,7 @@ pub async fn odd_messages_can_be_recorded<F: InboxFixture>(kind: F::Kind) {
 
     for (message, business_key) in [(&odd, Some(long_key.as_str())), (&Message::default(), None)] {
         let dead = DeadDelivery { consumer: CONSUMER, business_key, message, reason: &reason };
-        store.record_dead(&dead).await.expect("every message can be put aside");
+        store.record_dead(&dead).await.expect("any message can be dead-lettered");
     }
 
     assert_eq!(fixture.dead_deliveries(CONSUMER).await, 2);

@@ -1,4 +1,4 @@
-//! All or nothing.
+//! Tests that the marker and the business change commit or roll back together.
 
 use std::time::Duration;
 
@@ -8,42 +8,45 @@ use consign_core::operation::Operation;
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 
 use super::InboxFixture;
-use super::story::{
-    Award, AwardThenRefuse, CONSUMER, Fate, Fates, USER, award, message, process, processed, with_account,
+use super::points::{
+    Award, AwardThenError, CONSUMER, ReceiptCall, ReceiptLog, USER, award, message, process, processed,
+    with_account,
 };
 use crate::waiting::{drop_after, eventually};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn assert_untouched<F: InboxFixture>(fixture: &F) {
     assert_eq!((fixture.points(USER).await, fixture.markers(CONSUMER).await), (0, 0));
 }
 
-async fn quiet<F: InboxFixture>(fixture: &F) {
-    eventually(PATIENCE, || async { fixture.open_transactions().await == 0 }).await;
+async fn wait_until_idle<F: InboxFixture>(fixture: &F) {
+    eventually(TIMEOUT, || async { fixture.open_transactions().await == 0 }).await;
 }
 
-/// A handler's error rolls back everything, the marker too; the next delivery is applied.
-pub async fn a_refusing_handler_leaves_neither_marker_nor_effect<F: InboxFixture>(kind: F::Kind) {
+/// After the rollback, a redelivery is applied normally.
+pub async fn a_failing_handler_leaves_neither_marker_nor_effect<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
-    let (store, fates) = (fixture.store(), Fates::default());
+    let (store, receipts) = (fixture.store(), ReceiptLog::default());
 
-    let failed = process(&store, &fates, &award("42", 100), &AwardThenRefuse).await.expect_err("refused");
+    let failed =
+        process(&store, &receipts, &award("42", 100), &AwardThenError).await.expect_err("the handler fails");
 
-    assert_eq!(failed.error, ProcessError::Handler("not today".into()));
+    assert_eq!(failed.error, ProcessError::Handler("handler failed".into()));
     assert_untouched(&fixture).await;
-    assert!(fates.all().is_empty(), "nothing is acknowledged");
-    failed.retry(Duration::ZERO).await.expect("the receipt is live");
-    assert_eq!(fates.all(), [Fate::Retried]);
+    assert!(receipts.all().is_empty(), "a failed delivery must not be acknowledged");
+    failed.retry(Duration::ZERO).await.expect("the receipt is valid");
+    assert_eq!(receipts.all(), [ReceiptCall::Retried]);
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Applied);
 }
 
-/// A wrong row count is a refusal: here the account does not exist.
-pub async fn an_effect_on_no_row_is_refused_and_rolled_back<F: InboxFixture>(kind: F::Kind) {
+/// The account does not exist, so the handler fails on the wrong row count.
+pub async fn an_update_that_matches_no_row_fails_and_rolls_back<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let (store, fates) = (fixture.store(), Fates::default());
+    let (store, receipts) = (fixture.store(), ReceiptLog::default());
 
-    let failed = process(&store, &fates, &award("42", 100), &Award(100)).await.expect_err("refused");
+    let failed =
+        process(&store, &receipts, &award("42", 100), &Award(100)).await.expect_err("the handler fails");
 
     assert_eq!(failed.error, ProcessError::Handler("expected 1 row, changed 0".into()));
     assert_eq!(fixture.markers(CONSUMER).await, 0);
@@ -51,7 +54,7 @@ pub async fn an_effect_on_no_row_is_refused_and_rolled_back<F: InboxFixture>(kin
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Applied);
 }
 
-/// Awards, then runs a statement that the server refuses.
+/// A handler that awards points and then runs an invalid statement.
 struct AwardThenFail;
 
 impl<Tx: InboxTransaction> Handler<Tx> for AwardThenFail {
@@ -62,20 +65,18 @@ impl<Tx: InboxTransaction> Handler<Tx> for AwardThenFail {
     }
 }
 
-/// A statement's failure rolls back what came before it.
-/// `zodb/relstorage#313`: a failed statement must not be followed by a COMMIT of the rest.
+/// Statements that ran before a failed one must not be committed (`zodb/relstorage#313`).
 pub async fn a_failing_statement_leaves_neither_marker_nor_effect<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
-    let (store, fates) = (fixture.store(), Fates::default());
+    let (store, receipts) = (fixture.store(), ReceiptLog::default());
 
-    let failed = process(&store, &fates, &award("42", 100), &AwardThenFail).await.expect_err("fails");
+    let failed = process(&store, &receipts, &award("42", 100), &AwardThenFail).await.expect_err("fails");
 
     assert!(matches!(failed.error, ProcessError::Store(StoreError::Schema(_))), "{:?}", failed.error);
     assert_untouched(&fixture).await;
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Applied);
 }
 
-/// Marker and business change become visible together.
 pub async fn an_open_transaction_is_invisible_until_it_commits<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -90,7 +91,7 @@ pub async fn an_open_transaction_is_invisible_until_it_commits<F: InboxFixture>(
     assert_eq!((fixture.points(USER).await, fixture.markers(CONSUMER).await), (100, 1));
 }
 
-/// Dropping is the net under the rollback by name: nothing stays, the store goes on.
+/// Dropping a transaction without calling `rollback` must also roll it back and leave the store usable.
 pub async fn a_dropped_transaction_leaves_nothing<F: InboxFixture>(kind: F::Kind) {
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -101,13 +102,13 @@ pub async fn a_dropped_transaction_leaves_nothing<F: InboxFixture>(kind: F::Kind
 
     drop(tx);
 
-    quiet(&fixture).await;
+    wait_until_idle(&fixture).await;
     assert_untouched(&fixture).await;
     assert_eq!(processed(&store, &operation, &Award(100)).await, Processed::Applied);
 }
 
-/// After a taken key and its rollback the connection serves others; no transaction stays open behind it.
-pub async fn a_taken_key_leaves_the_connection_usable<F: InboxFixture>(kind: F::Kind) {
+/// Detecting a duplicate must not leave a transaction open on the connection.
+pub async fn a_duplicate_key_leaves_the_connection_usable<F: InboxFixture>(kind: F::Kind) {
     const REPEATS: usize = 20;
     let fixture = with_account::<F>(kind).await;
     let store = fixture.store();
@@ -117,26 +118,25 @@ pub async fn a_taken_key_leaves_the_connection_usable<F: InboxFixture>(kind: F::
         assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Duplicate);
     }
 
-    quiet(&fixture).await;
+    wait_until_idle(&fixture).await;
     assert_eq!(processed(&store, &award("43", 100), &Award(100)).await, Processed::Applied);
     assert_eq!((fixture.points(USER).await, fixture.markers(CONSUMER).await), (200, 2));
 }
 
-/// However far a dropped process got, its operation was applied whole or not at all.
-/// Reported as `transact-rs/sqlx#4385`.
+/// Wherever the future is dropped, the operation is applied fully or not at all (`transact-rs/sqlx#4385`).
 pub async fn a_dropped_process_leaves_nothing_half_done<F: InboxFixture>(kind: F::Kind) {
     const DROPS: usize = 12;
     let fixture = with_account::<F>(kind).await;
-    let (store, fates) = (fixture.store(), Fates::default());
+    let (store, receipts) = (fixture.store(), ReceiptLog::default());
 
     for polls in 0..DROPS {
         let operation = award(&polls.to_string(), 1);
-        drop_after(polls, process(&store, &fates, &operation, &Award(1))).await;
+        drop_after(polls, process(&store, &receipts, &operation, &Award(1))).await;
     }
 
-    quiet(&fixture).await;
+    wait_until_idle(&fixture).await;
     let markers = i64::try_from(fixture.markers(CONSUMER).await).expect("a small number");
-    assert_eq!(fixture.points(USER).await, markers, "as many effects as markers");
+    assert_eq!(fixture.points(USER).await, markers, "the numbers of effects and markers must match");
     for number in 0..DROPS {
         processed(&store, &award(&number.to_string(), 1), &Award(1)).await;
     }

@@ -1,4 +1,4 @@
-//! What an ordered claim takes.
+//! Tests for ordered claims. A chain is a run of rows of one aggregate, and its head is the first row.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use crate::waiting::millis_since;
 
 const BLOCK: DeadHead = DeadHead::Block;
 
-/// The head and its followers come in one claim, in their order, whatever their ids and dates.
+/// Rows are returned in insertion order, regardless of their ids and due times.
 pub async fn a_chain_is_claimed_together_in_order<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     fixture
@@ -30,7 +30,6 @@ pub async fn a_chain_is_claimed_together_in_order<F: OrderedFixture>(kind: F::Ki
     assert_eq!(claimed.claims.len(), 4);
 }
 
-/// While a row is SENDING its aggregate waits; when it is SENT the next one comes.
 pub async fn nothing_is_claimed_behind_a_row_that_is_sending<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let (store, other) = (fixture.store(BLOCK).await, fixture.store(BLOCK).await);
@@ -40,13 +39,13 @@ pub async fn nothing_is_claimed_behind_a_row_that_is_sending<F: OrderedFixture>(
     assert_eq!(ids(&first), ["1-0000"]);
     fixture.append(&rows("2", 0..1)).await;
     let beside = claim(&other, 10).await;
-    assert_eq!(ids(&beside), ["2-0000"], "another aggregate is not held up");
+    assert_eq!(ids(&beside), ["2-0000"], "other aggregates must not be blocked");
     send_all(&store, first).await;
 
     assert_eq!(ids(&claim(&other, 10).await), ["1-0001", "1-0002"]);
 }
 
-/// A head that waits is not overtaken, and its followers wait as long as it does.
+/// The later rows of the aggregate are postponed until the head is due.
 pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(BLOCK).await;
@@ -69,7 +68,6 @@ pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFi
     assert_eq!(ids(&claim(&store, 10).await), ["1-0000", "1-0001", "1-0002"]);
 }
 
-/// A chain has no gaps.
 pub async fn a_chain_ends_before_a_row_that_is_not_due<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(BLOCK).await;
@@ -83,10 +81,10 @@ pub async fn a_chain_ends_before_a_row_that_is_not_due<F: OrderedFixture>(kind: 
     send_all(&store, claimed).await;
     assert!(ids(&claim(&store, 10).await).is_empty());
     let due = fixture.due_in_millis("1-0003").await;
-    assert!(due > 50_000 - millis_since(began), "it waits for the one before it");
+    assert!(due > 50_000 - millis_since(began), "the row must wait for the preceding row");
 }
 
-/// As after a retry of the head: more followers are due before it than a claim looks at.
+/// After a retry of the head, more later rows are due before it than fit into a claim's page.
 pub async fn a_head_that_became_due_after_its_followers_is_claimed_before_them<F: OrderedFixture>(
     kind: F::Kind,
 ) {
@@ -101,7 +99,7 @@ pub async fn a_head_that_became_due_after_its_followers_is_claimed_before_them<F
     assert_eq!(ids(&claimed), expected);
 }
 
-/// Rows without an aggregate are claimed freely, also beside one that is SENDING or DEAD.
+/// Rows without an aggregate are not blocked by SENDING or DEAD rows.
 pub async fn rows_without_an_aggregate_have_no_order<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let free = |id: &str| OrderedRow { aggregate: None, ..OrderedRow::new(id, "") };
@@ -118,9 +116,8 @@ pub async fn rows_without_an_aggregate_have_no_order<F: OrderedFixture>(kind: F:
     assert_eq!(second.claims.len(), 2, "{:?}", ids(&second));
 }
 
-/// Keys that differ by case, by a space at the end or by the type are different aggregates; where keys are numbers, one
-/// number is one aggregate, however it was written.
-pub async fn aggregates_are_told_apart_by_every_byte_of_their_keys<F: OrderedFixture>(kind: F::Kind) {
+/// Text keys that differ in case, a trailing space or type are distinct. Numeric keys are compared by value.
+pub async fn aggregate_keys_are_compared_byte_for_byte<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(BLOCK).await;
     let typed = |id: &str, kind: Option<&str>, aggregate: &str| OrderedRow {
@@ -139,7 +136,7 @@ pub async fn aggregates_are_told_apart_by_every_byte_of_their_keys<F: OrderedFix
         fixture.append(&[typed("again", Some("order"), "a1"), typed("again untyped", None, "a1")]).await;
 
         let claimed = claim(&store, 5).await;
-        assert_eq!(claimed.claims.len(), 5, "the first of each: {:?}", ids(&claimed));
+        assert_eq!(claimed.claims.len(), 5, "expected the first row of each aggregate: {:?}", ids(&claimed));
         assert!(ids(&claim(&store, 10).await).is_empty());
         send_all(&store, claimed).await;
         assert_eq!(claim(&store, 10).await.claims.len(), 2);
@@ -151,7 +148,7 @@ pub async fn aggregates_are_told_apart_by_every_byte_of_their_keys<F: OrderedFix
     }
 }
 
-/// Every aggregate's first row comes before anyone's second one.
+/// A claim takes the first row of every aggregate before any second row.
 pub async fn a_limit_cuts_the_ends_of_chains<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(BLOCK).await;
@@ -166,7 +163,7 @@ pub async fn a_limit_cuts_the_ends_of_chains<F: OrderedFixture>(kind: F::Kind) {
     assert!(claimed.more);
 }
 
-/// A relay was killed in the middle of a chain: as long as one row of it is SENDING, nothing of it is claimed.
+/// After a relay crashes partway through a chain, the aggregate is blocked while any of its rows is SENDING.
 pub async fn a_swept_chain_waits_until_all_of_it_is_swept<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let (killed, store) = (fixture.store(BLOCK).await, fixture.store(BLOCK).await);
@@ -189,8 +186,7 @@ pub async fn a_swept_chain_waits_until_all_of_it_is_swept<F: OrderedFixture>(kin
     assert_eq!(ids(&after), ["1-0001", "1-0002"]);
 }
 
-/// Rows that go back keep their places.
-pub async fn a_chain_given_back_comes_again_in_order<F: OrderedFixture>(kind: F::Kind) {
+pub async fn a_released_chain_is_claimed_again_in_order<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(BLOCK).await;
     fixture.append(&rows("1", 0..3)).await;

@@ -1,4 +1,4 @@
-//! What a DEAD row means for those behind it.
+//! Tests for how a DEAD row affects the later rows of its aggregate.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -9,7 +9,6 @@ use super::{OrderedFixture, OrderedRow, rows, send_all};
 use crate::store::request::{claim, ids, settle};
 use crate::waiting::millis_since;
 
-/// Behind a DEAD row everything waits until an operator decides.
 pub async fn a_dead_row_blocks_its_aggregate_and_no_other<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Block).await;
@@ -24,11 +23,10 @@ pub async fn a_dead_row_blocks_its_aggregate_and_no_other<F: OrderedFixture>(kin
     for row in ["1-0000", "1-0001"] {
         let due = fixture.due_in_millis(row).await;
         let least = 20_000 - millis_since(began);
-        assert!((least..40_000).contains(&due), "{row} is looked at again in {due} ms");
+        assert!((least..40_000).contains(&due), "{row} is due again in {due} ms");
     }
 }
 
-/// The policy `skip`: the others go on.
 pub async fn a_dead_row_is_skipped_where_the_policy_says_so<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Skip).await;
@@ -38,7 +36,7 @@ pub async fn a_dead_row_is_skipped_where_the_policy_says_so<F: OrderedFixture>(k
     assert_eq!(ids(&claim(&store, 10).await), ["1-0000", "1-0001"]);
 }
 
-/// An operator requeues one of two DEAD rows: it goes, and what is behind the other one stays.
+/// Requeueing the first of two DEAD rows unblocks the rows up to the second one.
 pub async fn a_requeued_row_goes_before_those_it_blocked<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Block).await;
@@ -56,10 +54,9 @@ pub async fn a_requeued_row_goes_before_those_it_blocked<F: OrderedFixture>(kind
     let claimed = claim(&store, 10).await;
     assert_eq!(ids(&claimed), ["1-0000", "1-0001"]);
     send_all(&store, claimed).await;
-    assert!(ids(&claim(&store, 10).await).is_empty(), "the other one still blocks");
+    assert!(ids(&claim(&store, 10).await).is_empty(), "the second DEAD row must still block");
 }
 
-/// Put aside is finished.
 pub async fn a_discarded_row_blocks_nothing<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Block).await;
@@ -69,8 +66,8 @@ pub async fn a_discarded_row_blocks_nothing<F: OrderedFixture>(kind: F::Kind) {
     assert_eq!(ids(&claim(&store, 10).await), ["1-0000"]);
 }
 
-/// A row that can never be published is as good as DEAD.
-pub async fn a_malformed_row_sends_back_what_is_behind_it<F: OrderedFixture>(kind: F::Kind) {
+/// A malformed row blocks its aggregate like a DEAD row.
+pub async fn a_malformed_row_releases_the_later_rows_of_its_aggregate<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Block).await;
     append_malformed(&fixture).await;
@@ -88,7 +85,6 @@ pub async fn a_malformed_row_sends_back_what_is_behind_it<F: OrderedFixture>(kin
     assert!(fixture.due_in_millis("1-0001").await > 20_000 - millis_since(began));
 }
 
-/// The policy `skip`: those behind it come with it.
 pub async fn a_malformed_row_is_skipped_where_the_policy_says_so<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Skip).await;
@@ -109,8 +105,9 @@ async fn append_malformed<F: OrderedFixture>(fixture: &F) {
     fixture.append(&rows("2", 0..1)).await;
 }
 
-/// 1,000 healthy aggregates are claimed within few claims, although 1,200 rows of a blocked one are due before them. A claim that
-/// finds nothing else tells how many it put off, so that the relay comes again at once.
+/// 1,000 healthy aggregates must be claimed within a few claims, although 1,200 blocked rows are due earlier.
+/// A claim that finds only blocked rows reports how many it postponed, so that the relay claims again
+/// immediately.
 pub async fn healthy_aggregates_behind_a_blocked_one_are_claimed<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store(DeadHead::Block).await;

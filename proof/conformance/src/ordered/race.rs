@@ -1,4 +1,4 @@
-//! Many claimers.
+//! Tests ordered mode with concurrent relays.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -17,18 +17,17 @@ use crate::waiting::within;
 const CLAIMERS: usize = 4;
 const AGGREGATES: u32 = 12;
 const EVENTS: u32 = 9;
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What was published, by aggregate, and who is publishing.
+/// The current publisher and the published events of each aggregate.
 #[derive(Default)]
 struct Seen {
     holders: BTreeMap<String, usize>,
     published: BTreeMap<String, Vec<String>>,
 }
 
-/// Four relays, some of whose rows go back: nobody gets rows of an aggregate that another one is publishing, and each
-/// aggregate's events are published in order.
-pub async fn claimers_side_by_side_keep_the_order_of_every_aggregate<F: OrderedFixture>(kind: F::Kind) {
+/// Four relays claim concurrently and release some rows. An aggregate must never have two publishers.
+pub async fn concurrent_relays_keep_the_order_of_every_aggregate<F: OrderedFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     for step in 0..EVENTS {
         let round: Vec<_> =
@@ -52,9 +51,9 @@ pub async fn claimers_side_by_side_keep_the_order_of_every_aggregate<F: OrderedF
         });
     }
 
-    within(PATIENCE, claimers.join_all()).await;
+    within(TIMEOUT, claimers.join_all()).await;
 
-    let seen = seen.lock().expect("no panic");
+    let seen = seen.lock().expect("the mutex is not poisoned");
     assert_eq!(seen.published.len(), AGGREGATES as usize);
     for (aggregate, published) in &seen.published {
         let expected: Vec<String> = (0..EVENTS).map(|step| format!("{aggregate}-{step:04}")).collect();
@@ -62,16 +61,16 @@ pub async fn claimers_side_by_side_keep_the_order_of_every_aggregate<F: OrderedF
     }
 }
 
-/// Claims, publishes and settles once; gives the number of events published by all so far.
+/// Claims, publishes and settles once. Returns the total number of events that all relays have published.
 async fn publish<S: OutboxStore>(store: &S, seen: &Mutex<Seen>, me: usize, round: usize) -> usize {
     let claimed = claim(store, 7).await;
     let mut chains: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for claim in claimed.claims {
-        let aggregate = claim.event().aggregate.id.clone().expect("every row has one");
+        let aggregate = claim.event().aggregate.id.clone().expect("every row has an aggregate");
         chains.entry(aggregate).or_default().push(claim);
     }
     {
-        let mut seen = seen.lock().expect("no panic");
+        let mut seen = seen.lock().expect("the mutex is not poisoned");
         for aggregate in chains.keys() {
             let other = seen.holders.insert(aggregate.clone(), me);
             assert_eq!(other, None, "aggregate {aggregate} has two publishers");
@@ -80,9 +79,9 @@ async fn publish<S: OutboxStore>(store: &S, seen: &Mutex<Seen>, me: usize, round
     tokio::task::yield_now().await;
     let mut settlements = Vec::new();
     {
-        let mut seen = seen.lock().expect("no panic");
+        let mut seen = seen.lock().expect("the mutex is not poisoned");
         for (place, (aggregate, claims)) in chains.into_iter().enumerate() {
-            // Of some chains only the first row is published; the rest goes back.
+            // For some chains, publish only the first row and release the rest.
             let published = if (round + place).is_multiple_of(3) { 1 } else { claims.len() };
             for (step, claim) in claims.into_iter().enumerate() {
                 if step < published {
@@ -93,12 +92,12 @@ async fn publish<S: OutboxStore>(store: &S, seen: &Mutex<Seen>, me: usize, round
                     settlements.push(claim.release(Duration::ZERO, ""));
                 }
             }
-            // From the settle on another relay may have it.
+            // Another relay may claim the aggregate as soon as the settle starts.
             seen.holders.remove(&aggregate);
         }
     }
     if !settlements.is_empty() {
         settle(store, settlements).await;
     }
-    seen.lock().expect("no panic").published.values().map(Vec::len).sum()
+    seen.lock().expect("the mutex is not poisoned").published.values().map(Vec::len).sum()
 }

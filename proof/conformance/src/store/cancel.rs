@@ -1,7 +1,7 @@
-//! Dropped futures: they lose at most time.
+//! Tests that dropping a store's future can cost time but never data.
 //!
-//! `transact-rs/sqlx#4385`: a cancelled BEGIN leaves its transaction on a pooled connection.
-//! `tokio-rs/tokio#5947`: what a dropped future held is lost.
+//! Known pitfalls: a cancelled BEGIN can leave a transaction open on a pooled connection
+//! (`transact-rs/sqlx#4385`), and a dropped future can lose the data that it holds (`tokio-rs/tokio#5947`).
 
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ use super::settlement::sent;
 use super::{NewRow, StoreFixture, insert_all, row};
 use crate::waiting::{drop_after, eventually};
 
-const PATIENCE: Duration = Duration::from_secs(30);
-/// Futures are dropped after 0, 1, 2 … polls.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Each test drops futures after 0 to `DROPS - 1` polls.
 const DROPS: usize = 12;
 
-async fn quiet<F: StoreFixture>(fixture: &F) {
-    eventually(PATIENCE, || async { fixture.open_transactions().await == 0 }).await;
+async fn wait_until_idle<F: StoreFixture>(fixture: &F) {
+    eventually(TIMEOUT, || async { fixture.open_transactions().await == 0 }).await;
 }
 
-/// After a dropped claim every row is either untouched or owned whole, and no transaction stays open.
+/// Every row is either untouched or fully claimed, and no transaction stays open.
 pub async fn a_dropped_claim_leaves_nothing_half_done<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let names: Vec<String> = (0..DROPS).map(|number| format!("event-{number:02}")).collect();
@@ -33,7 +33,7 @@ pub async fn a_dropped_claim_leaves_nothing_half_done<F: StoreFixture>(kind: F::
         drop_after(polls, store.claim(request(1))).await;
     }
 
-    quiet(&fixture).await;
+    wait_until_idle(&fixture).await;
     for id in &names {
         let stored = row(&fixture, id).await;
         let whole = (stored.status == "NEW", stored.attempts, stored.token.is_some(), stored.leased);
@@ -44,7 +44,7 @@ pub async fn a_dropped_claim_leaves_nothing_half_done<F: StoreFixture>(kind: F::
     assert_usable(&fixture).await;
 }
 
-/// After a dropped settle every row is settled or still owned, and a repeat of the batch ends it.
+/// The row is either settled or still claimed, and retrying the batch completes it.
 pub async fn a_dropped_settle_leaves_nothing_half_done<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store();
@@ -56,19 +56,18 @@ pub async fn a_dropped_settle_leaves_nothing_half_done<F: StoreFixture>(kind: F:
 
         drop_after(polls, store.settle(&batch)).await;
 
-        quiet(&fixture).await;
+        wait_until_idle(&fixture).await;
         if fixture.row(&id).await.is_none_or(|row| row.status != "SENDING") {
             assert_sent(&fixture, &id).await;
         }
         let repeat = SettleBatch { settlements: batch.settlements, repeat: true };
         let answers = super::request::settle_batch(&store, &repeat).await;
-        assert!(!answers.contains(&Settled::Fenced), "the batch is the row's own");
+        assert!(!answers.contains(&Settled::Fenced), "a retry of the same batch must not be fenced");
         assert_sent(&fixture, &id).await;
     }
     assert_usable(&fixture).await;
 }
 
-/// After a dropped sweep every row is swept or not, and no transaction stays open.
 pub async fn a_dropped_sweep_leaves_nothing_half_done<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store();
@@ -83,7 +82,7 @@ pub async fn a_dropped_sweep_leaves_nothing_half_done<F: StoreFixture>(kind: F::
         drop_after(polls, store.sweep(sweeping(1, Duration::ZERO))).await;
     }
 
-    quiet(&fixture).await;
+    wait_until_idle(&fixture).await;
     super::sweep::sweep(&store, 100, Duration::ZERO).await;
     for id in ids(&claimed) {
         let stored = row(&fixture, id).await;
@@ -92,7 +91,7 @@ pub async fn a_dropped_sweep_leaves_nothing_half_done<F: StoreFixture>(kind: F::
     assert_usable(&fixture).await;
 }
 
-/// The store's connections commit what they are told: what one store writes, another one sees.
+/// Asserts that the store still commits its writes and leaves no transaction open.
 async fn assert_usable<F: StoreFixture>(fixture: &F) {
     insert_all(fixture, [NewRow::new("afterwards")]).await;
     let store = fixture.store();
@@ -101,5 +100,5 @@ async fn assert_usable<F: StoreFixture>(fixture: &F) {
     let one = one.expect("the row is due");
     assert_eq!(settle(&store, vec![sent(one)]).await, [Settled::Applied]);
     assert_sent(fixture, "afterwards").await;
-    quiet(fixture).await;
+    wait_until_idle(fixture).await;
 }

@@ -1,4 +1,4 @@
-//! Claims.
+//! Tests for claiming rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,12 +12,11 @@ use super::request::{claim, claim_as, ids, request, request_with_bytes, settle};
 use super::{NewRow, StoreFixture, insert_all, row};
 use crate::waiting::within;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// NEW rows whose `available_at` has come, oldest first.
 pub async fn a_claim_takes_the_oldest_due_rows_first<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    // Neither the order of insertion nor that of the ids is the order of time.
+    // The due times are ordered differently from both the ids and the inserts.
     let due = [("b", -1000), ("d", -4000), ("a", -2000), ("c", -3000)];
     insert_all(&fixture, due.map(|(id, millis)| NewRow::new(id).due_in_millis(millis * 60))).await;
 
@@ -26,7 +25,6 @@ pub async fn a_claim_takes_the_oldest_due_rows_first<F: StoreFixture>(kind: F::K
     assert_eq!(ids(&claimed), ["d", "c", "a"]);
 }
 
-/// At most `limit` rows; `more` tells whether to come again at once.
 pub async fn a_claim_takes_at_most_its_limit_and_says_that_more_are_due<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, (0..5).map(|number| NewRow::new(format!("event-{number}")))).await;
@@ -38,7 +36,6 @@ pub async fn a_claim_takes_at_most_its_limit_and_says_that_more_are_due<F: Store
     assert_eq!((second.claims.len(), second.more), (2, false));
 }
 
-/// Each becomes SENDING under the request's token with its attempts raised by one.
 pub async fn a_claim_writes_status_token_and_attempt<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let tried = NewRow { attempts: 1, ..NewRow::new("tried") };
@@ -58,7 +55,7 @@ pub async fn a_claim_writes_status_token_and_attempt<F: StoreFixture>(kind: F::K
     }
 }
 
-/// A new token for every claim, also for the same row and the same store.
+/// The token changes even when the same store claims the same row again.
 pub async fn every_claim_writes_its_own_token<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow::new("event")]).await;
@@ -75,8 +72,7 @@ pub async fn every_claim_writes_its_own_token<F: StoreFixture>(kind: F::Kind) {
     assert_eq!(tokens.len(), 3);
 }
 
-/// Rows whose `available_at` has not come are left alone.
-pub async fn rows_of_the_future_wait<F: StoreFixture>(kind: F::Kind) {
+pub async fn rows_that_are_not_due_are_not_claimed<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow::new("later").due_in_millis(60_000), NewRow::new("now")]).await;
 
@@ -90,7 +86,6 @@ pub async fn rows_of_the_future_wait<F: StoreFixture>(kind: F::Kind) {
     assert_eq!(ids(&claim(&fixture.store(), 10).await), ["later"]);
 }
 
-/// Only NEW is claimed, whatever `available_at` says.
 pub async fn rows_that_are_not_new_are_never_claimed<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let ended = ["SENT", "DEAD", "DISCARDED"];
@@ -104,7 +99,6 @@ pub async fn rows_that_are_not_new_are_never_claimed<F: StoreFixture>(kind: F::K
     }
 }
 
-/// Nothing due is no error.
 pub async fn an_empty_table_gives_an_empty_claim<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
@@ -113,8 +107,8 @@ pub async fn an_empty_table_gives_an_empty_claim<F: StoreFixture>(kind: F::Kind)
     assert!(claimed.claims.is_empty() && claimed.malformed.is_empty() && !claimed.more);
 }
 
-/// Rows locked by others are skipped; where a lock covers the table, the claim is contended and owns nothing.
-/// `OneUptime/oneuptime#3117`: one claimed row must not starve every other claimer.
+/// One locked row must not starve other relays (`OneUptime/oneuptime#3117`). If locks cover the whole table,
+/// the claim must fail with `Contended` and change nothing.
 pub async fn a_locked_row_does_not_hold_up_the_others<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, ["a", "b", "c"].map(NewRow::new)).await;
@@ -122,12 +116,12 @@ pub async fn a_locked_row_does_not_hold_up_the_others<F: StoreFixture>(kind: F::
     let lock = fixture.lock("a").await;
 
     if fixture.capabilities().skip_locked {
-        let claimed = within(PATIENCE, claim(&store, 10)).await;
+        let claimed = within(TIMEOUT, claim(&store, 10)).await;
 
         assert_eq!(ids(&claimed), ["b", "c"]);
         fixture.unlock(lock).await;
     } else {
-        let refused = within(PATIENCE, store.claim(request(10))).await;
+        let refused = within(TIMEOUT, store.claim(request(10))).await;
 
         assert!(matches!(refused, Err(StoreError::Contended(_))), "{refused:?}");
         fixture.unlock(lock).await;
@@ -136,8 +130,7 @@ pub async fn a_locked_row_does_not_hold_up_the_others<F: StoreFixture>(kind: F::
     }
 }
 
-/// Two claims never return the same row.
-pub async fn two_claimers_share_nothing<F: StoreFixture>(kind: F::Kind) {
+pub async fn two_claims_never_return_the_same_row<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, (0..10).map(|number| NewRow::new(format!("event-{number}")))).await;
     let other = fixture.another_store().await;
@@ -151,15 +144,13 @@ pub async fn two_claimers_share_nothing<F: StoreFixture>(kind: F::Kind) {
     assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), 10);
 }
 
-/// Eight relays, started together, claim every row exactly once between them.
-/// `dotnetcore/CAP#1257`: instances that start together must not each send the same rows.
+/// Relays that start at the same time must not send the same rows (`dotnetcore/CAP#1257`).
 pub async fn many_claimers_claim_every_row_once<F: StoreFixture>(kind: F::Kind) {
     all_claimed_once::<F>(kind, 0).await;
 }
 
-/// The same with rows that were tried before: retries have no path of their own that could forget to claim.
-/// Reported as `dotnetcore/CAP#1390`.
-pub async fn a_row_with_a_retry_behind_it_is_claimed_once_by_eight_relays<F: StoreFixture>(kind: F::Kind) {
+/// Retried rows must be claimed in the same way as new rows (`dotnetcore/CAP#1390`).
+pub async fn retried_rows_are_claimed_once_by_concurrent_relays<F: StoreFixture>(kind: F::Kind) {
     all_claimed_once::<F>(kind, 1).await;
 }
 
@@ -176,7 +167,7 @@ async fn all_claimed_once<F: StoreFixture>(kind: F::Kind, attempts: u32) {
         claimers.spawn(async move {
             let mut mine = Vec::new();
             barrier.wait().await;
-            // A claim may come back empty while its rows are locked by others, so only the total ends it.
+            // A claim can be empty because other relays have locked the rows, so only the total is checked.
             loop {
                 let claimed = claim(&store, 7).await;
                 if claimed.claims.is_empty() && !claimed.more {
@@ -187,8 +178,8 @@ async fn all_claimed_once<F: StoreFixture>(kind: F::Kind, attempts: u32) {
         });
     }
 
-    let mut all = within(PATIENCE, claimers.join_all()).await.concat();
-    // Rows that every claimer skipped, because another one held them at that moment, are still NEW.
+    let mut all = within(TIMEOUT, claimers.join_all()).await.concat();
+    // Collect the rows that every relay skipped because another relay had them locked.
     let rest = claim(&fixture.store(), u32::try_from(ROWS).expect("a small number")).await;
     all.extend(ids(&rest).into_iter().map(str::to_owned));
 
@@ -197,7 +188,7 @@ async fn all_claimed_once<F: StoreFixture>(kind: F::Kind, attempts: u32) {
     assert_eq!(row(&fixture, "event-000").await.attempts, attempts + 1);
 }
 
-/// At most `bytes_max` payload bytes per claim; the rest stays NEW, and `more` says that there is one.
+/// Rows beyond `bytes_max` stay NEW, and `more` is set.
 pub async fn a_claim_reads_at_most_its_bytes<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let payload = format!("\"{}\"", "x".repeat(10_000));
@@ -212,7 +203,7 @@ pub async fn a_claim_reads_at_most_its_bytes<F: StoreFixture>(kind: F::Kind) {
     assert_eq!((waiting.status.as_str(), waiting.attempts, waiting.token), ("NEW", 0, None));
 }
 
-/// But always at least one row, or it would wait for ever.
+/// A claim always takes at least one row, or a large row would never be sent.
 pub async fn a_row_larger_than_the_byte_limit_is_claimed_alone<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let payload = format!("\"{}\"", "x".repeat(10_000));
@@ -226,9 +217,8 @@ pub async fn a_row_larger_than_the_byte_limit_is_claimed_alone<F: StoreFixture>(
     assert_eq!(ids(&second), ["small"]);
 }
 
-/// A row that cannot be decoded comes back as malformed, to be settled DEAD, and its neighbours are claimed.
-/// `watt-mind/factory#1479`: one unreadable row at the head must not stop everything behind it.
-pub async fn a_malformed_row_hinders_nobody<F: StoreFixture>(kind: F::Kind) {
+/// An undecodable row is returned as malformed and must not block later rows (`watt-mind/factory#1479`).
+pub async fn a_malformed_row_does_not_block_other_rows<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let mut rows = vec![NewRow::new("").due_in_millis(-3000), NewRow::new("fine")];
     let mut broken = vec![""];

@@ -1,4 +1,4 @@
-//! What the event carries: bytes in are bytes out.
+//! Tests that a claim returns an event's payload and metadata unchanged.
 
 use std::time::Duration;
 
@@ -24,8 +24,7 @@ async fn payload_of<F: StoreFixture>(kind: F::Kind, row: NewRow) -> Option<Bytes
     claimed_event(&fixture).await.payload
 }
 
-/// Payload text is passed on byte by byte; a JSON column keeps its value.
-/// `serde-rs/json#1170`: numbers must not pass through a parser, a float or a printer.
+/// Numbers must not be parsed and reprinted (`serde-rs/json#1170`). A JSON column need only keep the value.
 pub async fn payload_text_is_passed_on_unchanged<F: StoreFixture>(kind: F::Kind) {
     let texts = [
         r#"{"zeta":1, "a":2,"bb":{"y":1,"x":2}}"#,
@@ -46,7 +45,7 @@ pub async fn payload_text_is_passed_on_unchanged<F: StoreFixture>(kind: F::Kind)
             assert_eq!(std::str::from_utf8(&payload), Ok(text));
         } else {
             let value = |bytes: &[u8]| Json::parse(bytes).expect("valid JSON");
-            // Such a column may print a double in another form; integers, text and structure are kept.
+            // A JSON column may reformat a floating-point number, but keeps integers, text and structure.
             if !text.contains("price") {
                 assert_eq!(value(&payload), value(text.as_bytes()), "{text}");
             }
@@ -54,9 +53,8 @@ pub async fn payload_text_is_passed_on_unchanged<F: StoreFixture>(kind: F::Kind)
     }
 }
 
-/// Bytes that are no text at all, and text that is no JSON, are kept or refused by the table; never changed.
-/// `serde-rs/json#604`: numbers beyond every float stay what they are.
-pub async fn binary_payloads_are_passed_on_or_refused_by_the_table<F: StoreFixture>(kind: F::Kind) {
+/// The table must store or reject binary and non-JSON payloads, including huge numbers (`serde-rs/json#604`).
+pub async fn binary_payloads_are_passed_on_or_rejected_by_the_table<F: StoreFixture>(kind: F::Kind) {
     let payloads: [&[u8]; 6] = [
         b"\0\x01\x02\xff\xfe",
         b"nul in \0 the middle",
@@ -70,7 +68,7 @@ pub async fn binary_payloads_are_passed_on_or_refused_by_the_table<F: StoreFixtu
         let inserted = fixture.insert(NewRow::new("event").with_payload(payload)).await;
 
         if fixture.capabilities().exact_payload {
-            inserted.expect("a table of bytes takes every payload");
+            inserted.expect("a binary column accepts any payload");
             assert_eq!(claimed_event(&fixture).await.payload.as_deref(), Some(payload));
         } else if inserted.is_ok() {
             assert!(claimed_event(&fixture).await.payload.is_some());
@@ -78,7 +76,6 @@ pub async fn binary_payloads_are_passed_on_or_refused_by_the_table<F: StoreFixtu
     }
 }
 
-/// A large payload passes unchanged.
 pub async fn a_payload_of_eight_mebibytes_is_passed_on_unchanged<F: StoreFixture>(kind: F::Kind) {
     const LENGTH: usize = 8 * 1024 * 1024;
     const LETTERS: &str = "abcdefghijklmnopqrstuvwxyz";
@@ -88,27 +85,25 @@ pub async fn a_payload_of_eight_mebibytes_is_passed_on_unchanged<F: StoreFixture
         payload_of::<F>(kind, NewRow::new("event").with_payload(text.clone())).await.expect("a payload");
 
     assert_eq!(payload.len(), LENGTH);
-    assert!(payload == text.as_bytes(), "the bytes are the same");
+    assert!(payload == text.as_bytes(), "the payload was changed");
 }
 
-/// SQL NULL is not an empty payload; both are delivered.
-/// `debezium/debezium#4761`: NULL must neither crash nor become something else.
-pub async fn null_and_empty_payloads_are_told_apart<F: StoreFixture>(kind: F::Kind) {
+/// A NULL payload must not crash the relay or turn into an empty one (`debezium/debezium#4761`).
+pub async fn null_and_empty_payloads_stay_distinct<F: StoreFixture>(kind: F::Kind) {
     let none = payload_of::<F>(kind, NewRow { payload: None, ..NewRow::new("event") }).await;
     assert_eq!(none, None);
 
     let fixture = F::fresh(kind).await;
     let inserted = fixture.insert(NewRow::new("event").with_payload("")).await;
     if fixture.capabilities().exact_payload {
-        inserted.expect("a table of bytes takes an empty payload");
+        inserted.expect("a binary column accepts an empty payload");
         assert_eq!(claimed_event(&fixture).await.payload, Some(Bytes::new()));
     } else {
-        inserted.expect_err("a JSON column refuses empty text");
+        inserted.expect_err("a JSON column rejects empty text");
     }
 }
 
-/// Ids that differ only by case or a trailing space are different rows, also when they are settled.
-/// `unkeyed/unkey#4091`: a loose collation makes two events one.
+/// A loose collation would merge distinct events (`unkeyed/unkey#4091`).
 pub async fn ids_that_differ_by_case_or_trailing_space_are_different_rows<F: StoreFixture>(kind: F::Kind) {
     let names = ["order:42", "Order:42", "\u{d6}rder:42", "order:42 "];
     let fixture = F::fresh(kind).await;
@@ -118,7 +113,7 @@ pub async fn ids_that_differ_by_case_or_trailing_space_are_different_rows<F: Sto
     let claimed = claim(&store, 10).await;
     assert_eq!(claimed.claims.len(), 4);
     let one = claimed.claims.into_iter().find(|claim| claim.event().id.as_str() == "order:42 ");
-    settle(&store, vec![sent(one.expect("the id with its space was claimed"))]).await;
+    settle(&store, vec![sent(one.expect("the id with the trailing space was claimed"))]).await;
 
     for id in names {
         if id == "order:42 " {
@@ -129,7 +124,6 @@ pub async fn ids_that_differ_by_case_or_trailing_space_are_different_rows<F: Sto
     }
 }
 
-/// Type, aggregate, headers and creation time come with the event.
 pub async fn headers_and_names_come_with_the_event<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let full = fixture.capabilities().full_table;

@@ -1,4 +1,4 @@
-//! Requests and settlements the way the relay engine makes them.
+//! Builds store requests like the relay engine does, and sends them with retries.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -11,17 +11,17 @@ use consign_core::time::Monotonic;
 
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// A request for `limit` rows under a token nobody had before.
+/// Returns a claim request for `limit` rows with a unique token.
 pub fn request(limit: u32) -> ClaimRequest {
     request_with_bytes(limit, BYTES_MAX)
 }
 
-/// The same with a byte limit.
+/// Like [`request`], with a limit on the payload bytes.
 pub fn request_with_bytes(limit: u32, bytes_max: usize) -> ClaimRequest {
     ClaimRequest::new(limit, bytes_max, Duration::from_secs(30), random(), Monotonic::default())
 }
 
-/// Bits that differ at every call and in every process, which is all the suite needs of them.
+/// Returns bits that are unique per call and process. The suite does not need real randomness.
 fn random() -> [u8; 16] {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     let call = CALLS.fetch_add(1, Ordering::SeqCst);
@@ -32,21 +32,21 @@ fn random() -> [u8; 16] {
     bits
 }
 
-/// A sweep of at most `limit` rows, which are due again after `delay`, as a relay with the usual policy asks for it.
+/// Returns a sweep request with the default retry policy. Swept rows become due after `delay`.
 pub fn sweeping(limit: u32, delay: Duration) -> SweepRequest {
     let RetryPolicy { attempts_max, min_age_before_dead, .. } = RetryPolicy::default();
     SweepRequest { limit, delay, attempts_max, min_age_before_dead }
 }
 
-/// How often a contended unit is tried again, as the relay does.
+/// Maximum number of tries after lock contention.
 const CONTENDED_TRIES: u32 = 50;
 
-/// Claims; a contended store is asked again.
+/// Claims up to `limit` rows, retrying after lock contention.
 pub async fn claim<S: OutboxStore>(store: &S, limit: u32) -> Claimed {
     claim_as(store, || request(limit)).await
 }
 
-/// Claims with requests made by `make`; a contended store is asked again.
+/// Claims with the requests that `make` returns, retrying after lock contention.
 pub async fn claim_as<S: OutboxStore>(store: &S, make: impl Fn() -> ClaimRequest) -> Claimed {
     for _ in 1..CONTENDED_TRIES {
         match store.claim(make()).await {
@@ -57,12 +57,12 @@ pub async fn claim_as<S: OutboxStore>(store: &S, make: impl Fn() -> ClaimRequest
     store.claim(make()).await.expect("the claim succeeds")
 }
 
-/// Settles a batch for the first time.
+/// Settles a batch that is not flagged as a retry.
 pub async fn settle<S: OutboxStore>(store: &S, settlements: Vec<Settlement>) -> Vec<Settled> {
     settle_batch(store, &SettleBatch { settlements, repeat: false }).await
 }
 
-/// Settles a batch; a contended store is asked again.
+/// Settles a batch, retrying after lock contention.
 pub async fn settle_batch<S: OutboxStore>(store: &S, batch: &SettleBatch) -> Vec<Settled> {
     for _ in 1..CONTENDED_TRIES {
         match store.settle(batch).await {
@@ -73,7 +73,7 @@ pub async fn settle_batch<S: OutboxStore>(store: &S, batch: &SettleBatch) -> Vec
     store.settle(batch).await.expect("the settle succeeds")
 }
 
-/// The ids of a claim, in its order.
+/// Returns the ids of the claimed events, in order.
 pub fn ids(claimed: &Claimed) -> Vec<&str> {
     claimed.claims.iter().map(|claim| claim.event().id.as_str()).collect()
 }

@@ -1,4 +1,4 @@
-//! Settles.
+//! Tests for recording publish results.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use super::settlement::{retry, sent};
 use super::{NewRow, StoreFixture, insert_all, row};
 use crate::waiting::millis_since;
 
-/// How far a delay may be off, beside the time that the settle and the reading took.
+/// The tolerance for a delay, in addition to the time that the test itself took.
 const TOLERANCE_MILLIS: i64 = 5_000;
 const DELAY: Duration = Duration::from_mins(1);
 
@@ -31,7 +31,7 @@ fn assert_due_after_delay(due_in_millis: i64, began: Instant) {
     assert!((least..=wanted).contains(&due_in_millis), "due in {due_in_millis} ms");
 }
 
-/// Sent: the row ends as SENT and its lease is cleared, or it is gone.
+/// The row becomes SENT and its lease is cleared, or the row is deleted.
 pub async fn sent_ends_the_row<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
 
@@ -46,14 +46,13 @@ pub async fn sent_ends_the_row<F: StoreFixture>(kind: F::Kind) {
     }
 }
 
-/// The row is SENT, or gone where the store keeps no sent rows.
+/// Asserts that the row is SENT, or deleted if the store does not keep sent rows.
 pub(super) async fn assert_sent<F: StoreFixture>(fixture: &F, id: &str) {
     let stored = fixture.row(id).await.map(|row| row.status);
     let wanted = fixture.capabilities().keeps_sent.then_some("SENT");
     assert_eq!(stored.as_deref(), wanted, "row {id:?}");
 }
 
-/// Retry: NEW again, due after the delay, and the attempt counts.
 pub async fn retry_keeps_the_attempt_and_waits_for_the_delay<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
     let began = Instant::now();
@@ -70,8 +69,8 @@ pub async fn retry_keeps_the_attempt_and_waits_for_the_delay<F: StoreFixture>(ki
     }
 }
 
-/// Release: NEW again, due after the delay, and the attempt is given back.
-pub async fn release_gives_the_attempt_back<F: StoreFixture>(kind: F::Kind) {
+/// The row becomes NEW and due after the delay, and the attempt is not counted.
+pub async fn release_does_not_count_the_attempt<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
     let began = Instant::now();
 
@@ -87,7 +86,6 @@ pub async fn release_gives_the_attempt_back<F: StoreFixture>(kind: F::Kind) {
     }
 }
 
-/// Dead: the row ends as DEAD with its reason, and its attempt counts.
 pub async fn dead_keeps_its_reason<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
 
@@ -110,22 +108,21 @@ async fn claimed_again<F: StoreFixture>(fixture: &F) -> Claim {
     claim_one(fixture).await
 }
 
-/// A row that no longer carries its token is fenced and untouched, whichever way it was to go.
-/// `xavierjohn/Trellis#644`: a slow relay settles under a lease that another one took over.
+/// A slow relay must not settle a row that another relay has claimed since (`xavierjohn/Trellis#644`).
 pub async fn an_old_token_is_fenced_and_changes_nothing<F: StoreFixture>(kind: F::Kind) {
-    type Way = fn(Claim) -> consign_core::settle::Settlement;
-    let ways: [(&str, Way); 4] = [
+    type Settle = fn(Claim) -> consign_core::settle::Settlement;
+    let transitions: [(&str, Settle); 4] = [
         ("sent", sent),
         ("retry", |claim| retry(claim, DELAY)),
         ("release", |claim| claim.release(DELAY, "late")),
         ("dead", |claim| claim.dead("late")),
     ];
-    for (name, way) in ways {
+    for (name, transition) in transitions {
         let (fixture, old) = with_one_claim::<F>(kind).await;
         let current = claimed_again(&fixture).await;
         let before = row(&fixture, "event").await;
 
-        let answers = settle(&fixture.store(), vec![way(old)]).await;
+        let answers = settle(&fixture.store(), vec![transition(old)]).await;
 
         assert_eq!(answers, [Settled::Fenced], "{name}");
         let after = row(&fixture, "event").await;
@@ -135,12 +132,11 @@ pub async fn an_old_token_is_fenced_and_changes_nothing<F: StoreFixture>(kind: F
     }
 }
 
-/// A late settle changes nothing once the row was settled by its new owner.
-/// `Particular/ServiceControl#5812`: the last write must not win over the right one.
+/// A late settle must not overwrite the result of a newer claim (`Particular/ServiceControl#5812`).
 pub async fn a_late_settle_does_not_undo_a_later_one<F: StoreFixture>(kind: F::Kind) {
     let (fixture, old) = with_one_claim::<F>(kind).await;
     let current = claimed_again(&fixture).await;
-    settle(&fixture.store(), vec![current.dead("refused for good")]).await;
+    settle(&fixture.store(), vec![current.dead("rejected")]).await;
 
     let answers = settle(&fixture.store(), vec![sent(old)]).await;
 
@@ -148,7 +144,7 @@ pub async fn a_late_settle_does_not_undo_a_later_one<F: StoreFixture>(kind: F::K
     assert_eq!(row(&fixture, "event").await.status, "DEAD");
 }
 
-/// May be repeated after a lost answer: rows stand where the first try put them.
+/// A settle can be retried after a lost reply without changing the rows again.
 pub async fn a_repeated_settle_is_already_applied<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, ["a", "b", "c", "d"].map(NewRow::new)).await;
@@ -156,7 +152,7 @@ pub async fn a_repeated_settle_is_already_applied<F: StoreFixture>(kind: F::Kind
     let mut claims = claim(&store, 4).await.claims.into_iter();
     let mut next = || claims.next().expect("four rows are due");
     let settlements =
-        vec![sent(next()), retry(next(), DELAY), next().release(DELAY, ""), next().dead("refused for good")];
+        vec![sent(next()), retry(next(), DELAY), next().release(DELAY, ""), next().dead("rejected")];
     let first = SettleBatch { settlements, repeat: false };
     assert_eq!(settle_batch(&store, &first).await, [Settled::Applied; 4]);
 
@@ -166,14 +162,13 @@ pub async fn a_repeated_settle_is_already_applied<F: StoreFixture>(kind: F::Kind
     assert_eq!(answers, [Settled::AlreadyApplied; 4]);
     assert_sent(&fixture, "a").await;
     let [b, c, d] = ["b", "c", "d"].map(|id| row_attempts(&fixture, id));
-    assert_eq!((b.await, c.await, d.await), (1, 0, 1), "nothing is counted twice");
+    assert_eq!((b.await, c.await, d.await), (1, 0, 1), "attempts must not be counted twice");
 }
 
 async fn row_attempts<F: StoreFixture>(fixture: &F, id: &str) -> u32 {
     row(fixture, id).await.attempts
 }
 
-/// A repeat finds the row in other hands: fenced, whatever became of the first try.
 pub async fn a_repeated_settle_after_another_claim_is_fenced<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
     let first = SettleBatch { settlements: vec![claim.release(Duration::ZERO, "")], repeat: false };
@@ -190,7 +185,7 @@ pub async fn a_repeated_settle_after_another_claim_is_fenced<F: StoreFixture>(ki
     assert_eq!(settle(&fixture.store(), vec![sent(current)]).await, [Settled::Applied]);
 }
 
-/// Only a repeat may take a settled row for its own work.
+/// Only a settle that is flagged as a retry may be reported as already applied.
 pub async fn a_first_settle_of_a_settled_row_is_fenced<F: StoreFixture>(kind: F::Kind) {
     let (fixture, old) = with_one_claim::<F>(kind).await;
     let current = claimed_again(&fixture).await;
@@ -201,7 +196,6 @@ pub async fn a_first_settle_of_a_settled_row_is_fenced<F: StoreFixture>(kind: F:
     assert_eq!(answers, [Settled::Fenced]);
 }
 
-/// The answers are in the order of the batch, whatever the store sorts by.
 pub async fn a_mixed_batch_is_answered_in_its_order<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, ["a", "b", "c", "d", "e"].map(NewRow::new)).await;
@@ -215,7 +209,7 @@ pub async fn a_mixed_batch_is_answered_in_its_order<F: StoreFixture>(kind: F::Ki
         claims.swap_remove(at)
     };
     let batch = vec![
-        take("e").dead("refused for good"),
+        take("e").dead("rejected"),
         sent(take("d")),
         retry(take("b"), DELAY),
         sent(take("a")),
@@ -232,8 +226,7 @@ pub async fn a_mixed_batch_is_answered_in_its_order<F: StoreFixture>(kind: F::Ki
     }
 }
 
-/// A row that somebody deleted is fenced; its neighbours are settled.
-pub async fn a_settle_of_a_vanished_row_is_fenced<F: StoreFixture>(kind: F::Kind) {
+pub async fn a_settle_of_a_deleted_row_is_fenced<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, ["gone", "here"].map(NewRow::new)).await;
     let claims = claim(&fixture.store(), 2).await.claims;
@@ -250,7 +243,7 @@ pub async fn a_settle_of_a_vanished_row_is_fenced<F: StoreFixture>(kind: F::Kind
     assert_sent(&fixture, "here").await;
 }
 
-/// A batch of any size is one unit: 700 rows settle together, some of them fenced.
+/// A batch of 700 rows settles in one call, even if some rows are fenced.
 pub async fn a_large_batch_settles_whole<F: StoreFixture>(kind: F::Kind) {
     const ROWS: u32 = 700;
     let fixture = F::fresh(kind).await;
@@ -271,9 +264,9 @@ pub async fn a_large_batch_settles_whole<F: StoreFixture>(kind: F::Kind) {
     }
 }
 
-/// What a broker says never fails a settle, however long and odd it is.
-/// Reported as `Open-Web-Analytics/Open-Web-Analytics#1032` and `xibosignage/xibo#2702`.
-pub async fn an_endless_reason_never_fails_a_settle<F: StoreFixture>(kind: F::Kind) {
+/// A long or unusual error text must not fail the settle (`Open-Web-Analytics/Open-Web-Analytics#1032`,
+/// `xibosignage/xibo#2702`).
+pub async fn a_huge_reason_never_fails_a_settle<F: StoreFixture>(kind: F::Kind) {
     let (fixture, claim) = with_one_claim::<F>(kind).await;
 
     let reason = "r\u{e9}fus\u{e9} \u{1f6ab}\0".repeat(100_000);

@@ -1,4 +1,4 @@
-//! Settlements as the relay engine makes them: there is no other way to SENT.
+//! Builds settlements by running the relay engine, which is the only code that can create a SENT settlement.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::Settlement;
 use consign_core::time::{Draw, Monotonic};
 
-/// The part of a retry delay that no policy takes away.
+/// The minimum retry delay under any policy.
 const RETRY_FLOOR: Duration = Duration::from_millis(100);
 
-/// Draws the longest jitter always, so that a delay is known beforehand.
-struct Longest;
+/// Always draws the maximum jitter, so that retry delays are predictable.
+struct MaxJitter;
 
-impl Draw for Longest {
+impl Draw for MaxJitter {
     fn bits(&mut self) -> [u8; 16] {
         [0; 16]
     }
@@ -27,7 +27,7 @@ impl Draw for Longest {
     }
 }
 
-/// The broker confirmed the claim's message.
+/// Returns the settlement for a confirmed publish.
 pub fn sent(claim: Claim) -> Settlement {
     let tag = DeliveryTag(std::num::NonZeroU64::MIN);
     let channel = ChannelId { incarnation: 1, number: 1 };
@@ -35,39 +35,39 @@ pub fn sent(claim: Claim) -> Settlement {
     settled(claim, Outcome::Confirmed(proof), RetryPolicy::default()).0
 }
 
-/// The message was unroutable and is tried again after `delay`.
+/// Returns the settlement for an unroutable message that is retried after `delay`.
 pub fn retry(claim: Claim, delay: Duration) -> Settlement {
     let jitter = delay.saturating_sub(RETRY_FLOOR);
     let policy = RetryPolicy { base: jitter, cap: jitter, ..RetryPolicy::default() };
     settled(claim, Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }, policy).0
 }
 
-/// The destination refused the message.
+/// Returns the settlement for a nack.
 pub fn refused(claim: Claim) -> Settlement {
     settled(claim, nack(), RetryPolicy::default()).0
 }
 
-/// The destination was away, and the message was never published.
+/// Returns the settlement for an event that was not published because its destination is unavailable.
 pub fn turned_away(claim: Claim) -> Settlement {
-    let away = Readiness::Unavailable("the suite looks on".into());
-    judged(claim, away, nack(), RetryPolicy::default()).0
+    let unavailable = Readiness::Unavailable("simulated failure".into());
+    run_engine(claim, unavailable, nack(), RetryPolicy::default()).0
 }
 
 fn nack() -> Outcome {
-    Outcome::Refused { reason: "the suite looks on".into(), retry_after: None }
+    Outcome::Refused { reason: "simulated failure".into(), retry_after: None }
 }
 
-/// True when the relay publishes the claim alone, as it does with a suspect.
+/// Returns true if the relay publishes the claim alone, as a suspected poison message.
 pub fn is_suspected(claim: Claim) -> bool {
     settled(claim, nack(), RetryPolicy::default()).1 == Some(Lane::Quarantine)
 }
 
 fn settled(claim: Claim, outcome: Outcome, retry: RetryPolicy) -> (Settlement, Option<Lane>) {
-    judged(claim, Readiness::Accepting, outcome, retry)
+    run_engine(claim, Readiness::Accepting, outcome, retry)
 }
 
-/// What the engine makes of the claim, and the lane that it was published on, if it was.
-fn judged(
+/// Runs the claim through an engine. Returns the settlement, and the publish mode if it was published.
+fn run_engine(
     claim: Claim,
     readiness: Readiness,
     outcome: Outcome,
@@ -78,23 +78,23 @@ fn judged(
     let key = Template::parse("suite").expect("a template without placeholders");
     let rule = Rule { event_type: "*".into(), destination: name.clone(), key, retry: None };
     let routes = RouteTable::new(vec![rule], vec![name.clone()]);
-    // However short the lease, the engine must publish: the suite's broker answers at once.
+    // Use minimal limits, so that the engine publishes however short the lease is.
     let publish = PublishLimits { deadline: Duration::from_millis(1), margin: Duration::ZERO };
     let settings = RelaySettings { retry, publish, ..RelaySettings::default() };
-    let mut relay = Relay::new(settings, routes, Longest, now);
+    let mut relay = Relay::new(settings, routes, MaxJitter, now);
     relay.handle(now, Input::Readiness(name, readiness));
     relay.handle(now, Input::Claimed(Claimed { claims: vec![claim], ..Claimed::default() }));
-    let (mut outcome, mut flown) = (Some(outcome), None);
+    let (mut outcome, mut published_as) = (Some(outcome), None);
     while let Some(command) = relay.next_command() {
         match command {
             Command::Publish(id, lane, _) => {
-                flown = Some(lane);
+                published_as = Some(lane);
                 let outcome = outcome.take().expect("one claim is published once");
                 relay.handle(now, Input::Outcome(id, outcome));
             }
             Command::Settle(mut batch) => {
                 let settlement = batch.settlements.pop().expect("a batch is never empty");
-                return (settlement, flown);
+                return (settlement, published_as);
             }
             Command::Claim(_)
             | Command::Sweep(_)
@@ -103,5 +103,5 @@ fn judged(
             | Command::Stopped => {}
         }
     }
-    panic!("the relay engine made no settlement")
+    panic!("the relay engine produced no settlement")
 }

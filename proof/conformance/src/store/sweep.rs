@@ -1,4 +1,4 @@
-//! Sweeps.
+//! Tests for recovering rows whose lease has expired.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,10 +13,10 @@ use super::settlement::{is_suspected, retry, sent};
 use super::{NewRow, StoreFixture, insert_all, row};
 use crate::waiting::{millis_since, within};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const DELAY: Duration = Duration::from_mins(1);
 
-/// Sweeps; a contended store is asked again.
+/// Sweeps, retrying after lock contention.
 pub(crate) async fn sweep<S: OutboxStore>(store: &S, limit: u32, delay: Duration) -> Swept {
     sweep_as(store, sweeping(limit, delay)).await
 }
@@ -43,7 +43,7 @@ async fn with_expired<F: StoreFixture>(kind: F::Kind, names: &[&str]) -> F {
     fixture
 }
 
-/// Claims the row and lets its lease end, as a relay that crashes does, then sweeps it.
+/// Simulates a relay crash: claims the row, lets its lease expire and sweeps it.
 async fn crash_on<F: StoreFixture>(fixture: &F, id: &str) {
     fixture.make_due(id).await;
     let claimed = claim(&fixture.store(), 100).await;
@@ -54,7 +54,6 @@ async fn crash_on<F: StoreFixture>(fixture: &F, id: &str) {
     fixture.make_due(id).await;
 }
 
-/// Back to NEW, due after the delay; the attempt counts.
 pub async fn an_expired_lease_goes_back_to_new_after_the_delay<F: StoreFixture>(kind: F::Kind) {
     let fixture = with_expired::<F>(kind, &["event"]).await;
     let began = Instant::now();
@@ -70,8 +69,7 @@ pub async fn an_expired_lease_goes_back_to_new_after_the_delay<F: StoreFixture>(
     assert!(ids(&claim(&fixture.store(), 10).await).is_empty());
 }
 
-/// A lease that has not ended is nobody else's business.
-pub async fn a_live_lease_is_left_alone<F: StoreFixture>(kind: F::Kind) {
+pub async fn a_valid_lease_is_not_swept<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow::new("event")]).await;
     let mut claimed = claim(&fixture.store(), 1).await;
@@ -84,7 +82,7 @@ pub async fn a_live_lease_is_left_alone<F: StoreFixture>(kind: F::Kind) {
     assert_eq!(settle(&fixture.store(), vec![sent(claim)]).await, [Settled::Applied]);
 }
 
-/// DEAD when the attempts reached the cap, the row is old enough, and it was swept before.
+/// A sweep marks a row DEAD only if it has no attempts left, is old enough and was swept before.
 pub async fn a_row_swept_again_and_again_goes_dead_at_the_attempts_cap<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow { attempts: 2, ..NewRow::new("killer") }]).await;
@@ -105,7 +103,7 @@ pub async fn a_row_swept_again_and_again_goes_dead_at_the_attempts_cap<F: StoreF
     assert_eq!((stored.status.as_str(), stored.attempts, stored.token), ("DEAD", 5, None));
 }
 
-/// Rows that had all their attempts and are kept alive do not die by the batch because a relay is killed.
+/// Rows can exceed their attempt limit and still be retried. One relay crash must not mark all of them DEAD.
 pub async fn a_row_whose_last_attempt_was_settled_outlives_a_sweep<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow { attempts: 50, ..NewRow::new("kept") }]).await;
@@ -118,12 +116,11 @@ pub async fn a_row_whose_last_attempt_was_settled_outlives_a_sweep<F: StoreFixtu
     let request = SweepRequest { min_age_before_dead: Duration::ZERO, ..sweeping(10, DELAY) };
     let swept = sweep_as(&fixture.store(), request).await;
 
-    // Without `last_outcome` a claimed row no longer tells how the claim before ended: its age and attempts decide.
+    // Without `last_outcome`, the previous result is unknown, so only age and attempts decide.
     let outlives = fixture.capabilities().keeps_outcome;
     assert_eq!(swept, Swept { returned: u32::from(outlives), dead: u32::from(!outlives) });
 }
 
-/// At most `limit` rows at a time.
 pub async fn a_sweep_takes_at_most_its_limit<F: StoreFixture>(kind: F::Kind) {
     let fixture = with_expired::<F>(kind, &["a", "b", "c"]).await;
 
@@ -134,7 +131,6 @@ pub async fn a_sweep_takes_at_most_its_limit<F: StoreFixture>(kind: F::Kind) {
     assert_eq!((first.returned, second.returned, third.returned), (2, 1, 0));
 }
 
-/// Whoever held the lease before the sweep cannot settle any more.
 pub async fn a_swept_row_is_fenced_for_its_old_owner<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow::new("event")]).await;
@@ -148,7 +144,7 @@ pub async fn a_swept_row_is_fenced_for_its_old_owner<F: StoreFixture>(kind: F::K
     assert_eq!(row(&fixture, "event").await.status, "NEW");
 }
 
-/// One sweep accuses nobody.
+/// One expired lease does not make a row a suspected poison message.
 pub async fn a_row_swept_once_is_claimed_with_others<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow::new("unlucky")]).await;
@@ -161,7 +157,7 @@ pub async fn a_row_swept_once_is_claimed_with_others<F: StoreFixture>(kind: F::K
     assert!(claimed.claims.into_iter().all(|claim| !is_suspected(claim)));
 }
 
-/// A row swept twice is claimed alone and marked as suspected, so that a row which kills relays takes only itself along.
+/// Claiming a suspected poison message alone keeps it from affecting other rows if it crashes the relay.
 pub async fn a_row_swept_twice_is_claimed_alone_and_suspected<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow::new("killer")]).await;
@@ -174,22 +170,22 @@ pub async fn a_row_swept_twice_is_claimed_alone_and_suspected<F: StoreFixture>(k
     let alone = claim(&fixture.store(), 10).await;
     let after = claim(&fixture.store(), 10).await;
 
-    assert_eq!(ids(&before), ["a", "b"], "others that are due earlier go without it");
-    assert_eq!(ids(&alone), ["killer"], "a suspect has no company");
-    assert_eq!(ids(&after), ["y", "z"], "others that are due later wait for their turn");
-    assert!((before.more, alone.more) == (true, true), "the relay comes again at once");
-    assert!(alone.claims.into_iter().all(is_suspected), "the suspect is marked");
+    assert_eq!(ids(&before), ["a", "b"], "earlier rows are claimed without the suspected row");
+    assert_eq!(ids(&alone), ["killer"], "the suspected row is claimed alone");
+    assert_eq!(ids(&after), ["y", "z"], "later rows wait for the next claim");
+    assert!((before.more, alone.more) == (true, true), "the relay must be asked to claim again");
+    assert!(alone.claims.into_iter().all(is_suspected), "the row must be flagged as suspected");
     let mut others = before.claims.into_iter().chain(after.claims);
-    assert!(others.all(|claim| !is_suspected(claim)), "the others are not");
+    assert!(others.all(|claim| !is_suspected(claim)), "other rows must not be flagged");
 }
 
-/// A relay that lived to settle the row clears it of suspicion.
-pub async fn a_suspect_that_was_sent_back_by_a_settle_is_a_suspect_no_more<F: StoreFixture>(kind: F::Kind) {
+/// A settle shows that the row did not crash the relay.
+pub async fn a_settle_clears_the_poison_suspicion<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, [NewRow::new("cleared")]).await;
     crash_on(&fixture, "cleared").await;
     crash_on(&fixture, "cleared").await;
-    let suspect = claim(&fixture.store(), 10).await.claims.pop().expect("the suspect is due");
+    let suspect = claim(&fixture.store(), 10).await.claims.pop().expect("the suspected row is due");
     settle(&fixture.store(), vec![retry(suspect, Duration::from_millis(100))]).await;
     fixture.make_due("cleared").await;
 
@@ -198,7 +194,7 @@ pub async fn a_suspect_that_was_sent_back_by_a_settle_is_a_suspect_no_more<F: St
     assert!(!is_suspected(claim));
 }
 
-/// A missing binding makes thousands of them, and none has killed a relay.
+/// A missing binding can cause thousands of retried rows, and none of them is a poison message.
 pub async fn rows_that_were_retried_often_are_claimed_together<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     insert_all(&fixture, ["a", "b", "c"].map(|id| NewRow { attempts: 7, ..NewRow::new(id) })).await;
@@ -215,20 +211,20 @@ pub async fn rows_that_were_retried_often_are_claimed_together<F: StoreFixture>(
     assert!(claimed.claims.into_iter().all(|claim| !is_suspected(claim)));
 }
 
-/// Rows locked by others are skipped; where a lock covers the table, the sweep is contended and changes nothing.
+/// If locks cover the whole table, the sweep must instead fail with `Contended` and change nothing.
 pub async fn a_locked_expired_row_does_not_hold_up_the_sweep<F: StoreFixture>(kind: F::Kind) {
     let fixture = with_expired::<F>(kind, &["a", "b"]).await;
     let store = fixture.hasty_store().await;
     let lock = fixture.lock("a").await;
 
     if fixture.capabilities().skip_locked {
-        let swept = within(PATIENCE, sweep(&store, 10, DELAY)).await;
+        let swept = within(TIMEOUT, sweep(&store, 10, DELAY)).await;
 
         assert_eq!(swept.returned, 1);
         fixture.unlock(lock).await;
         assert_eq!(row(&fixture, "a").await.status, "SENDING");
     } else {
-        let refused = within(PATIENCE, store.sweep(sweeping(10, DELAY))).await;
+        let refused = within(TIMEOUT, store.sweep(sweeping(10, DELAY))).await;
 
         assert!(matches!(refused, Err(StoreError::Contended(_))), "{refused:?}");
         fixture.unlock(lock).await;
@@ -237,7 +233,6 @@ pub async fn a_locked_expired_row_does_not_hold_up_the_sweep<F: StoreFixture>(ki
     }
 }
 
-/// Any relay may sweep; all at once they sweep every row once.
 pub async fn many_sweepers_sweep_every_row_once<F: StoreFixture>(kind: F::Kind) {
     const SWEEPERS: usize = 4;
     let names: Vec<String> = (0..40).map(|number| format!("event-{number:02}")).collect();
@@ -259,7 +254,7 @@ pub async fn many_sweepers_sweep_every_row_once<F: StoreFixture>(kind: F::Kind) 
         });
     }
 
-    let total: u32 = within(PATIENCE, sweepers.join_all()).await.iter().sum();
+    let total: u32 = within(TIMEOUT, sweepers.join_all()).await.iter().sum();
     let rest = sweep(&fixture.store(), 100, DELAY).await.returned;
 
     assert_eq!(total + rest, 40);

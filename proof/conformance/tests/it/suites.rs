@@ -1,4 +1,4 @@
-//! The suites' lists: a behaviour that is written and not listed would never run.
+//! Checks that every test function is listed in its suite's macro, because an unlisted one would never run.
 
 fn written<'s>(sources: &[&'s str]) -> Vec<&'s str> {
     let marked = |source: &'s str| {
@@ -14,7 +14,7 @@ fn written<'s>(sources: &[&'s str]) -> Vec<&'s str> {
 }
 
 fn listed(suite: &str) -> Vec<&str> {
-    let (_, rest) = suite.split_once("expand_suite! {").expect("the suite expands");
+    let (_, rest) = suite.split_once("expand_suite! {").expect("the suite calls expand_suite!");
     let (list, _) = rest.split_once("};").unwrap_or((rest, ""));
     let mut names: Vec<&str> = list
         .lines()
@@ -35,10 +35,10 @@ fn every_store_behaviour_is_listed() {
         include_str!("../../src/store/payload.rs"),
         include_str!("../../src/store/settle.rs"),
         include_str!("../../src/store/sweep.rs"),
-        include_str!("../../src/store/trouble.rs"),
+        include_str!("../../src/store/systemic_failure.rs"),
     ];
     let names = written(&sources);
-    assert!(names.len() > 40, "the sources were read: {names:?}");
+    assert!(names.len() > 40, "too few test functions were found: {names:?}");
     assert_eq!(names, listed(include_str!("../../src/store.rs")));
 }
 
@@ -55,7 +55,7 @@ fn every_inbox_behaviour_is_listed() {
         include_str!("../../src/inbox/rollback.rs"),
     ];
     let names = written(&sources);
-    assert!(names.len() > 20, "the sources were read: {names:?}");
+    assert!(names.len() > 20, "too few test functions were found: {names:?}");
     assert_eq!(names, listed(include_str!("../../src/inbox.rs")));
 }
 
@@ -67,6 +67,6 @@ fn every_broker_behaviour_is_listed() {
         include_str!("../../src/broker/publish.rs"),
     ];
     let names = written(&sources);
-    assert!(names.len() > 25, "the sources were read: {names:?}");
+    assert!(names.len() > 25, "too few test functions were found: {names:?}");
     assert_eq!(names, listed(include_str!("../../src/broker.rs")));
 }

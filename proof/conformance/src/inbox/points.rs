@@ -1,4 +1,4 @@
-//! The points story: operations, messages, handlers and a receipt that remembers what became of it.
+//! The example application for the inbox tests: operations, messages, handlers and a recording receipt.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,56 +17,55 @@ pub(crate) const CONSUMER: &str = "points-award";
 pub(crate) const USER: i64 = 7;
 pub(crate) const AWARD: &str = "UPDATE points_account SET points = points + ? WHERE user_id = ?";
 
-/// A schema with one account.
+/// Creates a schema with one account.
 pub(crate) async fn with_account<F: InboxFixture>(kind: F::Kind) -> F {
     let fixture = F::fresh(kind).await;
     fixture.open_account(USER).await;
     fixture
 }
 
-/// What became of a receipt.
+/// A call that was made on a receipt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum ReceiptCall {
     Acknowledged,
     Retried,
 }
 
-/// The fates of all receipts of one behaviour, in order.
+/// The calls made on all receipts of one test, in order.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Fates(Arc<Mutex<Vec<Fate>>>);
+pub(crate) struct ReceiptLog(Arc<Mutex<Vec<ReceiptCall>>>);
 
-impl Fates {
-    pub(crate) fn all(&self) -> Vec<Fate> {
-        self.0.lock().expect("no receipt panics").clone()
+impl ReceiptLog {
+    pub(crate) fn all(&self) -> Vec<ReceiptCall> {
+        self.0.lock().expect("the mutex is not poisoned").clone()
     }
 
-    fn push(&self, fate: Fate) {
-        self.0.lock().expect("no receipt panics").push(fate);
+    fn push(&self, call: ReceiptCall) {
+        self.0.lock().expect("the mutex is not poisoned").push(call);
     }
 
-    /// A delivery of `message` whose receipt tells its fate here.
-    pub(crate) fn delivery(&self, message: Message) -> Delivery<Remembered> {
-        Delivery { message, receipt: Remembered(self.clone()) }
+    /// Returns a delivery whose receipt records its calls in this log.
+    pub(crate) fn delivery(&self, message: Message) -> Delivery<RecordingReceipt> {
+        Delivery { message, receipt: RecordingReceipt(self.clone()) }
     }
 }
 
-/// A receipt that remembers.
 #[derive(Debug)]
-pub(crate) struct Remembered(Fates);
+pub(crate) struct RecordingReceipt(ReceiptLog);
 
-impl Receipt for Remembered {
+impl Receipt for RecordingReceipt {
     async fn ack(self, _permit: AckPermit) -> Result<(), ReceiptLost> {
-        self.0.push(Fate::Acknowledged);
+        self.0.push(ReceiptCall::Acknowledged);
         Ok(())
     }
 
     async fn retry(self, _delay: Duration) -> Result<(), ReceiptLost> {
-        self.0.push(Fate::Retried);
+        self.0.push(ReceiptCall::Retried);
         Ok(())
     }
 }
 
-/// The operation "award `amount` points for order `order`".
+/// Returns the operation that awards `amount` points for `order`.
 pub(crate) fn award(order: &str, amount: i64) -> Operation {
     let compared = |column: &str, value: i64| Compared {
         column: column.into(),
@@ -81,7 +80,6 @@ pub(crate) fn award(order: &str, amount: i64) -> Operation {
     }
 }
 
-/// A message as the broker delivers it.
 pub(crate) fn message(body: &str) -> Message {
     Message {
         id: Some("event-1".into()),
@@ -93,7 +91,7 @@ pub(crate) fn message(body: &str) -> Message {
     }
 }
 
-/// Adds the operation's amount to the account, expecting exactly one row.
+/// A handler that adds the given points to the account and expects to match exactly one row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Award(pub(crate) i64);
 
@@ -107,41 +105,41 @@ impl<Tx: InboxTransaction> Handler<Tx> for Award {
     }
 }
 
-/// Makes its change, then refuses.
+/// A handler that changes the account and then fails.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AwardThenRefuse;
+pub(crate) struct AwardThenError;
 
-impl<Tx: InboxTransaction> Handler<Tx> for AwardThenRefuse {
+impl<Tx: InboxTransaction> Handler<Tx> for AwardThenError {
     async fn apply(&self, tx: &mut Tx, operation: &Operation, message: &Message) -> Result<(), HandlerError> {
         Award(1).apply(tx, operation, message).await?;
-        Err(HandlerError::Refused("not today".into()))
+        Err(HandlerError::Refused("handler failed".into()))
     }
 }
 
-/// Processes one delivery of the operation.
+/// Processes one delivery of the operation without acknowledging it.
 pub(crate) async fn process<S: InboxStore + Clone>(
     store: &S,
-    fates: &Fates,
+    receipts: &ReceiptLog,
     operation: &Operation,
     handler: &impl Handler<S::Transaction>,
-) -> Result<Committed<Remembered>, Failed<Remembered>> {
-    let delivery = fates.delivery(message(r#"{"orderId":42}"#));
+) -> Result<Committed<RecordingReceipt>, Failed<RecordingReceipt>> {
+    let delivery = receipts.delivery(message(r#"{"orderId":42}"#));
     Inbox::new(store.clone()).process(delivery, operation, handler).await
 }
 
-/// Processes one delivery that must come to a committed result, and acknowledges it.
+/// Processes and acknowledges one delivery. Panics if the delivery fails.
 pub(crate) async fn processed<S: InboxStore + Clone>(
     store: &S,
     operation: &Operation,
     handler: &impl Handler<S::Transaction>,
 ) -> Processed {
-    let fates = Fates::default();
-    let committed = match process(store, &fates, operation, handler).await {
+    let receipts = ReceiptLog::default();
+    let committed = match process(store, &receipts, operation, handler).await {
         Ok(committed) => committed,
         Err(failed) => panic!("the delivery failed: {}", failed.error),
     };
-    assert!(fates.all().is_empty(), "nothing is acknowledged before the commit returned");
-    let processed = committed.ack().await.expect("the receipt is live");
-    assert_eq!(fates.all(), [Fate::Acknowledged]);
+    assert!(receipts.all().is_empty(), "processing must not acknowledge the delivery by itself");
+    let processed = committed.ack().await.expect("the receipt is valid");
+    assert_eq!(receipts.all(), [ReceiptCall::Acknowledged]);
     processed
 }
