@@ -1,18 +1,19 @@
-//! The consumer: what becomes of deliveries around the inbox. Which share a transaction, which wait in the database, which
-//! are given up, and when each is acknowledged.
+//! The consumer engine: groups deliveries into batches, applies them through the [inbox](crate::inbox), and
+//! then acknowledges, parks or dead-letters each delivery.
 //!
 //! ```text
-//! source ─┐                          ┌ applied, duplicate, stale ─► ack
-//!         ├─► Lanes ─► Batch ─► Worker ─┼ conflict ─► recorded, then by policy
-//! parked ─┘                          ├ refused, too early ─► parked in the database, then ack
-//!                                    ├ refused, and its broker keeps it ─► handed back
-//!                                    ├ refused too often ─► dead letter, then ack or put aside
-//!                                    ├ refused like all others ─► parked, and the consumer pauses
-//!                                    ├ older than a purge of markers ─► dead delivery in the table, then ack
-//!                                    └ the store is away ─► in hand, and again
+//! broker ─┬─► WorkerQueues ─► Batch ─► Worker
+//! parked ─┘                              ├ applied, duplicate or stale ─► ack
+//!                                        ├ conflict ─► record it, then follow the conflict policy
+//!                                        ├ failed, or too early ─► park and ack (or return to the broker)
+//!                                        ├ failed too often ─► dead-letter, then ack
+//!                                        ├ many messages fail ─► park, and open the circuit breaker
+//!                                        ├ older than a marker purge ─► dead-letter table, then ack
+//!                                        └ database unavailable ─► keep unacknowledged, and retry
 //! ```
 //!
-//! It has no runtime: a process drives the futures and brings [`Surroundings`].
+//! To *park* is to store a message in the database for a later retry. The engine has no async runtime: the
+//! caller drives its futures and supplies timers and logging through [`Surroundings`].
 
 use std::future::Future;
 use std::sync::Arc;
@@ -27,51 +28,54 @@ use crate::route::Route;
 use crate::time::Monotonic;
 
 mod attempts;
-mod blame;
-mod dead;
-mod lanes;
-mod parked;
-mod refused;
-mod worker;
+mod attribution;
+mod dead_letter;
+mod failure;
 #[cfg(feature = "mutants")]
-mod wrong;
+mod mutants;
+mod parked;
+mod queues;
+mod worker;
 
-pub use lanes::{Batch, Bounds, Course, Lanes};
+pub use queues::{Batch, Bounds, Course, WorkerQueues};
+// Earlier name, kept so that existing programs compile.
 pub use parked::{AnyReceipt, ParkedReceipt, Wait};
+#[doc(hidden)]
+pub use queues::WorkerQueues as Lanes;
 pub use worker::{Report, Worker};
 
-/// What follows a recorded conflict.
+/// The action to take after a conflict (same business key, different content) was recorded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ConflictPolicy {
-    /// It is acknowledged: operators look at the record.
+    /// Acknowledge the delivery. Operators review the conflict record later.
     #[default]
     RecordAndAck,
-    /// It goes to the dead letters as well.
+    /// Dead-letter the delivery as well.
     DeadLetter,
-    /// It is handed back, and the consumer stops.
+    /// Return the delivery to the broker and stop the consumer.
     Stop,
 }
 
-/// How one consumer runs.
+/// The settings of one consumer.
 #[derive(Clone, Debug)]
 pub struct ConsumerSettings {
-    /// Transactions side by side. An aggregate's deliveries follow each other in one of them.
+    /// Number of concurrent transactions. Deliveries of one aggregate always go to the same worker, in order.
     pub workers: usize,
-    /// Deliveries that share a transaction at most.
+    /// Maximum number of deliveries per transaction.
     pub batch: usize,
-    /// Payload bytes that share a transaction at most, though always one delivery.
+    /// Maximum payload bytes per transaction. A larger delivery is processed alone.
     pub batch_bytes: usize,
-    /// How long a delivery waits for company while its lane is free.
+    /// How long an idle worker waits for more deliveries to fill a batch.
     pub linger: Duration,
-    /// A delivery refused this often goes to the dead letters.
+    /// Number of failed attempts after which a delivery is dead-lettered.
     pub attempts_max: u32,
-    /// The first pause before a refused delivery is tried again; it doubles with every attempt, up to a minute.
+    /// Delay before the first retry. It doubles with every attempt, up to one minute.
     pub retry_delay: Duration,
-    /// How long a delivery waits for the step of its aggregate before it.
+    /// How long an out-of-order delivery waits for the previous version of its aggregate.
     pub gap_wait: Duration,
-    /// What follows a recorded conflict.
+    /// The action to take after a conflict was recorded.
     pub on_conflict: ConflictPolicy,
-    /// How long a dead-letter publish may take.
+    /// Timeout for publishing a dead letter.
     pub publish_deadline: Duration,
 }
 
@@ -91,33 +95,33 @@ impl Default for ConsumerSettings {
     }
 }
 
-/// Where deliveries go that cannot be processed.
+/// Where a consumer sends the deliveries that it cannot process.
 #[derive(Debug)]
 pub enum DeadLetters<D> {
-    /// Published with proof to a destination under a route.
+    /// Publish them to this destination and route, and wait for its confirmation.
     Destination(Arc<D>, Route),
-    /// Recorded in the consumer's own database.
+    /// Store them in the consumer's own database.
     Table,
 }
 
-/// Totals of one consumer since its start, for logs. Audits query the database instead.
+/// Counters of one consumer since it started, for logs. Audits query the database instead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConsumerTotals {
-    /// Effects committed.
+    /// Operations applied and committed.
     pub applied: u64,
-    /// Repeats of applied operations.
+    /// Duplicates of applied operations.
     pub duplicates: u64,
     /// Recorded conflicts.
     pub conflicts: u64,
-    /// Old versions, nothing changed.
+    /// Deliveries skipped because a newer version was already applied.
     pub stale: u64,
     /// Deliveries parked in the database.
     pub parked: u64,
-    /// Deliveries handed back.
+    /// Deliveries returned to the broker for a retry.
     pub retried: u64,
-    /// Deliveries put aside.
+    /// Deliveries dead-lettered.
     pub dead: u64,
-    /// Acknowledgements that found their channel or lease gone.
+    /// Acknowledgements that failed because the channel closed or the lease expired.
     pub receipts_lost: u64,
     /// Batches processed.
     pub batches: u64,
@@ -137,136 +141,137 @@ impl std::ops::AddAssign for ConsumerTotals {
     }
 }
 
-/// What a worker needs of the process around it.
+/// The clock, timers and notifications that the host process provides to a [`Worker`].
 pub trait Surroundings: Send + Sync {
-    /// Waits; `false` when the process is asked to stop before the span is over.
+    /// Sleeps for `span`. Returns `false` if shutdown begins first.
     fn pause(&self, span: Duration) -> impl Future<Output = bool> + Send;
 
-    /// The reading of the process's clock.
+    /// Returns the current time on the monotonic clock.
     fn now(&self) -> Monotonic;
 
-    /// A number drawn evenly from `0.0..1.0`, for jitter.
+    /// Returns a uniform random number in `0.0..1.0`, for jitter.
     fn fraction(&self) -> f64;
 
-    /// An id that nothing else has, for a dead letter whose message has none.
+    /// Returns a unique id for a dead letter whose message has no id.
     fn fresh_id(&self) -> String;
 
-    /// A parked delivery may have become due.
+    /// Signals that a parked delivery may have become due.
     fn wake_parked(&self);
 
-    /// Deliveries that are held ([`ParkReason::Held`]) are to be tried again.
+    /// Signals that deliveries parked as [`ParkReason::Held`] should be retried now.
     fn wake_held(&self) {}
 
-    /// The consumer must stop, for this reason.
+    /// Stops the consumer with the given reason.
     fn halt(&self, reason: String);
 
-    /// The store has been away for long: no more deliveries are wanted until [`Surroundings::resume`]. A source that is not
-    /// asked opens no new channel for one that its broker closed, and with each of them a delivery would be counted.
+    /// Stops fetching deliveries until [`Surroundings::resume`], during a long database outage. This keeps
+    /// the source from reopening channels that the broker closed, which would raise each message's delivery
+    /// count.
     fn rest(&self) {}
 
-    /// More deliveries are wanted again.
+    /// Resumes fetching deliveries.
     fn resume(&self) {}
 
-    /// Something happened. Called between a commit and its acknowledgement: it must not block.
+    /// Reports progress for logs and metrics. Must not block: it runs between a commit and its ack.
     fn tell(&self, news: &News<'_>);
 
-    /// As [`Surroundings::tell`], with the id of the message, for news of a delivery that may have no business key.
+    /// Like [`Surroundings::tell`], with a message id for deliveries that may have no business key.
     fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
         let _ = message_id;
         self.tell(news);
     }
 }
 
-/// What happens to deliveries, for tracing and metrics.
+/// A progress notification from a worker, for logs and metrics.
 #[derive(Clone, Copy, Debug)]
 pub enum News<'a> {
-    /// A result is committed, and its delivery not acknowledged yet.
+    /// A delivery's result was committed. The acknowledgement follows.
     Processed {
-        /// What was asked for.
+        /// The delivery's operation.
         operation: &'a Operation,
-        /// What it came to.
+        /// The committed result.
         processed: Processed,
-        /// The message that asked.
+        /// The delivered message.
         message: &'a Message,
     },
-    /// A delivery is acknowledged.
+    /// A delivery was acknowledged.
     Acknowledged {
-        /// What it asked for.
+        /// The delivery's operation.
         operation: &'a Operation,
     },
-    /// A delivery was refused or came too early; the next item says what was done about it.
+    /// A delivery failed or arrived out of order. The next notification reports how it was handled.
     Refused {
-        /// What was asked for.
+        /// The delivery's operation.
         operation: &'a Operation,
-        /// Why it was not applied.
+        /// Why the operation was not applied.
         error: &'a ProcessError,
-        /// The message that asked.
+        /// The delivered message.
         message: &'a Message,
     },
-    /// The store failed: the deliveries stay in hand.
+    /// The database failed, so the deliveries stay unacknowledged and are retried in memory.
     InHand {
-        /// The first of them.
+        /// The operation of the first affected delivery.
         operation: &'a Operation,
-        /// What happened to it.
+        /// The error of the first affected delivery.
         error: &'a ProcessError,
-        /// How many there are.
+        /// Number of affected deliveries.
         rows: usize,
-        /// How often it happened in a row.
+        /// Number of consecutive failures.
         tries: u32,
     },
     /// A delivery is about to be parked.
     Parking {
-        /// What was asked for.
+        /// The delivery's operation.
         operation: &'a Operation,
-        /// Why it has to wait.
+        /// Why the delivery has to wait.
         reason: ParkReason,
-        /// The same in words.
+        /// The error text.
         detail: &'a str,
-        /// How often it was refused, as far as that counts.
+        /// Number of failed attempts that count towards the limit.
         attempts: u32,
     },
-    /// A delivery gives no operation, and nothing was applied since that was found: it is about to be parked.
+    /// An invalid message is about to be parked, because no other message has succeeded since it failed.
     Unread {
-        /// What is wrong with it.
+        /// Why the message is invalid.
         reason: &'a str,
-        /// Which attempt this was, from 1.
+        /// The attempt number, from 1.
         attempt: u32,
     },
-    /// Deliveries of many keys are refused alike: the consumer pauses, and tries one now and then. Told again while it lasts.
+    /// The circuit breaker is open because messages with many different keys failed. Repeated every minute.
     Pausing {
-        /// Their event type; empty for those that have none.
+        /// The affected event type; empty for messages without a type.
         event_type: &'a str,
-        /// Why the last one was refused.
+        /// The most recent error.
         reason: &'a str,
-        /// For how long the consumer has paused.
+        /// How long the circuit has been open.
         lasts: Duration,
     },
-    /// The consumer pauses no more.
+    /// The circuit breaker closed.
     GoingOn {
-        /// The event type that was refused.
+        /// The affected event type.
         event_type: &'a str,
-        /// How long the pause was.
+        /// How long the circuit was open.
         after: Duration,
     },
-    /// A delivery could not be parked: it stays in hand.
+    /// Parking a delivery failed, so it stays unacknowledged.
     NotParked {
-        /// What was asked for.
+        /// The delivery's operation.
         operation: &'a Operation,
-        /// Why the store did not take it.
+        /// The database error.
         error: &'a StoreError,
     },
-    /// A delivery was put aside as dead.
+    /// A delivery was dead-lettered.
     Dead {
-        /// Its key, when it could be computed.
+        /// The business key, if it could be computed.
         key: Option<&'a str>,
-        /// Why it was given up, in words.
+        /// Why the delivery was dead-lettered.
         reason: &'a str,
     },
-    /// A delivery could not be put aside for now: it is tried again.
+    /// Dead-lettering a delivery failed and will be retried.
     NotDead {
-        /// Its key, when it could be computed.
+        /// The business key, if it could be computed.
         key: Option<&'a str>,
-        /// What the dead letters' place said.
+        /// The error from the dead-letter destination or table.
         why: &'a str,
     },
 }

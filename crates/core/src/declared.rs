@@ -1,13 +1,13 @@
-//! Consumers declared in a config: a key template, bindings, a comparison and SQL statements, without any code.
+//! Consumers that are declared in the config file as a key template, bindings, a comparison and SQL
+//! statements.
 //!
 //! ```text
-//! Message ─ bindings ─► fields ─┬─ key template ─► business key ┐
-//!                               ├─ comparison ──► columns|print ├─► Operation
-//!                               └─ statements ──► bound values  ─► DeclaredChange, run inside the marker's transaction
+//! Message ─ bindings ─► fields ─┬─ key template ─► business key ──────────┬─► Operation
+//!                               ├─ comparison ───► columns or fingerprint ┘
+//!                               └─ statements ───► bound values ──────────► DeclaredChange
 //! ```
 //!
-//! Identity comes from the payload alone: headers, trace ids and timestamps differ between copies of one event, so
-//! neither the key nor the comparison may use them.
+//! The key and the comparison may not use headers, which can differ between duplicates of one event.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,22 +39,21 @@ pub use crate::statement::{
 /// The header that carries the aggregate's version.
 pub const AGGREGATE_VERSION_HEADER: &str = "consign-aggregate-version";
 
-/// How many characters a business key may have: the contract's `business_key VARCHAR(128)`.
+/// Maximum length of a business key, as in the column `business_key VARCHAR(128)`.
 pub const KEY_CHARACTERS_MAX: usize = 128;
 
-/// Why the parts of a declared consumer do not fit together.
+/// An inconsistency in a consumer's declaration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidConsumer {
-    /// The key does not fit the bindings.
+    /// The key template does not match the bindings.
     #[error(transparent)]
     Key(#[from] InvalidKey),
-    /// The comparison does not fit the bindings.
+    /// The comparison does not match the bindings.
     #[error(transparent)]
     Comparison(#[from] InvalidComparison),
 }
 
-/// Why a message cannot become an operation of this consumer. It will not get better by waiting: the delivery is
-/// put aside. Payload content is never part of the text.
+/// Why a message is invalid for this consumer. A retry cannot help. The text never includes payload content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Properties or headers could not be decoded.
@@ -63,16 +62,16 @@ pub enum Refusal {
     /// A value is missing or has the wrong type.
     #[error(transparent)]
     Field(#[from] FieldRefusal),
-    /// The values give no key.
+    /// The business key cannot be built from the values.
     #[error("the business key cannot be formed: {0}")]
     Key(#[from] KeyRefusal),
     /// The message id cannot be an event id.
-    #[error("the message id is no event id: {0}")]
+    #[error("the message id is not a valid event id: {0}")]
     EventId(InvalidEvent),
     /// The version header is not a number.
-    #[error("header {AGGREGATE_VERSION_HEADER} is not a whole number of 64 bits")]
+    #[error("header {AGGREGATE_VERSION_HEADER} is not a 64-bit integer")]
     AggregateVersion,
-    /// The values give the guard no aggregate or no step.
+    /// The guard's aggregate or version cannot be read.
     #[error(transparent)]
     Guard(#[from] GuardRefusal),
 }
@@ -91,8 +90,7 @@ pub struct DeclaredConsumer {
     skipped: BTreeMap<String, Vec<String>>,
 }
 
-/// The business change of one operation: the consumer's statements with this message's values, or none for a message that it
-/// skips.
+/// The business change for one message: the consumer's statements with their bound values.
 #[derive(Clone, Debug)]
 pub struct DeclaredChange {
     consumer: Arc<str>,
@@ -102,10 +100,7 @@ pub struct DeclaredChange {
 }
 
 impl DeclaredConsumer {
-    /// Puts a consumer together; every part was parsed before.
-    ///
-    /// # Errors
-    /// Every way in which the key and the comparison do not fit the bindings.
+    /// Assembles a consumer from parsed parts, or returns every mismatch with the bindings.
     pub fn new(
         name: impl Into<Arc<str>>,
         key: KeyTemplate,
@@ -133,10 +128,7 @@ impl DeclaredConsumer {
         }
     }
 
-    /// The same consumer with a version of its comparison, from 1, and what earlier versions compared.
-    ///
-    /// # Errors
-    /// The place in the list of the first version that cannot be used, and why; see [`check_history`].
+    /// Sets the comparison's version (from 1) and its earlier versions. Fails as [`check_history`] does.
     pub fn with_history(
         self,
         version: u32,
@@ -146,53 +138,50 @@ impl DeclaredConsumer {
         Ok(Self { comparison_version: version, earlier, ..self })
     }
 
-    /// The same consumer with a guard.
-    ///
-    /// # Errors
-    /// The guard does not fit the bindings.
+    /// Adds a guard, after checking it against the bindings.
     pub fn with_guard(self, guard: DeclaredGuard) -> Result<Self, InvalidGuard> {
         guard.check(&self.bindings)?;
         Ok(Self { guard: Some(guard), ..self })
     }
 
-    /// The same consumer without an effect on messages in which one of these bindings has one of these texts. They need no
-    /// values but those of the key and of a sequential guard, and leave a marker.
+    /// Skips messages in which one of the given bindings has one of the listed values. A skipped message
+    /// still gets a marker, and needs only the fields of the key and of a sequential guard.
     #[must_use]
     pub fn skipping(self, skipped: BTreeMap<String, Vec<String>>) -> Self {
         Self { skipped, ..self }
     }
 
-    /// The consumer's name.
+    /// Returns the consumer's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The template of its business keys.
+    /// Returns the business key template.
     pub fn key(&self) -> &KeyTemplate {
         &self.key
     }
 
-    /// What it reads from a message.
+    /// Returns the bindings.
     pub fn bindings(&self) -> &Bindings {
         &self.bindings
     }
 
-    /// What it compares.
+    /// Returns the current comparison.
     pub fn comparison(&self) -> &DeclaredComparison {
         &self.comparison
     }
 
-    /// The version of what it compares.
+    /// Returns the version of the current comparison.
     pub fn comparison_version(&self) -> u32 {
         self.comparison_version
     }
 
-    /// What earlier versions compared.
+    /// Returns the earlier versions of the comparison.
     pub fn earlier(&self) -> &[EarlierDeclared] {
         &self.earlier
     }
 
-    /// Every marker column that it compares, or did in an earlier version, each once with the type of its values.
+    /// Returns the name and type of every marker column that any version of the comparison uses.
     pub fn compared_columns(&self) -> Vec<(&str, ValueType)> {
         let mut columns: Vec<(&str, ValueType)> = Vec::new();
         for compared in self.comparisons().flat_map(DeclaredComparison::columns) {
@@ -206,7 +195,7 @@ impl DeclaredConsumer {
         columns
     }
 
-    /// True when it compares by fingerprint, or did in an earlier version.
+    /// Returns true if any version of the comparison uses a fingerprint.
     pub fn uses_fingerprint(&self) -> bool {
         self.comparisons().any(|comparison| matches!(comparison, DeclaredComparison::Fingerprint(_)))
     }
@@ -215,26 +204,24 @@ impl DeclaredConsumer {
         std::iter::once(&self.comparison).chain(self.earlier.iter().map(|earlier| &earlier.comparison))
     }
 
-    /// What keeps an old version from overwriting a new one.
+    /// Returns the guard, which keeps an old version from overwriting a newer one.
     pub fn guard(&self) -> Option<&DeclaredGuard> {
         self.guard.as_ref()
     }
 
-    /// What it runs.
+    /// Returns the SQL statements.
     pub fn statements(&self) -> &[Statement] {
         &self.statements
     }
 
-    /// Reads a message into the operation it asks for and the change that carries it out.
-    ///
-    /// # Errors
-    /// The message is undecodable, lacks a value, has a value of the wrong type, or gives no key.
+    /// Parses a message into its operation and the business change that applies it.
     pub fn operation(&self, message: &Message) -> Result<(Operation, DeclaredChange), Refusal> {
         if let Some(problem) = &message.undecodable {
             return Err(Refusal::Undecodable(problem.clone()));
         }
         let skipped = self.skips(message)?;
-        // A version that is awaited has to count, and any other must not hide an older one that has an effect.
+        // A skipped message must advance a sequential guard, because the next version waits for it. It must
+        // not advance another guard, which would make an older message look stale.
         let guard = self.guard.as_ref().filter(|guard| !skipped || guard.is_sequential());
         let needed = |name: &str| self.key.uses(name) || guard.is_some_and(|guard| guard.uses(name));
         let fields = self.bindings.read_some(message, |name| !skipped || needed(name))?;
@@ -264,7 +251,6 @@ impl DeclaredConsumer {
         Ok((operation, DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped }))
     }
 
-    /// True when the message is one of those that have no effect, whatever else it holds or lacks.
     fn skips(&self, message: &Message) -> Result<bool, Refusal> {
         if self.skipped.is_empty() {
             return Ok(false);
@@ -287,11 +273,11 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
         Ok(())
     }
 
-    /// A lone statement that all of them have may be run for all at once.
+    /// If all operations run the same single statement, the store may execute it once for the whole batch.
     async fn apply_each<'a>(tx: &'a mut Tx, work: &'a [Work<'a, Self>]) -> Result<(), EachFailed> {
         let statements = work.first().map(|work| Arc::clone(&work.handler.statements)).unwrap_or_default();
-        let alike = work.iter().all(|work| Arc::ptr_eq(&work.handler.statements, &statements));
-        let (true, [statement]) = (alike, &*statements) else {
+        let shared = work.iter().all(|work| Arc::ptr_eq(&work.handler.statements, &statements));
+        let (true, [statement]) = (shared, &*statements) else {
             for (at, work) in work.iter().enumerate() {
                 let applied = work.handler.apply(tx, work.operation, work.message).await;
                 applied.map_err(|error| EachFailed { at: Some(at), error })?;
@@ -315,18 +301,18 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
 }
 
 impl DeclaredChange {
-    /// True when the message is one that the consumer passes by: it gets a marker, and nothing else happens.
+    /// Returns true if the consumer skips this message: it writes a marker and runs no statement.
     pub const fn is_skipped(&self) -> bool {
         self.skipped
     }
 
-    /// The statements in order, each with this message's values.
+    /// Returns the statements in order, each with this message's values.
     pub fn steps(&self) -> impl Iterator<Item = (&Statement, &[Value])> {
         self.statements.iter().zip(self.values.iter().map(Vec::as_slice))
     }
 
-    /// A statement's refusal, with what the message lacks: other producers than consign set no id or no type, and the
-    /// database speaks of its own column only.
+    /// Extends a NOT NULL error with the message id or type that the message lacks. Other producers often
+    /// omit both, and the database's error names only its own column.
     #[must_use]
     pub fn explain(&self, index: usize, error: StoreError) -> StoreError {
         let StoreError::Data(reason) = error else { return error };
@@ -355,7 +341,6 @@ impl DeclaredChange {
     }
 }
 
-/// What a built-in name is in a message.
 fn property(name: &str) -> &'static str {
     if name == "event_id" { "message id" } else { "message type" }
 }

@@ -1,4 +1,4 @@
-//! Deliveries: messages on their way into a consumer, and the right to acknowledge each one once.
+//! Deliveries: a message from a broker, together with a receipt that can acknowledge it once.
 
 use std::future::Future;
 use std::time::Duration;
@@ -18,18 +18,18 @@ pub struct Message {
     pub headers: Headers,
     /// The body, unchanged.
     pub body: Bytes,
-    /// True when the broker says that it may have delivered the message before.
+    /// Whether the broker may have delivered the message before.
     pub redelivered: bool,
-    /// How often the broker counted a delivery of this message, from 1; 1 when it does not count. It says that the message
-    /// may have come before, not that anybody saw it: whatever a consumer holds is counted when its channel ends.
+    /// The broker's delivery count, or 1 if the broker keeps none. It is not a count of attempts: closing a
+    /// channel raises it for every unacknowledged message.
     pub delivery_count: u32,
-    /// The queue or topic it came from.
+    /// The queue or topic that the message came from.
     pub source: String,
-    /// Set when properties or headers could not be decoded: the message must not be processed, only put aside.
+    /// The error, if properties or headers could not be decoded. Such a message must be dead-lettered.
     pub undecodable: Option<String>,
 }
 
-/// Permission to acknowledge. Only this crate makes one, and only after a commit.
+/// Permission to acknowledge a delivery. Only this crate creates permits, and only after a commit.
 ///
 /// ```
 /// # use consign_core::delivery::{AckPermit, Receipt};
@@ -47,45 +47,43 @@ pub struct Message {
 #[derive(Debug)]
 pub struct AckPermit(pub(crate) ());
 
-/// The handle is stale: its channel or lease is gone, and the broker will deliver the message again.
+/// The receipt's channel closed or its lease expired, so the message will be redelivered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the delivery's channel is gone, it will be delivered again: {0}")]
+#[error("the delivery's channel is gone, so the message will be redelivered: {0}")]
 pub struct ReceiptLost(pub String);
 
-/// An adapter's handle on one delivery: it owns the channel's identity and the delivery tag, is not `Clone` and
-/// is used up by either method.
+/// An adapter's handle for one delivery, such as a channel and a delivery tag. It can be used only once.
 pub trait Receipt: Send + Sized {
-    /// Acknowledges.
+    /// Acknowledges the delivery.
     fn ack(self, permit: AckPermit) -> impl Future<Output = Result<(), ReceiptLost>> + Send;
 
-    /// Hands the delivery back, to come again after about `delay`.
+    /// Returns the delivery to the broker, to be redelivered after about `delay`.
     fn retry(self, delay: Duration) -> impl Future<Output = Result<(), ReceiptLost>> + Send;
 
-    /// Gives up a delivery whose record for operators is committed: moves it to the broker's own place for such messages,
-    /// and acknowledges it where there is none.
+    /// Moves the delivery to the broker's own dead-letter queue, or acknowledges it if the broker has none.
+    /// Called after the dead letter was committed to the database.
     fn put_aside(self, permit: AckPermit) -> impl Future<Output = Result<(), ReceiptLost>> + Send {
         self.ack(permit)
     }
 
-    /// True when the delivery, once refused, is to be handed back and never parked: others must not overtake it, or
-    /// the broker is to count its attempts.
+    /// Returns true if a failed delivery must go back to the broker instead of being parked, either to
+    /// preserve message order or because the broker should count the attempts.
     fn stays_with_broker(&self) -> bool {
         false
     }
 
-    /// How often the delivery was refused before, where its place counts refusals and nothing else. Brokers count
-    /// deliveries instead.
+    /// Returns the number of earlier failed attempts, if the source tracks it. Brokers only count deliveries.
     fn refusals(&self) -> Option<u32> {
         None
     }
 }
 
-/// One delivery: the message and the right to settle it.
+/// A message and the receipt that acknowledges it.
 #[must_use = "a dropped delivery is delivered again only when its channel closes"]
 #[derive(Debug)]
 pub struct Delivery<R> {
     /// The message.
     pub message: Message,
-    /// The handle; taken by the inbox.
+    /// The receipt. The inbox takes ownership of it.
     pub receipt: R,
 }

@@ -1,18 +1,20 @@
-//! Effects outside the database: a payment, a text message. One that may have been done is never repeated on hope.
+//! HTTP calls to providers, such as a payment or SMS API, where a blind retry could repeat the effect.
+//!
+//! Before the first byte is sent, the call is committed to the database as *in doubt*. The record is removed
+//! when the result is stored, so it protects the event whether a sweep, a replay, an older relay or an
+//! operator makes it due again (`docs/internals/decisions/0018`). What happens next depends on the earlier
+//! record:
 //!
 //! ```text
-//! connect ─► commit the doubt ─┬ there was none ───────────────────────────────────────────► send
-//!                              ├ the id has records of another request ───────────────────► operator
-//!                              ├ its answer is known ──────────────────────────────────────► that answer
-//!                              └ there was one ─┬ look-up ─┬ found ────────────────────────► that answer
-//!                                               │          ├ absent, long enough after it ─► send
-//!                                               │          └ absent too early, or failed ──► wait
-//!                                               └ none ────┬ key remembered, or harmless ──► send
-//!                                                          └ else ─────────────────────────► operator
+//! no earlier record ─────────────────────────────────────────────────► send
+//! the id was used for a different request ───────────────────────────► operator decides
+//! the answer is known ───────────────────────────────────────────────► use that answer
+//! in doubt ─┬ with lookup ─┬ found ──────────────────────────────────► use that answer
+//!           │              ├ not found, long enough after the call ──► send
+//!           │              └ not found too early, or lookup failed ──► wait
+//!           └ no lookup ───┬ idempotency key still valid, or harmless ► send
+//!                          └ otherwise ──────────────────────────────► operator decides
 //! ```
-//!
-//! The doubt is committed before the first byte and goes with the settle, so it does not matter who brings a row back: a sweep, a
-//! replay, an older relay, a hand (`docs/internals/decisions/0018`).
 
 mod answer;
 mod fingerprint;
@@ -35,28 +37,28 @@ pub use self::InDoubtCall as Doubted;
 #[doc(hidden)]
 pub use self::InDoubtLog as Doubts;
 
-/// What a second copy of a request does at a provider.
+/// What a provider does with a duplicate request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecondCopy {
-    /// Nothing: the provider knows it by its key, for so long after the first one.
+    /// The provider deduplicates by idempotency key for this long after the first request.
     Recognised(Duration),
-    /// The effect once more.
+    /// The provider performs the effect again.
     Harmful,
-    /// Nothing that anybody minds.
+    /// A duplicate does no harm.
     Harmless,
 }
 
-/// What a provider promises.
+/// A provider's guarantees about duplicates and lookups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Terms {
-    /// What a second copy does.
+    /// What the provider does with a duplicate request.
     pub second_copy: SecondCopy,
-    /// So long after a copy a look-up shows what came of it; `None` where nothing can be looked up.
+    /// Time after a call until a lookup reliably shows its result; `None` if the provider has no lookup.
     pub settled: Option<Duration>,
 }
 
 impl Terms {
-    /// Whether a copy is safe that arrives `within` this span from now, when the first one left `since` ago.
+    /// Returns true if a duplicate is safe that arrives `within` from now, given a first call `since` ago.
     pub fn bears_copy(&self, since: Duration, within: Duration) -> bool {
         match self.second_copy {
             SecondCopy::Harmless => true,
@@ -67,175 +69,180 @@ impl Terms {
         }
     }
 
-    /// Why only people can go on with this doubt at the destination of these terms, if that is so.
+    /// Returns instructions for the operator if this in-doubt call cannot be resolved automatically.
     pub fn needs_people(
         &self,
         here: &DestinationName,
-        doubt: &InDoubtCall,
+        earlier: &InDoubtCall,
         within: Duration,
     ) -> Option<String> {
         let why = match self.second_copy {
-            _ if doubt.heard.is_some() => return None,
+            _ if earlier.heard.is_some() => return None,
             SecondCopy::Harmless => return None,
-            // The routes were changed, perhaps because that provider failed.
-            _ if doubt.destination != *here => {
-                format!("{here} knows nothing of what went to {}", doubt.destination)
+            // The routes have changed, perhaps because the original provider failed.
+            _ if earlier.destination != *here => {
+                format!("{here} cannot check a call that was sent to {}", earlier.destination)
             }
-            _ if self.settled.is_some() || self.bears_copy(doubt.since, within) => return None,
-            SecondCopy::Recognised(_) => "the provider no longer knows the key".into(),
-            SecondCopy::Harmful => "a second copy would do it again".into(),
+            _ if self.settled.is_some() || self.bears_copy(earlier.since, within) => return None,
+            SecondCopy::Recognised(_) => "the provider's idempotency key has expired".into(),
+            SecondCopy::Harmful => "a retry could perform it twice".into(),
         };
         Some(format!(
-            "may have been done at {} UTC, and {why}: ask the provider, then run `consign dead resolve ID --done REFERENCE` or \
-             `consign dead requeue ID --new-effect`",
-            doubt.at
+            "may have been done at {} UTC, and {why}: ask the provider, then run `consign dead resolve ID \
+             --done REFERENCE` or `consign dead requeue ID --new-effect`",
+            earlier.at
         ))
     }
 }
 
-/// A copy that is about to leave.
+/// A call that is about to be sent.
 #[derive(Clone, Debug)]
 pub struct Departure {
-    /// Its event.
+    /// The event's id.
     pub id: EventId,
-    /// Where it goes.
+    /// The provider.
     pub destination: DestinationName,
-    /// Names this copy; 32 random characters.
+    /// 32 random characters that identify this call.
     pub token: String,
-    /// No byte of it leaves later than this from now.
+    /// Time until the deadline, after which no byte of the call is sent.
     pub within: Duration,
 }
 
-/// What was known of an effect before a departure.
+/// What the database knows about earlier calls for an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Past {
-    /// No copy can have had an effect.
+    /// No earlier call can have had an effect.
     Clear,
-    /// One may.
+    /// An earlier call may have had an effect.
     Doubted(InDoubtCall),
-    /// It was confirmed; its first copy left so long ago.
+    /// The provider confirmed an earlier call. The duration is the time since the first call.
     Done(Answer, Duration),
 }
 
-/// Copies have left, and their effect is not settled.
+/// One or more calls for an event were sent, and their outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InDoubtCall {
-    /// Where they went.
+    /// The provider that the calls were sent to.
     pub destination: DestinationName,
-    /// The token of the last one.
+    /// The token of the latest call.
     pub token: String,
-    /// When the first one left, for people.
+    /// The timestamp of the first call, for operators.
     pub at: String,
-    /// How long ago that is.
+    /// Time since the first call.
     pub since: Duration,
-    /// For how long nothing of the last one has left any more; zero while it may.
+    /// Time since the latest call stopped sending; zero while it may still be sending.
     pub quiet: Duration,
-    /// An answer that came too late for its settle.
+    /// An answer that arrived too late to be stored with its event.
     pub heard: Option<Answer>,
 }
 
-/// Where doubts are kept: in the outbox's database, by its clock. Each call returns after its COMMIT.
+/// Stores in-doubt calls in the outbox database, using its clock. Every method commits before it returns.
 pub trait InDoubtLog: Send + Sync {
-    /// Gives the effect's key and its past. Where there was no doubt there is one now, under the departure's token.
-    fn depart(&self, copy: &Departure) -> impl Future<Output = Result<(String, Past), StoreError>> + Send;
+    /// Records the call as in doubt, unless an earlier one is. Returns the idempotency key and the history.
+    fn depart(&self, call: &Departure) -> impl Future<Output = Result<(String, Past), StoreError>> + Send;
 
-    /// As [`InDoubtLog::depart`], but records of another request under the same id never count as this request's past. The store
-    /// either replaces them and assigns a new key, or reports the conflict and records nothing. The default compares nothing.
+    /// Like [`InDoubtLog::depart`], but detects records of a different request with the same event id. The
+    /// store either replaces them and assigns a new key, or reports the conflict. The default detects
+    /// nothing.
     fn depart_checked(
         &self,
-        copy: &Departure,
+        call: &Departure,
         _request: &Fingerprint,
     ) -> impl Future<Output = Result<Result<(String, Past), IdConflict>, StoreError>> + Send {
-        async { self.depart(copy).await.map(Ok) }
+        async { self.depart(call).await.map(Ok) }
     }
 
-    /// Makes this copy the last one of a doubt. False when that is no longer `last`, or an answer was heard meanwhile.
+    /// Records a retry of an in-doubt call. Returns false if `last` is no longer the latest token, or if an
+    /// answer has arrived.
     fn depart_again(
         &self,
-        copy: &Departure,
+        call: &Departure,
         last: &str,
     ) -> impl Future<Output = Result<bool, StoreError>> + Send;
 
-    /// Nothing more leaves of this copy; with `cleared` the doubt is over. It changes nothing once another copy has left.
-    fn land(&self, copy: &Departure, cleared: bool) -> impl Future<Output = Result<(), StoreError>> + Send;
+    /// Records that the call has stopped sending, and removes the in-doubt record if `cleared`. Does nothing
+    /// if a later call has started.
+    fn land(&self, call: &Departure, cleared: bool) -> impl Future<Output = Result<(), StoreError>> + Send;
 }
 
-/// What came of a copy, by evidence.
+/// The classified result of one HTTP call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The provider's last word about the effect.
+    /// The provider gave a final answer.
     Decided(Answer),
-    /// It finds fault with the request, and did nothing.
+    /// The provider rejected the request as invalid and did nothing.
     Invalid(Answer),
-    /// It has stored a failure under the key: nobody knows what it did, and it will say nothing else.
+    /// The provider stored a failure under the idempotency key and will replay it. The effect is unknown.
     Stuck(Answer),
-    /// This copy certainly had no effect.
+    /// The call certainly had no effect.
     Undone(Outcome),
-    /// It may have had one.
+    /// The call may have had an effect.
     Open(Outcome),
 }
 
-/// One attempt's talk with a provider, all of it under one deadline.
+/// The HTTP requests of one attempt, which share one deadline.
 pub trait Conversation: Send {
-    /// What is left until the deadline. No byte leaves after it.
+    /// Returns the time until the deadline. No byte is sent after it.
     fn left(&self) -> Duration;
 
-    /// Makes the request and a connection ready, and sends nothing.
+    /// Builds the request and connects, without sending anything.
     fn connect(&mut self) -> impl Future<Output = Result<(), Outcome>> + Send;
 
-    /// Called before [`Conversation::send`] when an earlier copy may have arrived. Some answers then refer to that copy.
+    /// Called before [`Conversation::send`] if an earlier call may have arrived. Some answers then refer to
+    /// that call.
     fn follows_earlier_copy(&mut self) {}
 
-    /// Sends one copy under this key, never two.
+    /// Sends the request at most once, with this idempotency key.
     fn send(&mut self, key: &str) -> impl Future<Output = Reply> + Send;
 
-    /// Asks whether the effect was done; `None` says that the provider shows none.
+    /// Asks the provider whether it performed the effect. `None` means that it has no record of it.
     fn look_up(&mut self, key: &str) -> impl Future<Output = Result<Option<Answer>, Outcome>> + Send;
 
-    /// How long the answer to the last look-up had been in a cache.
+    /// Returns how long the last lookup response had been cached.
     fn lookup_age(&self) -> Duration {
         Duration::ZERO
     }
 }
 
-/// One attempt at an effect.
+/// One attempt to deliver an event to a provider.
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// The request.
+    /// The event to send.
     pub event: Arc<Event>,
-    /// Where it goes.
+    /// The provider.
     pub destination: DestinationName,
-    /// What the provider promises.
+    /// The provider's guarantees.
     pub terms: Terms,
-    /// Random bits that name its copy.
+    /// Random bits that identify this call.
     pub token: u128,
 }
 
 impl Attempt {
-    /// Sends a copy if that is safe, and tells what the effect came to.
-    pub async fn run(&self, provider: &mut impl Conversation, doubts: &impl InDoubtLog) -> Outcome {
-        self.go(provider, doubts).await.unwrap_or_else(|stopped| stopped)
+    /// Sends the request if that is safe, and returns the outcome.
+    pub async fn run(&self, provider: &mut impl Conversation, log: &impl InDoubtLog) -> Outcome {
+        self.try_run(provider, log).await.unwrap_or_else(|stopped| stopped)
     }
 
-    async fn go(
+    async fn try_run(
         &self,
         provider: &mut impl Conversation,
-        doubts: &impl InDoubtLog,
+        log: &impl InDoubtLog,
     ) -> Result<Outcome, Outcome> {
-        // First, so that a provider that is away makes no doubts, whoever is killed meanwhile.
+        // Connect first, so that an unreachable provider leaves no in-doubt record even if this relay
+        // crashes.
         provider.connect().await?;
-        let copy = Departure {
+        let call = Departure {
             id: self.event.id.clone(),
             destination: self.destination.clone(),
             token: format!("{:032x}", self.token),
             within: provider.left(),
         };
         let request = Fingerprint::new(&self.event, self.terms.second_copy == SecondCopy::Harmless);
-        let (key, past) = match doubts.depart_checked(&copy, &request).await {
+        let (key, past) = match log.depart_checked(&call, &request).await {
             Ok(known) => known.map_err(|conflict| conflict.outcome())?,
             Err(error) => {
                 if matches!(error, StoreError::CommitUnknown(_)) {
-                    land(doubts, &copy, true).await;
+                    land(log, &call, true).await;
                 }
                 return Err(unrecorded(&error));
             }
@@ -246,8 +253,8 @@ impl Attempt {
         }
         let known = match past {
             Past::Clear => None,
-            Past::Done(answer, since) => (!self.terms.bears_copy(since, copy.within)).then_some(answer),
-            Past::Doubted(doubt) => self.clear_up(doubt, (&copy, &key), provider, doubts).await?,
+            Past::Done(answer, since) => (!self.terms.bears_copy(since, call.within)).then_some(answer),
+            Past::Doubted(earlier) => self.resolve(earlier, (&call, &key), provider, log).await?,
         };
         let reply = match known {
             Some(answer) => Reply::Decided(answer),
@@ -257,31 +264,31 @@ impl Attempt {
             Reply::Decided(answer) => return Ok(self.decided(key, answer)),
             Reply::Invalid(answer) => (declined(self.ending(key, answer, false), false, ""), true),
             Reply::Stuck(answer) => {
-                let why =
-                    ", which it has stored under the key, so the effect may have been done: ask the provider";
+                let why = ", and stored that failure under the idempotency key, so the effect may have been done: \
+                     ask the provider";
                 (declined(self.ending(key, answer, false), true, why), false)
             }
             Reply::Undone(outcome) => (outcome, true),
             Reply::Open(outcome) => (outcome, false),
         };
-        // A refusal says nothing about the copies before it.
-        land(doubts, &copy, undone && (first || !stands(Safeguard::DoubtOutlivesRefusal))).await;
+        // A rejected retry says nothing about the earlier calls.
+        land(log, &call, undone && (first || !stands(Safeguard::DoubtOutlivesRefusal))).await;
         Ok(outcome)
     }
 
-    /// The answer to an earlier copy, or `None` when this one may leave.
-    async fn clear_up(
+    /// Resolves an in-doubt call. Returns its answer, or `None` if it is safe to send again.
+    async fn resolve(
         &self,
-        doubt: InDoubtCall,
-        (copy, key): (&Departure, &str),
+        earlier: InDoubtCall,
+        (call, key): (&Departure, &str),
         provider: &mut impl Conversation,
-        doubts: &impl InDoubtLog,
+        log: &impl InDoubtLog,
     ) -> Result<Option<Answer>, Outcome> {
-        if let Some(reason) = self.terms.needs_people(&self.destination, &doubt, copy.within) {
+        if let Some(reason) = self.terms.needs_people(&self.destination, &earlier, call.within) {
             return Err(Outcome::Doubtful { reason, again: None });
         }
-        if doubt.heard.is_some() {
-            return Ok(doubt.heard);
+        if earlier.heard.is_some() {
+            return Ok(earlier.heard);
         }
         if let Some(settled) = self.terms.settled {
             if let Some(found) = provider.look_up(key).await? {
@@ -289,23 +296,27 @@ impl Attempt {
             }
             // A cached answer describes the provider as it was when the answer was made.
             let age = provider.lookup_age();
-            let quiet = doubt.quiet.saturating_sub(age);
+            let quiet = earlier.quiet.saturating_sub(age);
             let rest = settled.saturating_sub(quiet);
             if (!rest.is_zero() || quiet.is_zero()) && stands(Safeguard::SettledLookup) {
                 let reason = match age.as_secs() {
-                    0 => "the look-up finds nothing, and the last copy may still be at work".into(),
+                    0 => "the lookup found nothing, but the provider may still be processing the last call"
+                        .into(),
                     age => format!(
-                        "the look-up finds nothing, but its answer came from a cache and is {age} s old, too old to rule out \
-                         the last call: turn off caching for the look-up url"
+                        "the lookup found nothing, but its answer came from a cache and is {age} s old, too \
+                         old to rule out the last call: turn off caching for the lookup URL"
                     ),
                 };
                 return Err(Outcome::Doubtful { reason, again: Some(rest) });
             }
         }
-        if doubts.depart_again(copy, &doubt.token).await.map_err(|error| unrecorded(&error))? {
+        if log.depart_again(call, &earlier.token).await.map_err(|error| unrecorded(&error))? {
             return Ok(None);
         }
-        Err(Outcome::Doubtful { reason: "another relay is at it".into(), again: Some(Duration::ZERO) })
+        Err(Outcome::Doubtful {
+            reason: "another relay is sending this event".into(),
+            again: Some(Duration::ZERO),
+        })
     }
 
     fn decided(&self, key: String, answer: Answer) -> Outcome {
@@ -323,9 +334,9 @@ impl Attempt {
     }
 }
 
-/// When this fails the doubt stays as it is, which errs on the safe side.
-async fn land(doubts: &impl InDoubtLog, copy: &Departure, cleared: bool) {
-    let _ = doubts.land(copy, cleared).await;
+/// Errors are ignored: the call then stays in doubt, which is safe.
+async fn land(log: &impl InDoubtLog, call: &Departure, cleared: bool) {
+    let _ = log.land(call, cleared).await;
 }
 
 fn declined(ending: Arc<Ending>, for_good: bool, why: &str) -> Outcome {
@@ -335,7 +346,7 @@ fn declined(ending: Arc<Ending>, for_good: bool, why: &str) -> Outcome {
 
 fn unrecorded(error: &StoreError) -> Outcome {
     Outcome::Refused {
-        reason: format!("nothing is sent before that is recorded: {error}"),
+        reason: format!("not sent, because the call could not be recorded first: {error}"),
         retry_after: None,
     }
 }

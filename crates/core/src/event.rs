@@ -1,43 +1,39 @@
-//! A business event: one row of the outbox, as every copy of it carries it.
+//! Events: the rows of the outbox table.
 
 use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
 
-/// The longest name an AMQP short string can carry, in bytes; ids and types longer than this cannot be
-/// published by any broker consign speaks to.
+/// Maximum length of ids and types in bytes. This is the limit of an AMQP short string.
 pub const NAME_BYTES_MAX: usize = 255;
 
-/// The header, with the value `1`, of a copy whose event may have been published before.
+/// A header with the value `1` that marks an event that may have been published before.
 pub const REPEAT: &str = "consign-repeat";
 
-/// W3C Trace Context asks participants to pass on at least 512 characters; many servers refuse a header of 8 KiB.
+/// W3C Trace Context asks participants to pass on at least 512 characters; many servers reject a header of 8
+/// KiB.
 const TRACE_HEADER_BYTES_MAX: usize = 2048;
 
-/// The id of an event, stable for ever: every copy of the event carries it as its message id.
-///
-/// It is kept exactly as stored. `A`, `a` and `a ` are three different ids.
+/// An event's permanent id, used as the message id of every publish. Ids are compared byte by byte: `A`, `a`
+/// and `a ` are three different ids.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventId(Box<str>);
 
 impl EventId {
-    /// Takes an id as a store holds it, without judging it: rows that people wrote must stay addressable.
+    /// Wraps a stored id without validation, so that rows with invalid ids can still be addressed.
     pub fn stored(text: impl Into<Box<str>>) -> Self {
         Self(text.into())
     }
 
-    /// Takes an id from a producer.
-    ///
-    /// # Errors
-    /// The id is empty or longer than [`NAME_BYTES_MAX`] bytes.
+    /// Validates an id from a producer: it must have 1 to [`NAME_BYTES_MAX`] bytes.
     pub fn new(text: impl Into<Box<str>>) -> Result<Self, InvalidEvent> {
         let text = text.into();
         check_id(&text)?;
         Ok(Self(text))
     }
 
-    /// The id as text.
+    /// Returns the id as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -55,14 +51,14 @@ impl fmt::Debug for EventId {
     }
 }
 
-/// The thing an event is about: order 42 at version 3.
+/// The entity that an event is about, such as order 42 at version 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Aggregate {
-    /// The kind of thing, for instance `order`; absent in tables without the column.
+    /// The aggregate type, such as `order`; `None` if the table has no such column.
     pub kind: Option<String>,
-    /// Which one; text, since tables hold numbers as well as names here.
+    /// The aggregate id, as text even if the column is numeric.
     pub id: Option<String>,
-    /// Its version after the event; absent when the producer keeps none.
+    /// The aggregate's version after the event; `None` if the producer keeps no versions.
     pub version: Option<i64>,
 }
 
@@ -74,7 +70,7 @@ pub type Headers = Vec<(String, String)>;
 pub struct Event {
     /// The event's id.
     pub id: EventId,
-    /// What the event is about.
+    /// The entity that the event is about.
     pub aggregate: Aggregate,
     /// The event's type, for instance `OrderPaid`; may be empty.
     pub event_type: String,
@@ -93,15 +89,16 @@ pub struct Event {
 }
 
 impl Event {
-    /// Says with every copy from now on that the event may have been published before.
+    /// Adds the [`REPEAT`] header.
     pub fn mark_repeat(&mut self) {
         if self.headers.iter().all(|(name, _)| name != REPEAT) {
             self.headers.push((REPEAT.to_owned(), "1".to_owned()));
         }
     }
 
-    /// Its W3C Trace Context headers, under their names as written, in any case. A `traceparent` that is malformed is left out
-    /// together with its `tracestate`; a `tracestate` is left out when it is not printable ASCII or exceeds 2,048 bytes.
+    /// Returns the W3C Trace Context headers, matched case-insensitively. A malformed `traceparent` is
+    /// omitted with its `tracestate`. A `tracestate` is omitted if it is not printable ASCII or exceeds 2,048
+    /// bytes.
     pub fn trace_context(&self) -> impl Iterator<Item = &(String, String)> {
         let find = |wanted: &str, is_valid: fn(&str) -> bool| {
             self.headers.iter().find(|(name, value)| {
@@ -115,17 +112,14 @@ impl Event {
         parent.into_iter().chain(parent.and_then(|_| find("tracestate", |state| !state.is_empty())))
     }
 
-    /// The size that counts against byte limits: the payload plus a flat allowance for the rest.
+    /// Returns the size that counts against byte limits: payload, headers and a fixed allowance for the rest.
     pub fn weight(&self) -> usize {
         const ROW_ALLOWANCE_BYTES: usize = 256;
         let headers: usize = self.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
         self.payload.as_ref().map_or(0, Bytes::len) + headers + ROW_ALLOWANCE_BYTES
     }
 
-    /// Checks what every broker needs of an event.
-    ///
-    /// # Errors
-    /// Names the field, its length and the limit.
+    /// Checks the length limits that apply to every broker.
     pub fn check(&self) -> Result<(), InvalidEvent> {
         check_id(self.id.as_str())?;
         check_length("event_type", &self.event_type)?;
@@ -144,7 +138,7 @@ fn is_traceparent(value: &str) -> bool {
     is_well_formed && (fields.next().is_none() || !value.starts_with("00"))
 }
 
-/// What makes a row impossible to publish, whatever the broker.
+/// Why an event cannot be published to any broker.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidEvent {
     /// The event id is empty.
@@ -153,7 +147,7 @@ pub enum InvalidEvent {
     /// A field does not fit a broker's short string.
     #[error("{field} has {bytes} bytes: shorten it to at most {NAME_BYTES_MAX}")]
     TooLong {
-        /// The column's name in the contract.
+        /// The column's default name.
         field: &'static str,
         /// Its length in bytes.
         bytes: usize,
@@ -174,16 +168,16 @@ fn check_length(field: &'static str, text: &str) -> Result<(), InvalidEvent> {
     Ok(())
 }
 
-/// What a producer appends to its outbox. Fields the table has no column for are refused, not dropped.
+/// An event to append to the outbox. Setting a field that the table has no column for is an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewEvent {
-    /// The event's id; `None` lets the library draw a time-ordered UUID.
+    /// The event's id; `None` generates a time-ordered UUID.
     pub id: Option<EventId>,
-    /// What the event is about.
+    /// The entity that the event is about.
     pub aggregate: Aggregate,
     /// The event's type.
     pub event_type: String,
-    /// The payload; for the contract's JSON column it must be JSON text.
+    /// The payload. It must be JSON text if the column has the default JSON type.
     pub payload: Option<Bytes>,
     /// The business key consumers deduplicate by.
     pub business_key: Option<String>,
@@ -193,12 +187,12 @@ pub struct NewEvent {
     pub destination: Option<String>,
     /// A route key that overrides the route's template.
     pub route_key: Option<String>,
-    /// How long to wait before the event may be published; zero for at once.
+    /// Delay before the event may be published.
     pub delay: Duration,
 }
 
 impl NewEvent {
-    /// An event of `event_type` about aggregate `aggregate_id`, with a JSON payload.
+    /// Creates an event with a JSON payload.
     pub fn new(
         event_type: impl Into<String>,
         aggregate_id: impl fmt::Display,
@@ -217,7 +211,7 @@ impl NewEvent {
         }
     }
 
-    /// The same event under a chosen id.
+    /// Sets the event's id.
     #[must_use]
     pub fn with_id(mut self, id: EventId) -> Self {
         self.id = Some(id);

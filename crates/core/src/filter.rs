@@ -1,5 +1,5 @@
-//! The filter of repeats: a memory outside the database that spares write transactions for operations applied before.
-//! Whatever it says is a hint. The database decides: before a delivery counts as a repeat, its marker is read there.
+//! The duplicate filter: a cache outside the database that avoids write transactions for duplicates. Its
+//! answers are only hints: a delivery counts as a duplicate only after its marker was read from the database.
 
 use std::fmt::Write;
 use std::future::Future;
@@ -11,32 +11,36 @@ use crate::json::Json;
 use crate::operation::{Compared, Comparison, Operation};
 use crate::value::Value;
 
-/// What a filter says of one operation. Any of the three may be wrong.
+// Earlier name, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::DuplicateFilter as RepeatFilter;
+
+/// A filter's guess about one operation. Any guess may be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {
-    /// Nothing known.
+    /// The filter does not know the key.
     Unknown,
     /// The key was seen with the same comparison: reading the marker will probably be enough.
     Repeat,
-    /// The key was seen with another comparison.
+    /// The key was seen with different content.
     Contradiction,
 }
 
-/// Remembers applied operations outside the database, to spare write transactions for repeats.
-pub trait RepeatFilter: Send + Sync {
-    /// One hint per operation, in order. Never fails and never waits long: trouble is [`Hint::Unknown`].
+/// A cache of applied operations.
+pub trait DuplicateFilter: Send + Sync {
+    /// Returns one hint per operation, in order. Must return quickly; a failure yields [`Hint::Unknown`].
     fn hints(&self, operations: &[&Operation]) -> impl Future<Output = Vec<Hint>> + Send;
 
-    /// Remembers operations whose markers are committed. Call it only after the commit, or a crash in between makes
-    /// a repeat of what never happened. Never fails: what is not remembered costs a transaction, no more.
+    /// Caches applied operations. Call this only after the commit, or a crash could leave an entry for an
+    /// operation that was never applied. Failures are ignored: a missing entry only costs a transaction.
     fn remember(&self, operations: &[&Operation]) -> impl Future<Output = ()> + Send;
 }
 
-/// No filter: nothing is ever known.
+/// A filter that always answers [`Hint::Unknown`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoFilter;
 
-impl RepeatFilter for NoFilter {
+impl DuplicateFilter for NoFilter {
     async fn hints(&self, operations: &[&Operation]) -> Vec<Hint> {
         vec![Hint::Unknown; operations.len()]
     }
@@ -44,7 +48,7 @@ impl RepeatFilter for NoFilter {
     async fn remember(&self, _: &[&Operation]) {}
 }
 
-/// A filter forgets before the last copy of a message can come.
+/// The filter's entries would expire while duplicates can still arrive.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the filter's ttl of {} s is shorter than the longest retry plus replay horizon, {} s: set it to {} s or more",
@@ -55,10 +59,8 @@ pub struct TtlTooShort {
     horizon: Duration,
 }
 
-/// Checks how long a filter remembers against `horizon`, the longest retry plus the replay horizon: the time after
-/// which no copy of a message comes any more.
-///
-/// A memory that is longer than the markers are kept does no harm, because a hint is checked against the marker.
+/// Checks that `ttl` covers `horizon`, the longest retry plus the replay horizon. A `ttl` longer than the
+/// marker retention is harmless, because every hint is checked against the marker.
 pub fn check_ttl(ttl: Duration, horizon: Duration) -> Result<(), TtlTooShort> {
     if ttl < horizon { Err(TtlTooShort { ttl, horizon }) } else { Ok(()) }
 }
@@ -67,14 +69,11 @@ fn whole_seconds(span: Duration) -> u64 {
     span.as_secs().saturating_add(u64::from(span.subsec_nanos() > 0))
 }
 
-/// Names the canonical form below, so that digests of another form are never taken for equal. Raise it with every
-/// change of the form.
+/// Version of the digest format. Raise it with every format change, so that old digests never match.
 const FORM: &[u8] = b"consign comparison 1";
 
-/// A digest of a comparison and its version: 64 lower-case hexadecimal digits.
-///
-/// It is the same for comparisons that a marker cannot tell apart: numbers by value, JSON by its canonical form, text by
-/// its bytes, columns in any order. Others differ.
+/// Returns a digest of a comparison and its version, as 64 lower-case hexadecimal digits. Like markers, it
+/// compares numbers by value, JSON in canonical form, text by bytes, and columns in any order.
 pub fn digest(version: u32, comparison: &Comparison) -> String {
     let mut hasher = Sha256::new();
     hasher.update(FORM);
@@ -115,7 +114,8 @@ fn value(hasher: &mut Sha256, value: &Value) {
     }
 }
 
-/// A part says what it is and how long it is, so that no two sequences of parts have the same bytes.
+/// Hashes the kind and length before the text, so that different sequences of parts never yield the same
+/// bytes.
 fn part(hasher: &mut Sha256, kind: u8, text: &str) {
     hasher.update([kind]);
     hasher.update((text.len() as u64).to_be_bytes());
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn form_of_the_digest_is_the_one_that_servers_hold() {
+    fn the_digest_format_is_stable() {
         let comparison = columns(&[("amount", decimal("10.5")), ("user_id", text("u-7"))]);
 
         assert_eq!(
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_of_a_comparison_are_told_apart() {
+    fn comparison_versions_have_different_digests() {
         assert_ne!(digest(1, &columns(&[])), digest(2, &columns(&[])));
     }
 
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn kinds_of_values_are_told_apart() {
+    fn value_types_have_different_digests() {
         let values = [
             Value::Null,
             Value::Integer(1),

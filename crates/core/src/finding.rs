@@ -1,33 +1,33 @@
 //! Findings: what `doctor` and `topology check` report, each with its fix.
 
-/// One observation about the configured parts.
+/// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// A stable code, for instance `outbox-index-missing`.
     pub code: &'static str,
-    /// How bad it is.
+    /// How serious the finding is.
     pub severity: Severity,
-    /// What it is about: a table, a column, a queue, a server.
+    /// The table, column, queue or server that was checked.
     pub subject: String,
-    /// What was found, in words.
+    /// A description of the finding.
     pub text: String,
-    /// What to do about it; empty for [`Severity::Fine`].
+    /// How to fix the problem; empty for [`Severity::Fine`].
     pub fix: String,
 }
 
-/// How bad a finding is. Only errors make `doctor` exit with 1.
+/// How serious a finding is. Only errors make `doctor` exit with 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Severity {
-    /// Checked and in order.
+    /// The check passed.
     Fine,
-    /// Works, but costs something worth knowing.
+    /// The setup works, but has a drawback.
     Warning,
-    /// Loses, doubles or stops something.
+    /// Messages can be lost, duplicated or blocked.
     Error,
 }
 
 impl Finding {
-    /// A check that passed.
+    /// Creates a finding for a check that passed.
     pub fn fine(code: &'static str, subject: impl Into<String>, text: impl Into<String>) -> Self {
         Self {
             code,
@@ -38,7 +38,7 @@ impl Finding {
         }
     }
 
-    /// Something that works at a cost.
+    /// Creates a [`Severity::Warning`] finding.
     pub fn warning(
         code: &'static str,
         subject: impl Into<String>,
@@ -54,7 +54,7 @@ impl Finding {
         }
     }
 
-    /// Something that loses, doubles or stops work.
+    /// Creates a [`Severity::Error`] finding.
     pub fn error(
         code: &'static str,
         subject: impl Into<String>,

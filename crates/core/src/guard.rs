@@ -1,74 +1,74 @@
-//! Guards: what keeps an old version, a skipped step or a forbidden change of state from overwriting a newer one.
+//! Guards protect an aggregate from out-of-order messages: old versions, gaps and forbidden state changes.
 //!
-//! A marker answers "was this very operation applied?". A guard answers another question: "does it still fit what was
-//! applied since?". Both are asked in the same transaction.
+//! A marker shows whether this exact operation was already applied. A guard checks whether the operation is
+//! still valid after the others that were applied. Both checks run in the same transaction.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::safeguard::{Safeguard, stands};
 
-/// The guard of one operation: the aggregate it protects, and the step the operation takes there.
+/// The ordering check of one operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guard {
-    /// What is protected, for instance `order:42`. Each consumer has its own view of it.
+    /// The protected aggregate, such as `order:42`. Each consumer tracks it separately.
     pub aggregate: String,
-    /// The step.
+    /// The version or state that the operation moves the aggregate to.
     pub step: Step,
 }
 
 /// What an operation does to its aggregate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Overwrites: an older version than the applied one is skipped.
+    /// Overwrites the aggregate. The operation is skipped unless its version is newer than the applied one.
     ApplyIfNewer {
         /// The version the message carries.
         version: i64,
     },
-    /// Builds on the step before: each version once, in order.
+    /// Builds on the previous version. Each version is applied once, in order.
     Sequential {
         /// The version the message carries.
         version: i64,
-        /// The version of an aggregate's first step.
+        /// An aggregate's first version.
         first: i64,
     },
     /// Changes the state.
     Transition {
-        /// The state the message announces.
+        /// The new state.
         to: String,
-        /// The changes that are allowed.
+        /// The allowed transitions.
         allowed: Arc<Transitions>,
     },
 }
 
-/// What was applied to an aggregate so far.
+/// The last version or state that was applied to an aggregate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// The last applied version.
     pub version: Option<i64>,
-    /// The state.
+    /// The current state.
     pub state: Option<String>,
 }
 
-/// What a guard decides.
+/// A guard's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The operation fits; this is the aggregate's progress with it.
+    /// Apply the operation, and store this progress.
     Apply(Progress),
-    /// Something newer was applied: nothing is to be done.
+    /// Skip the operation: a newer one was already applied.
     Stale,
-    /// A step before this one is missing.
+    /// An earlier version is missing.
     Gap {
         /// The version that must come first.
         expected: i64,
         /// The version the message carries.
         version: i64,
     },
-    /// The change of state is not allowed, at least not now.
+    /// The transition is not allowed from the current state.
     Forbidden {
-        /// The state there is; `None` when none was applied yet.
+        /// The current state; `None` if the aggregate has none yet.
         from: Option<String>,
-        /// The state the message announces.
+        /// The requested state.
         to: String,
     },
 }
@@ -79,8 +79,8 @@ pub enum InvalidTransition {
     /// The text is not a transition.
     #[error("{0:?} is not a transition: write \"FROM->TO\", or \"->TO\" for the first state")]
     Malformed(String),
-    /// No state may come first.
-    #[error("no transition starts from nothing, so no aggregate could ever begin: add \"->FIRST\"")]
+    /// No transition defines an initial state.
+    #[error("no transition defines an initial state: add \"->FIRST\"")]
     NoFirst,
 }
 
@@ -89,10 +89,8 @@ pub enum InvalidTransition {
 pub struct Transitions(BTreeSet<(Option<String>, String)>);
 
 impl Transitions {
-    /// Reads `FROM->TO` texts; `->TO` allows `TO` as an aggregate's first state.
-    ///
-    /// # Errors
-    /// A text is no transition, or none allows a first state.
+    /// Parses `FROM->TO` texts. At least one must have the form `->TO`, which allows `TO` as an initial
+    /// state.
     pub fn parse<'a>(texts: impl IntoIterator<Item = &'a str>) -> Result<Self, InvalidTransition> {
         let mut allowed = BTreeSet::new();
         for text in texts {
@@ -114,7 +112,7 @@ impl Transitions {
         self.0.iter().any(|(known, target)| known.as_deref() == from && target == to)
     }
 
-    /// True when steps lead from `start` to `goal`.
+    /// Returns true if `goal` is reachable from a different state `start`.
     fn leads(&self, start: &str, goal: &str) -> bool {
         let mut seen = BTreeSet::from([start]);
         let mut open = vec![start];
@@ -130,7 +128,7 @@ impl Transitions {
 }
 
 impl Guard {
-    /// Decides about the operation, given what was applied to its aggregate before.
+    /// Decides whether to apply the operation, given the aggregate's progress.
     pub fn judge(&self, applied: Option<&Progress>) -> Verdict {
         let last = applied.and_then(|progress| progress.version);
         match &self.step {
@@ -139,7 +137,7 @@ impl Guard {
                 Some(_) | None => Verdict::Apply(Progress { version: Some(*version), state: None }),
             },
             Step::Sequential { version, first } => {
-                // A version past the last one of 64 bits cannot come.
+                // Saturating is safe, because no version can exceed `i64::MAX`.
                 let expected = last.map_or(*first, |last| last.saturating_add(1));
                 if last.is_some_and(|last| *version <= last) || *version < expected {
                     Verdict::Stale
@@ -155,7 +153,8 @@ impl Guard {
                     return Verdict::Apply(Progress { version: None, state: Some(to.clone()) });
                 }
                 match from {
-                    // What was applied lies behind the announced state: the message comes late.
+                    // The aggregate has already reached or passed the requested state, so the message is
+                    // late.
                     Some(from) if from == to || allowed.leads(to, from) => Verdict::Stale,
                     Some(_) | None => Verdict::Forbidden { from: from.map(str::to_owned), to: to.clone() },
                 }

@@ -1,13 +1,14 @@
-//! The inbox: marker and business change in one transaction, commit, then ack.
+//! The idempotent consumer. It inserts a *marker* (a deduplication record) and makes the business change in
+//! one transaction, and acknowledges the message only after the commit.
 //!
 //! ```text
-//! Delivery ─► begin ─► marker ─► guard ─► cut-off ─► handler ─► commit ─► Committed ─ack─► done
-//!                        │         │         └ older than a purge ─► rollback
-//!                        │         └ stale | gap ─► rollback
-//!                        └ taken ─► rollback ─► read marker ─► Duplicate | Conflict (recorded)
+//! Delivery ─► begin ─► marker ─► guard ─► cut-off ─► handler ─► commit ─► Committed ─► ack
+//!                        │         │         └ older than a marker purge ─► rollback
+//!                        │         └ stale, or a version is missing ─► rollback
+//!                        └ key exists ─► rollback ─► read marker ─► Duplicate or Conflict
 //! ```
 //!
-//! Many deliveries may share one transaction ([`Inbox::process_all`]); each comes to what it would have come to alone.
+//! Deliveries may share a transaction ([`Inbox::process_all`]). Each gets the result that it would get alone.
 
 use std::error::Error;
 use std::future::Future;
@@ -22,51 +23,52 @@ use crate::safeguard::{Safeguard, stands};
 
 mod batch;
 pub mod cutoff;
-mod unit;
 #[cfg(feature = "mutants")]
-mod wrong;
+mod mutants;
+mod transaction;
 
-/// What processing a delivery came to.
+/// The result of processing a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Processed {
     /// The business change was made and committed.
     Applied,
     /// The same operation was applied before: nothing was changed.
     Duplicate,
-    /// The same key with other content: nothing was changed, the conflict is recorded and committed.
+    /// The key was applied before with different content. The conflict was recorded, and nothing else
+    /// changed.
     Conflict,
-    /// Something newer was applied to the aggregate: nothing was changed.
+    /// A newer version was already applied to the aggregate: nothing was changed.
     Stale,
 }
 
-/// Why a delivery could not be processed. Nothing of it is committed, except perhaps under `CommitUnknown`.
+/// Why a delivery could not be processed. Nothing was committed, except possibly with `CommitUnknown`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProcessError {
     /// The store failed; the delivery is not at fault.
     #[error(transparent)]
     Store(StoreError),
-    /// The handler, or the database over one of its values, refused: the delivery counts an attempt.
+    /// The handler failed, or the database rejected one of the message's values. This counts as an attempt.
     #[error("{0}")]
     Handler(String),
-    /// A step of the aggregate before this one is missing: the delivery is to wait.
+    /// An earlier version of the aggregate is missing, so the delivery must wait.
     #[error("version {version} of {aggregate} came before version {expected}")]
     Gap {
         /// The aggregate.
         aggregate: String,
         /// The version that must come first.
         expected: i64,
-        /// The version that came.
+        /// The version that arrived.
         version: i64,
     },
-    /// COMMIT got no answer. The redelivery finds the marker if it was applied.
+    /// The outcome of COMMIT is unknown. If it succeeded, the next attempt finds the marker.
     #[error("{0}")]
     CommitUnknown(StoreError),
 }
 
-/// What the inbox knows about a failure beyond its error.
+/// Extra information for attributing a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
-    /// What the error says.
+    /// The error needs no special handling.
     AsReported,
     /// The error looks like an outage or a schema error, but only the handler's statement failed: the message may be the cause.
     Statement,
@@ -74,7 +76,6 @@ pub(crate) enum Cause {
     BeforeCutoff,
 }
 
-/// Why one operation was not applied.
 #[derive(Clone, Debug)]
 struct Failure {
     error: ProcessError,
@@ -87,17 +88,17 @@ impl From<ProcessError> for Failure {
     }
 }
 
-/// A handler's failure; everything is rolled back.
+/// A handler's failure. The whole transaction is rolled back.
 ///
-/// `?` makes one of any error. Those of the database may stand anywhere among its sources: the store judges them as it
-/// judges its own, so that a lock or a lost connection is no refusal.
+/// `?` converts any error into this type. The store searches the error's sources for a database error, so a
+/// lock timeout or a lost connection does not count as a failed attempt of the message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HandlerError {
-    /// The message cannot be applied as things are: wrong row count, invalid content.
+    /// The message cannot be applied, for example because of invalid content or a wrong row count.
     Refused(String),
-    /// The store failed underneath.
+    /// The database failed.
     Store(StoreError),
-    /// An error that the handler met, for the store to judge ([`meaning`](crate::ports::InboxTransaction::meaning)).
+    /// Any other error. The store classifies it with [`meaning`](crate::ports::InboxTransaction::meaning).
     Met(Met),
 }
 
@@ -111,12 +112,12 @@ impl<E: Error + Send + Sync + 'static> From<E> for HandlerError {
     }
 }
 
-/// An error of any type. It equals its clones only.
+/// A type-erased handler error. It compares equal only to its own clones.
 #[derive(Clone, Debug)]
 pub struct Met(Arc<dyn Error + Send + Sync>);
 
 impl Met {
-    /// The error.
+    /// Returns the wrapped error.
     pub fn error(&self) -> &(dyn Error + 'static) {
         &*self.0
     }
@@ -132,7 +133,7 @@ impl Eq for Met {}
 
 /// The business change, run inside the transaction that holds the marker.
 pub trait Handler<Tx>: Send + Sync {
-    /// Makes the change. An error rolls back everything, the marker too.
+    /// Makes the change. An error rolls back the transaction, including the marker.
     fn apply(
         &self,
         tx: &mut Tx,
@@ -140,8 +141,8 @@ pub trait Handler<Tx>: Send + Sync {
         message: &Message,
     ) -> impl Future<Output = Result<(), HandlerError>> + Send;
 
-    /// Makes the changes of several operations, in order, in one transaction. What it does must be what
-    /// [`Handler::apply`] does one after another; an error says which operation is at fault, when that is known.
+    /// Applies several operations in one transaction. An override must have the same effect as calling
+    /// [`Handler::apply`] for each operation in order.
     fn apply_each<'a>(
         tx: &'a mut Tx,
         work: &'a [Work<'a, Self>],
@@ -160,14 +161,14 @@ pub trait Handler<Tx>: Send + Sync {
     }
 }
 
-/// One operation of several that share a transaction.
+/// One of several operations that share a transaction.
 #[derive(Debug)]
 pub struct Work<'a, H> {
-    /// What is asked for.
+    /// The operation to apply.
     pub operation: &'a Operation,
-    /// The message that asks.
+    /// The message that the operation came from.
     pub message: &'a Message,
-    /// What carries it out.
+    /// The handler that applies the operation.
     pub handler: &'a H,
 }
 
@@ -179,16 +180,16 @@ impl<H> Clone for Work<'_, H> {
 
 impl<H> Copy for Work<'_, H> {}
 
-/// Why several changes were not made.
+/// The error of [`Handler::apply_each`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EachFailed {
-    /// The operation at fault, by its place in the list; `None` when it is one of them and nobody knows which.
+    /// Index of the operation that failed, if known.
     pub at: Option<usize>,
     /// The handler's failure.
     pub error: HandlerError,
 }
 
-/// A processed delivery whose result is committed: only now can it be acknowledged.
+/// A delivery whose result is committed. This is the only type that can acknowledge a delivery as processed.
 ///
 /// ```
 /// # use consign_core::{delivery::Receipt, inbox::Committed};
@@ -197,7 +198,7 @@ pub struct EachFailed {
 /// }
 /// ```
 ///
-/// It cannot be acknowledged twice, nor its receipt be taken out to acknowledge another delivery:
+/// It cannot be acknowledged twice, and its receipt cannot be extracted:
 ///
 /// ```compile_fail,E0382
 /// # use consign_core::{delivery::Receipt, inbox::Committed};
@@ -216,7 +217,7 @@ pub struct EachFailed {
 #[must_use = "an unacknowledged delivery comes again"]
 #[derive(Debug)]
 pub struct Committed<R> {
-    /// What it came to.
+    /// The committed result.
     pub processed: Processed,
     /// The message.
     pub message: Message,
@@ -224,20 +225,20 @@ pub struct Committed<R> {
 }
 
 impl<R: Receipt> Committed<R> {
-    /// Acknowledges. A lost receipt is no error of the effect: the redelivery becomes a duplicate.
+    /// Acknowledges the delivery. A lost receipt is harmless: the redelivery is detected as a duplicate.
     pub async fn ack(self) -> Result<Processed, ReceiptLost> {
         self.receipt.ack(AckPermit(())).await.map(|()| self.processed)
     }
 
-    /// Gives up the result, because the consumer's policy does not take it for done: a recorded conflict that is to
-    /// be put aside, or that stops the consumer.
+    /// Converts the result into a failure, for a conflict that must be dead-lettered or must stop the
+    /// consumer.
     pub fn refuse(self, reason: impl Into<String>) -> Failed<R> {
         let Self { message, receipt, .. } = self;
         Failed::refused(Delivery { message, receipt }, reason)
     }
 }
 
-/// A delivery that could not be processed. It can come again or be put aside, never acknowledged as success.
+/// A delivery that could not be processed. It can be retried, parked or dead-lettered, but has no `ack`:
 ///
 /// ```compile_fail,E0599
 /// # use consign_core::{delivery::Receipt, inbox::Failed};
@@ -245,10 +246,10 @@ impl<R: Receipt> Committed<R> {
 ///     let _ = failed.ack().await;
 /// }
 /// ```
-#[must_use = "a failed delivery must be retried or put aside"]
+#[must_use = "a failed delivery must be retried, parked or dead-lettered"]
 #[derive(Debug)]
 pub struct Failed<R> {
-    /// Why it could not be processed.
+    /// Why processing failed.
     pub error: ProcessError,
     /// The message.
     pub message: Message,
@@ -257,46 +258,42 @@ pub struct Failed<R> {
 }
 
 impl<R: Receipt> Failed<R> {
-    /// A delivery that was refused before any transaction: invalid, undecodable, without a key.
+    /// Wraps a delivery that was rejected before any transaction, for example because it has no business key.
     pub fn refused(delivery: Delivery<R>, reason: impl Into<String>) -> Self {
         let Delivery { message, receipt } = delivery;
         Self { error: ProcessError::Handler(reason.into()), cause: Cause::AsReported, message, receipt }
     }
 
-    /// The delivery as it was, to be processed again without bothering the broker: what a store that is away calls
-    /// for, since brokers count what is handed back and drop what is handed back too often (quorum queues,
-    /// `x-delivery-limit`).
+    /// Returns the delivery for a retry in memory, as needed during a database outage. Brokers drop a message
+    /// that is returned to them too often (`x-delivery-limit` of quorum queues).
     pub fn again(self) -> Delivery<R> {
         let Self { message, receipt, .. } = self;
         Delivery { message, receipt }
     }
 
-    /// True when it is to be handed back rather than parked ([`Receipt::stays_with_broker`]).
+    /// See [`Receipt::stays_with_broker`].
     pub fn stays_with_broker(&self) -> bool {
         self.receipt.stays_with_broker()
     }
 
-    /// How often it was refused before, where its place knows ([`Receipt::refusals`]).
+    /// Returns the number of earlier failed attempts; see [`Receipt::refusals`].
     pub fn refusals(&self) -> Option<u32> {
         self.receipt.refusals()
     }
 
-    /// Hands it back, to come again after about `delay`.
+    /// Returns the delivery to the broker, to be redelivered after about `delay`.
     pub async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
         self.receipt.retry(delay).await
     }
 
-    /// Acknowledges it, because a dead-letter destination has proved that it took the message.
+    /// Acknowledges the delivery, given proof that the dead-letter destination accepted the message.
     pub async fn dead_lettered(self, published: &Proof) -> Result<(), ReceiptLost> {
-        // The proof is the permission; its content was checked when it was made.
+        // Only the existence of the proof matters here.
         let _ = published;
         self.receipt.ack(AckPermit(())).await
     }
 
-    /// Acknowledges it after parking it in the consumer's own database, where it waits for its next attempt.
-    ///
-    /// # Errors
-    /// It could not be parked: the failed delivery comes back with the store's error.
+    /// Parks the delivery in the database, then acknowledges it. If parking fails, returns it with the error.
     pub async fn park<S: Parking>(
         self,
         store: &S,
@@ -309,10 +306,8 @@ impl<R: Receipt> Failed<R> {
         }
     }
 
-    /// Puts it aside after recording it as a dead delivery in the consumer's own database ([`Receipt::put_aside`]).
-    ///
-    /// # Errors
-    /// The record could not be committed: the failed delivery comes back with the store's error.
+    /// Stores the delivery in the dead-letter table, then calls [`Receipt::put_aside`]. If storing fails,
+    /// returns the delivery with the error.
     pub async fn record_dead<S: InboxStore>(
         self,
         store: &S,
@@ -328,29 +323,27 @@ impl<R: Receipt> Failed<R> {
     }
 }
 
-/// The inbox of one store.
+/// Applies deliveries idempotently to one database.
 #[derive(Clone, Debug)]
 pub struct Inbox<S> {
     store: S,
 }
 
 impl<S: InboxStore> Inbox<S> {
-    /// An inbox over `store`.
+    /// Creates an inbox for `store`.
     pub const fn new(store: S) -> Self {
         Self { store }
     }
 
-    /// The store.
+    /// Returns the store.
     pub const fn store(&self) -> &S {
         &self.store
     }
 
-    /// Processes one delivery: at most one effect for any number of copies of the operation.
+    /// Processes one delivery. However often an operation is delivered, it is applied at most once. On
+    /// failure the caller must retry or dead-letter the returned [`Failed`].
     ///
-    /// Run it in a task that nothing aborts: a unit of work must reach its COMMIT or ROLLBACK.
-    ///
-    /// # Errors
-    /// [`Failed`] holds the receipt: the caller retries it or puts it aside.
+    /// Run this in a task that is never aborted, so that the transaction reaches its COMMIT or ROLLBACK.
     pub async fn process<R: Receipt>(
         &self,
         delivery: Delivery<R>,
@@ -363,13 +356,11 @@ impl<S: InboxStore> Inbox<S> {
         conclude(result, message, receipt)
     }
 
-    /// Processes several deliveries of one consumer in as few transactions as their content allows. The results are
-    /// in the order of the deliveries, each what it would have been alone.
+    /// Processes deliveries of one consumer in as few transactions as possible, and returns the results in
+    /// order.
     ///
-    /// `look_first` reads the markers before the first transaction: worth a round trip when repeats are common. The
-    /// unique key decides in either case.
-    ///
-    /// Run it in a task that nothing aborts: a unit of work must reach its COMMIT or ROLLBACK.
+    /// `look_first` reads the markers before the first transaction, which pays off when duplicates are
+    /// common. The unique key decides in either case. As with [`Inbox::process`], never abort the task.
     pub async fn process_all<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         units: Vec<Unit<R, H>>,
@@ -387,26 +378,26 @@ impl<S: InboxStore> Inbox<S> {
     }
 }
 
-/// What one delivery of several came to, with what it asked for: a failed one may be processed again.
+/// The result of one delivery in a batch, with everything needed to retry it.
 #[must_use = "a delivery that is neither acknowledged nor handed back waits for ever"]
 #[derive(Debug)]
 pub struct Concluded<R, H> {
-    /// What it came to.
+    /// The delivery's result.
     pub result: Result<Committed<R>, Failed<R>>,
-    /// What it asked for.
+    /// The delivery's operation.
     pub operation: Operation,
-    /// What was to carry it out.
+    /// The operation's handler.
     pub handler: H,
 }
 
-/// One delivery, read into what it asks for.
+/// A delivery with its parsed operation and its handler.
 #[derive(Debug)]
 pub struct Unit<R, H> {
     /// The delivery.
     pub delivery: Delivery<R>,
-    /// What it asks for.
+    /// The delivery's operation.
     pub operation: Operation,
-    /// What carries it out.
+    /// The handler that applies the operation.
     pub handler: H,
 }
 
@@ -418,7 +409,7 @@ impl<R, H> Unit<R, H> {
 
 #[expect(
     clippy::result_large_err,
-    reason = "either side holds the delivery: boxing one would only move it once more"
+    reason = "both variants hold the delivery, so boxing one would only add a move"
 )]
 fn conclude<R>(
     result: Result<Processed, Failure>,

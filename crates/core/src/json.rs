@@ -1,18 +1,17 @@
-//! JSON read for comparison: object keys sorted, no white space, numbers by exact value and never through a float.
-//!
-//! Payload bytes themselves are never rewritten; this form exists only to compare and to bind single fields.
+//! An exact JSON reader for binding and comparing payload fields. Numbers are never converted to floats. The
+//! canonical form has sorted keys and no white space; payloads themselves are never rewritten.
 
 use std::fmt::Write;
 
-mod beginning;
+mod signature;
 
-/// The byte-order mark, with which some programs begin every text.
+/// The UTF-8 byte-order mark.
 const MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// Nesting deeper than this is refused, so that hostile payloads cannot exhaust the stack.
+/// Maximum nesting depth, so that hostile payloads cannot exhaust the stack.
 const DEPTH_MAX: usize = 128;
 
-/// A JSON value. Objects keep one entry per key, the last one written, sorted by key.
+/// A JSON value. Objects are sorted by key, and the last value of a repeated key wins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Json {
     /// `null`
@@ -37,14 +36,14 @@ pub struct Number {
     exponent: i64,
 }
 
-/// An array index as RFC 6901 writes it: digits without a sign and without leading zeros, so that a place has one name.
+/// Parses an array index as RFC 6901 defines it: digits without a sign or leading zeros.
 fn index(token: &str) -> Option<usize> {
     let written =
         token.bytes().all(|byte| byte.is_ascii_digit()) && (token == "0" || !token.starts_with('0'));
     token.parse().ok().filter(|_| written)
 }
 
-/// The text without a byte-order mark, which a reader of JSON may ignore (RFC 8259, 8.1).
+/// Strips a leading byte-order mark, which JSON parsers may ignore (RFC 8259, section 8.1).
 pub fn unmarked(text: &[u8]) -> &[u8] {
     text.strip_prefix(MARK).unwrap_or(text)
 }
@@ -55,17 +54,15 @@ pub fn unmarked(text: &[u8]) -> &[u8] {
 pub struct InvalidJson {
     /// The byte offset.
     pub at: usize,
-    /// What was found.
+    /// A description of the problem.
     pub problem: &'static str,
 }
 
 impl Json {
-    /// Parses UTF-8 JSON text (RFC 8259), with or without a byte-order mark.
-    ///
-    /// # Errors
-    /// The text is not JSON, is nested deeper than 128, or a number's exponent is beyond 18 digits.
+    /// Parses UTF-8 JSON (RFC 8259). Rejects nesting deeper than 128 and exponents that do not fit in 64
+    /// bits.
     pub fn parse(text: &[u8]) -> Result<Self, InvalidJson> {
-        Self::read(text).map_err(|error| match beginning::recognize(text) {
+        Self::read(text).map_err(|error| match signature::recognize(text) {
             Some(problem) => InvalidJson { at: 0, problem },
             None => error,
         })
@@ -84,7 +81,7 @@ impl Json {
         Ok(value)
     }
 
-    /// The value a JSON pointer (RFC 6901) names, if there is one.
+    /// Returns the value at a JSON pointer (RFC 6901).
     pub fn pointer(&self, pointer: &str) -> Option<&Self> {
         if pointer.is_empty() {
             return Some(self);
@@ -101,7 +98,8 @@ impl Json {
         Some(value)
     }
 
-    /// The first value on the way to `pointer` at which it ends, because nothing can be in it, with the place of that value.
+    /// Returns the first value along `pointer` that cannot contain the next segment, together with its own
+    /// pointer.
     pub fn obstacle<'p>(&self, pointer: &'p str) -> Option<(&'p str, &Self)> {
         pointer.match_indices('/').find_map(|(at, _)| {
             let (place, rest) = pointer.split_at(at);
@@ -115,21 +113,21 @@ impl Json {
         })
     }
 
-    /// The canonical text: equal for equal values whatever their spelling.
+    /// Returns the canonical text, which is equal for equal values.
     pub fn canonical(&self) -> String {
         let mut out = String::new();
         self.write(&mut out);
         out
     }
 
-    /// What kind of value this is, for messages.
+    /// Describes the value's type for error messages.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Null => "null",
             Self::Boolean(_) => "a boolean",
             Self::Number(number) if number.exponent < 0 => "a fractional number",
             Self::Number(_) => "a whole number",
-            // The commonest slip of all: what was JSON already is encoded once more.
+            // Double encoding is the most common producer error.
             Self::Text(text)
                 if matches!(Self::parse(text.as_bytes()), Ok(Self::Object(_) | Self::Array(_))) =>
             {
@@ -141,7 +139,7 @@ impl Json {
         }
     }
 
-    /// The canonical text of a number; `None` for anything else.
+    /// Returns the canonical text if the value is a number.
     pub fn number_text(&self) -> Option<String> {
         match self {
             Self::Number(_) => Some(self.canonical()),
@@ -197,7 +195,7 @@ impl Number {
         Some(Self { negative, digits: digits.into(), exponent: exponent.checked_add(shift)? })
     }
 
-    /// The number written out without an exponent; `None` when that would take more than 1,000 digits.
+    /// Formats the number without an exponent. Returns `None` if that would take more than 1,000 digits.
     pub fn plain(&self) -> Option<String> {
         const DIGITS_MAX: usize = 1000;
         let sign = if self.negative { "-" } else { "" };
@@ -280,9 +278,11 @@ impl Parser<'_> {
             Some(b'f') => self.expect("false", Json::Boolean(false)),
             Some(b'n') => self.expect("null", Json::Null),
             Some(b'-' | b'0'..=b'9') => self.number(),
-            Some(b'N' | b'I') => Err(self.fail("NaN and Infinity are no JSON: let the producer send null")),
+            Some(b'N' | b'I') => {
+                Err(self.fail("NaN and Infinity are not valid JSON: make the producer send null"))
+            }
             Some(_) => Err(self.fail("unexpected character")),
-            None if self.text.is_empty() => Err(self.fail("it is empty")),
+            None if self.text.is_empty() => Err(self.fail("the text is empty")),
             None => Err(self.fail("end of text")),
         }
     }

@@ -1,4 +1,4 @@
-//! Leases: who may publish and settle a row, and until when.
+//! Claims and leases: a relay's time-limited right to publish a row and record the result.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use crate::safeguard::{Safeguard, stands};
 use crate::settle::{Settlement, Transition, Trial, Tries};
 use crate::time::Monotonic;
 
-/// The fencing token of one claim: 128 random bits. It proves that a settle belongs to the claim.
+/// The fencing token of one claim: 128 random bits. A result is stored only if the row still has this token.
 ///
-/// Neither `Clone` nor `Default`; only a [`ClaimRequest`] makes one.
+/// Only a [`ClaimRequest`] can create a token, and tokens cannot be cloned.
 ///
 /// ```compile_fail,E0423
 /// # use consign_core::lease::LeaseToken;
@@ -23,12 +23,12 @@ use crate::time::Monotonic;
 pub struct LeaseToken([u8; 16]);
 
 impl LeaseToken {
-    /// The bits, for a store in memory.
+    /// Returns the token as a number, for in-memory stores.
     pub const fn bits(&self) -> u128 {
         u128::from_be_bytes(self.0)
     }
 
-    /// The token as stored: 32 lower-case hexadecimal digits.
+    /// Returns the token as it is stored: 32 lower-case hexadecimal digits.
     pub fn to_hex(&self) -> String {
         const DIGITS: [char; 16] =
             ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'];
@@ -49,14 +49,12 @@ pub(crate) struct Lease {
     pub(crate) ends: Monotonic,
 }
 
-/// One claim about to be made: how many rows, how many bytes, for how long, under which token.
-///
-/// Made by the relay engine; the store writes the token and turns rows into [`Claim`]s with it.
+/// A request to claim due rows. The store writes its token to the rows and turns them into [`Claim`]s.
 #[derive(Debug)]
 pub struct ClaimRequest {
-    /// At most this many rows.
+    /// Maximum number of rows.
     pub limit: u32,
-    /// At most this many payload bytes, but always at least one row.
+    /// Maximum payload bytes. The first row is claimed regardless of its size.
     pub bytes_max: usize,
     /// The lease's length; the store adds it to the database's clock.
     pub length: Duration,
@@ -65,8 +63,7 @@ pub struct ClaimRequest {
 }
 
 impl ClaimRequest {
-    /// A request made at `asked_at`, before it is sent: the lease is counted from here, so a slow answer
-    /// shortens it and never lengthens it.
+    /// Creates a request. The lease counts from `asked_at`, so a slow database can only shorten it.
     pub fn new(
         limit: u32,
         bytes_max: usize,
@@ -77,12 +74,12 @@ impl ClaimRequest {
         Self { limit, bytes_max, length, token: Arc::new(LeaseToken(random)), asked_at }
     }
 
-    /// The token the store binds in its UPDATE.
+    /// Returns the token that the store writes to the claimed rows.
     pub fn token(&self) -> &LeaseToken {
         &self.token
     }
 
-    /// The claim on `event`, whose row now counts `attempt` attempts and was created `age` ago.
+    /// Creates the claim for a row that now has `attempt` attempts and was created `age` ago.
     pub fn claim(&self, event: Event, attempt: u32, age: Duration) -> Claim {
         Claim {
             event: Arc::new(event),
@@ -94,7 +91,7 @@ impl ClaimRequest {
         }
     }
 
-    /// A row that was claimed but cannot become an event: it is settled DEAD with the reason.
+    /// Creates the settlement that marks a claimed but unreadable row DEAD.
     pub fn malformed(&self, id: EventId, reason: impl Into<String>) -> Settlement {
         let to = Transition::Dead { reason: reason.into() };
         Settlement::new(id, self.lease(), Trial::Untried, Tries::default(), to)
@@ -105,7 +102,7 @@ impl ClaimRequest {
     }
 }
 
-/// A claimed row: the right to start publishing it, once.
+/// A claimed row: the right to start one publish.
 ///
 /// ```
 /// # use consign_core::{lease::Claim, settle::Settlement};
@@ -114,7 +111,7 @@ impl ClaimRequest {
 /// }
 /// ```
 ///
-/// A claim cannot be used twice, nor cloned to that end:
+/// A claim cannot be used twice or cloned:
 ///
 /// ```compile_fail,E0382
 /// # use consign_core::{lease::Claim, settle::Settlement};
@@ -131,7 +128,7 @@ impl ClaimRequest {
 /// }
 /// ```
 ///
-/// Nor made without a [`ClaimRequest`], whose token a store has written:
+/// Only a [`ClaimRequest`] can create one:
 ///
 /// ```compile_fail,E0451
 /// # use consign_core::{event::Event, lease::{Claim, LeaseToken}};
@@ -147,15 +144,15 @@ pub struct Claim {
     pub(crate) attempt: u32,
     /// The time since the event first became due.
     pub(crate) age: Duration,
-    /// The time before that, since its creation.
+    /// The time between the event's creation and its first due time.
     delay: Duration,
     pub(crate) suspect: bool,
     pub(crate) lease: Lease,
 }
 
 impl Claim {
-    /// Marks the row as one whose lease was swept twice: the relay publishes it with nothing else in its hands,
-    /// so that a row which kills relays takes only itself to DEAD.
+    /// Marks a row whose lease expired twice as a suspected poison message. The relay publishes it alone, so
+    /// that a row that crashes relays cannot get other rows dead-lettered.
     pub fn suspected(mut self) -> Self {
         self.suspect = true;
         self
@@ -169,16 +166,13 @@ impl Claim {
         self
     }
 
-    /// The event's weight against byte limits.
+    /// Returns the event's size for byte limits.
     pub fn weight(&self) -> usize {
         self.event.weight()
     }
 
-    /// The only door to publishing: splits the claim into what goes to the broker and the right to settle.
-    ///
-    /// # Errors
-    /// Less of the lease is left than `margin` plus the time a publish needs at least: the row must not be
-    /// published any more; the settlement releases it under its token.
+    /// Starts the publish: splits the claim into the request for the broker and the right to record the
+    /// result. If too little of the lease is left, returns a settlement that releases the row instead.
     pub fn start(
         self,
         now: Monotonic,
@@ -189,12 +183,12 @@ impl Claim {
         Pending { event, attempt, age, lease, trial: Trial::Untried }.publish(now, limits, route)
     }
 
-    /// Gives the row back untouched, without counting the attempt.
+    /// Releases the row unpublished, without counting the attempt.
     pub fn release(self, delay: Duration, why: impl Into<String>) -> Settlement {
         self.untried(Transition::Release { delay, why: why.into() })
     }
 
-    /// Ends the row: it can never be published.
+    /// Marks the row DEAD without publishing it.
     pub fn dead(self, reason: impl Into<String>) -> Settlement {
         self.untried(Transition::Dead { reason: reason.into() })
     }
@@ -204,17 +198,17 @@ impl Claim {
         Settlement::new(self.event.id.clone(), self.lease, Trial::Untried, tries, to)
     }
 
-    /// The claimed event.
+    /// Returns the claimed event.
     pub fn event(&self) -> &Event {
         &self.event
     }
 
-    /// How old the row was at its claim, by the database's clock.
+    /// Returns the row's age when it was claimed, by the database's clock.
     pub const fn age(&self) -> Duration {
         self.age.saturating_add(self.delay)
     }
 
-    /// How long ago the event first became due: the age that the retry policy counts.
+    /// Returns the time since the event first became due. The retry policy uses this age.
     pub const fn since_due(&self) -> Duration {
         self.age
     }
@@ -223,13 +217,13 @@ impl Claim {
 /// How long a publish may take, and how much of the lease must remain after it.
 #[derive(Clone, Copy, Debug)]
 pub struct PublishLimits {
-    /// The longest wait for an outcome.
+    /// Maximum wait for an outcome.
     pub deadline: Duration,
-    /// What must be left of the lease when the wait ends, for settling.
+    /// Lease time reserved for recording the result.
     pub margin: Duration,
 }
 
-/// The right to settle a row whose publish is under way. Stays in the engine; holds the lease token.
+/// The right to record the result of an in-flight publish. It holds the lease token and stays in the engine.
 ///
 /// ```
 /// # use consign_core::{lease::{Pending, PublishLimits}, route::Route, time::Monotonic};
@@ -238,7 +232,7 @@ pub struct PublishLimits {
 /// }
 /// ```
 ///
-/// It is used up by whatever is done with it, so one publish cannot be settled twice:
+/// Every method consumes it, so a publish cannot be settled twice:
 ///
 /// ```compile_fail,E0382
 /// # use consign_core::{lease::{Pending, PublishLimits}, route::Route, time::Monotonic};
@@ -248,7 +242,7 @@ pub struct PublishLimits {
 /// }
 /// ```
 ///
-/// Without a proof only the engine settles, by its rules:
+/// Code outside the engine can settle only with a [`Proof`]:
 ///
 /// ```compile_fail,E0624
 /// # use consign_core::{lease::Pending, settle::{Settlement, Transition}};
@@ -267,35 +261,32 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// Publishes again under the same lease, as when a channel died and its messages are tried one by one.
-    ///
-    /// # Errors
-    /// Too little of the lease is left; the settlement releases the row.
+    /// Publishes again under the same lease, for example after a channel closed. If too little of the lease
+    /// is left, returns a settlement that releases the row.
     pub fn publish(
         mut self,
         now: Monotonic,
         limits: PublishLimits,
         route: Route,
     ) -> Result<(Publish, Self), Settlement> {
-        // A publish that could not wait even this long would end as Unknown almost surely.
+        // With less time than this, the outcome would almost certainly be unknown.
         const LEAST_WAIT: Duration = Duration::from_millis(500);
         let latest = self.lease.ends.minus(limits.margin);
         if now.plus(LEAST_WAIT.min(limits.deadline)) > latest && stands(Safeguard::LeaseBudget) {
             return Err(self.release(Duration::ZERO, "too little of the lease was left to publish"));
         }
-        let patience = now.plus(limits.deadline);
-        let deadline = if stands(Safeguard::DeadlineInLease) { patience.min(latest) } else { patience };
+        let timeout = now.plus(limits.deadline);
+        let deadline = if stands(Safeguard::DeadlineInLease) { timeout.min(latest) } else { timeout };
         self.trial = Trial::Tried;
         Ok((Publish { event: Arc::clone(&self.event), route, deadline }, self))
     }
 
-    /// The outcome became a transition, or the row goes back unpublished.
     pub(crate) fn settle(self, to: Transition) -> Settlement {
         let tries = Tries { attempt: self.attempt, age: self.age };
         Settlement::new(self.event.id.clone(), self.lease, self.trial, tries, to)
     }
 
-    /// Settles the row SENT on its proof; what a relay without an engine needs.
+    /// Marks the row SENT. Use this to publish without the relay engine.
     pub fn confirmed(self, proof: Proof) -> Settlement {
         self.settle(Transition::Sent(proof))
     }
@@ -305,18 +296,18 @@ impl Pending {
     }
 }
 
-/// What a destination is asked to publish. It holds no token: the broker side can never settle.
+/// A request to publish an event. It has no lease token, so a destination can never change the row.
 #[derive(Clone, Debug)]
 pub struct Publish {
-    /// The event; every copy carries its id and payload unchanged.
+    /// The event. Its id and payload are published unchanged.
     pub event: Arc<Event>,
     /// The destination, and the address within it.
     pub route: Route,
-    /// When the destination must have resolved, on the process's monotonic clock.
+    /// When the destination must return an outcome, on the monotonic clock.
     pub deadline: Monotonic,
 }
 
-/// Names one attempt in flight. One relay may hold two attempts of one event (lease lost, claimed again), so a
-/// late outcome of the first must not settle the second.
+/// Identifies one in-flight publish. A relay that loses a lease may claim the same event again, and a late
+/// outcome of the first publish must not settle the second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PublishId(pub u64);

@@ -1,24 +1,27 @@
-//! The core of consign: the vocabulary as types, the engines as state machines, and the ports adapters implement.
-//! No I/O, no runtime, no clock, no randomness of its own: the same code runs in production and in simulation.
+//! The logic of consign's transactional outbox and idempotent consumer. This crate has no I/O, async runtime,
+//! clock or randomness, so the same code runs in production and in the deterministic simulator.
 //!
-//! Two lines tell the story, and each arrow consumes what stands left of it:
+//! The types enforce the order of the steps, because each step consumes the value that the previous one
+//! returned. A row cannot be marked SENT without a confirmation, and a message cannot be acknowledged before
+//! its commit:
 //!
 //! ```text
-//! row ─claim─► Claim ─start(now)─► (Publish, Pending) ─broker─► Outcome ─judge─► Settlement ─store─► Settled
-//! frame ─► Delivery{message, receipt} ─select─► Operation ─process─► Committed{processed, receipt} ─ack─► done
-//!                                                          └► Failed{error, receipt} ─retry | dead-letter
+//! relay:    row ─claim─► Claim ─start─► (Publish, Pending) ─broker─► Outcome ─► Settlement ─store─► Settled
+//! consumer: Delivery ─parse─► Operation ─process─┬► Committed ─► ack
+//!                                                └► Failed ────► retry, park or dead-letter
 //! ```
 //!
-//! - [`event`], [`route`]: what is published and where to. [`lease`], [`outcome`], [`settle`], [`retry`]: a row's life.
-//! - [`relay`]: the relay engine; takes inputs, gives commands. [`owner`]: a relay that has its outbox to itself.
-//! - [`delivery`], [`operation`], [`guard`], [`inbox`]: a delivery's life. [`declared`]: consumers declared in a config.
-//! - [`consumer`]: what becomes of deliveries around the inbox. [`filter`]: hints about repeats from outside the database.
-//! - [`transaction`]: messages that go out exactly when a local transaction commits.
-//! - [`effect`]: calls to providers, never repeated on hope. [`once`]: requests to an API, each run once.
-//! - [`safeguard`]: the guards by name, for tests that take one away.
-//! - [`json`], [`value`]: exact reading of payload fields.
-//! - [`systemic`]: what processes tell each other when work fails whoever's it is.
-//! - [`ports`]: what stores, destinations and sources implement. [`time`]: spans and randomness.
+//! - Outbox: [`relay`] is the state machine that publishes each [`event`] along its [`route`]. It claims rows
+//!   under a [`lease`], classifies each [`outcome`], and records it ([`settle`], [`retry`]). [`leader`] adds
+//!   exclusive mode, and [`systemic`] shares outages between processes.
+//! - Consumer: [`inbox`] applies the [`operation`] in a [`delivery`] once, subject to its [`guard`].
+//!   [`consumer`] adds batching, retries and dead letters, [`filter`] a duplicate cache, and [`declared`] SQL
+//!   consumers.
+//! - Related patterns: [`effect`] (HTTP calls), [`once`] (idempotent APIs), [`transaction`] (RocketMQ
+//!   transactions).
+//! - Adapters implement the traits in [`ports`].
+//! - Support: [`json`] and [`value`] (exact payload values), [`time`], [`finding`], [`safeguard`] (mutation
+//!   tests).
 
 #![warn(missing_docs)]
 
@@ -32,11 +35,11 @@ pub mod finding;
 pub mod guard;
 pub mod inbox;
 pub mod json;
+pub mod leader;
 pub mod lease;
 pub mod once;
 pub mod operation;
 pub mod outcome;
-pub mod owner;
 pub mod ports;
 pub mod relay;
 pub mod retry;
@@ -51,5 +54,7 @@ pub mod transaction;
 pub mod value;
 
 // Earlier names, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::leader as owner;
 #[doc(hidden)]
 pub use self::systemic as trouble;

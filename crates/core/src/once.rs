@@ -1,11 +1,12 @@
-//! Requests to an API that run once: who asks, under which token, for what; and what a repeat gets.
+//! Idempotent API requests: a request runs once per caller and idempotency key, and retries get the stored
+//! response.
 //!
 //! ```text
-//! absent ─ marker, first in the business transaction ─► running ─ answer, COMMIT ─► done ─► spent ─► purged
-//!    ▲─────────────── rollback, crash, a session that the database ends ─┘
+//! absent ─ insert marker ─► running ─ store response, COMMIT ─► done ─► response expired ─► purged
+//!    ▲──── rollback or crash ──┘
 //! ```
 //!
-//! "Running" is a row that is not committed, so nothing can get stuck in it and no lease can end under a live request.
+//! "Running" is an uncommitted row of the business transaction, so it needs no lease and cannot get stuck.
 
 use std::time::Duration;
 
@@ -14,20 +15,21 @@ use sha2::{Digest, Sha256};
 
 use crate::json::Json;
 
-/// The longest name of a caller that is stored as it is, in bytes. A longer one is stored as [`Call::hashed_caller`].
+/// Maximum length of a caller name that is stored unchanged. Longer names use [`Call::hashed_caller`].
 pub const CALLER_BYTES_MAX: usize = 64;
-/// The longest name of a caller that is accepted, in bytes.
+/// Maximum length of a caller name.
 pub const HASHED_CALLER_BYTES_MAX: usize = 64 << 10;
-/// The longest token, in bytes.
+/// Maximum length of an idempotency key.
 pub const TOKEN_BYTES_MAX: usize = 255;
 
-/// What tells a repeated request from another one.
+/// A digest that distinguishes a retry from a different request with the same key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fingerprint(pub [u8; 32]);
 
 impl Fingerprint {
-    /// SHA-256 of the method, a line feed, the path with its query, a line feed, and the body: JSON in its canonical form when the
-    /// media type says JSON and it is, else byte by byte. `docs/guides/idempotent-apis.md` has vectors.
+    /// Returns the SHA-256 of the method, a line feed, the path with its query, a line feed, and the body. A
+    /// valid JSON body with a JSON media type is hashed in canonical form. `docs/guides/idempotent-apis.md`
+    /// has test vectors.
     pub fn of(method: &str, target: &str, content_type: &str, body: &[u8]) -> Self {
         let media = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let is_json = media == "application/json" || media.ends_with("+json");
@@ -40,7 +42,8 @@ impl Fingerprint {
     }
 }
 
-/// The canonical form piece by piece: `1e999` has a thousand digits there, and a stranger may send a megabyte of such numbers.
+/// Hashes the canonical form incrementally. `1e999` expands to 1,000 digits, and an attacker could send many
+/// of them.
 fn feed(digest: &mut Sha256, json: &Json) {
     match json {
         Json::Array(items) => {
@@ -64,7 +67,7 @@ fn feed(digest: &mut Sha256, json: &Json) {
     }
 }
 
-/// A request, as far as running it once is concerned.
+/// The caller, idempotency key and fingerprint of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
     caller: String,
@@ -73,10 +76,8 @@ pub struct Call {
 }
 
 impl Call {
-    /// `caller` comes from the application's authentication: tokens are each caller's own, so that nobody reads another's answers.
-    ///
-    /// # Errors
-    /// [`Refusal::Invalid`]: the caller or the token is empty or too long, or the token is not printable ASCII.
+    /// Validates the lengths, and that `token` (the idempotency key) is printable ASCII. `caller` must come
+    /// from authentication: keys are scoped by caller, so that no client can read another's responses.
     pub fn new(
         caller: impl Into<String>,
         token: impl Into<String>,
@@ -96,7 +97,7 @@ impl Call {
         Ok(Self { caller, token, fingerprint })
     }
 
-    /// Who asks.
+    /// Returns the authenticated caller.
     pub fn caller(&self) -> &str {
         &self.caller
     }
@@ -107,21 +108,18 @@ impl Call {
         (self.caller.len() > CALLER_BYTES_MAX).then(|| [&[0xff][..], &Sha256::digest(&self.caller)].concat())
     }
 
-    /// The caller's name for its intent.
+    /// Returns the idempotency key.
     pub fn token(&self) -> &str {
         &self.token
     }
 
-    /// What is asked for.
+    /// Returns the request's fingerprint.
     pub const fn fingerprint(&self) -> Fingerprint {
         self.fingerprint
     }
 
-    /// Whether a token without a marker is new, by its own date: a UUID of version 7 that is older than markers are `kept` may have
-    /// had one. `now` counts from the Unix epoch.
-    ///
-    /// # Errors
-    /// It is no such UUID, too old, or so far ahead that its marker would go before it is too old.
+    /// Checks that a key without a marker is really new: it must be a version 7 UUID whose timestamp is
+    /// neither in the future nor older than the marker retention `kept`. `now` counts from the Unix epoch.
     pub fn check_date(&self, now: Duration, kept: Duration) -> Result<(), Refusal> {
         let skew = Duration::from_hours(1).min(kept / 2);
         let digits = self.token.replace('-', "");
@@ -129,10 +127,12 @@ impl Call {
             u128::from_str_radix(&digits, 16).ok().filter(|bits| digits.len() == 32 && bits >> 76 & 0xf == 7);
         let Some(made) = bits.and_then(|bits| u64::try_from(bits >> 80).ok()).map(Duration::from_millis)
         else {
-            return Err(Refusal::Invalid("the key is no UUID of version 7: use one".into()));
+            return Err(Refusal::Invalid("the key is not a version 7 UUID: generate one".into()));
         };
         if made > now + skew {
-            return Err(Refusal::Invalid("the key is dated in the future: set the client's clock".into()));
+            return Err(Refusal::Invalid(
+                "the key's timestamp is in the future: correct the client's clock".into(),
+            ));
         }
         if now.saturating_sub(made) + skew >= kept {
             return Err(Refusal::TooOld);
@@ -141,46 +141,46 @@ impl Call {
     }
 }
 
-/// What a request was answered with.
+/// The stored response to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// The HTTP status, or the application's own number.
+    /// The HTTP status, or an application-defined code.
     pub status: u16,
     /// Lines of `name: value`, at most [`Answer::HEADER_BYTES_MAX`] in all.
     pub headers: Vec<u8>,
-    /// At most [`Answer::BODY_BYTES_MAX`].
+    /// The body, at most [`Answer::BODY_BYTES_MAX`] bytes.
     pub body: Bytes,
 }
 
 impl Answer {
-    /// The bytes that the table takes of headers.
+    /// Maximum size of the stored headers.
     pub const HEADER_BYTES_MAX: usize = 2048;
-    /// The longest body.
+    /// Maximum size of the stored body.
     pub const BODY_BYTES_MAX: usize = 64 << 10;
 }
 
-/// Why a request neither runs nor gets the answer of an earlier one.
+/// Why a request is neither executed nor answered with a stored response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// 400.
+    /// The key or the caller is invalid (400).
     #[error("{0}")]
     Invalid(String),
-    /// 409.
-    #[error("a request with this key is still running: repeat it with the same key")]
+    /// A request with the same key is in progress (409).
+    #[error("a request with this key is still running: retry with the same key")]
     Running,
-    /// 410, with the date of the first request.
-    #[error("this was done at {0} UTC, and its answer is no longer kept: read the resource")]
+    /// The response has expired (410). The text is the timestamp of the first request.
+    #[error("this request was completed at {0} UTC, and its response is no longer stored: read the resource")]
     Spent(String),
-    /// 410.
-    #[error("the key is so old that nobody knows whether this was done: read the resource")]
+    /// The key is older than the marker retention (410).
+    #[error("the key is too old to check whether this request was already completed: read the resource")]
     TooOld,
-    /// 422.
-    #[error("this key was used for another request: use a new key for a new intent")]
+    /// The key was used for a different request (422).
+    #[error("this key was used for a different request: use a new key for each new request")]
     OtherRequest,
 }
 
 impl Refusal {
-    /// Its status in HTTP.
+    /// Returns the HTTP status.
     pub const fn status(&self) -> u16 {
         match self {
             Self::Invalid(_) => 400,

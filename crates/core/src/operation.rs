@@ -1,4 +1,4 @@
-//! Operations: what a delivery asks a consumer to do, and how a repeat is told from a conflict.
+//! Operations: the unit of deduplication, and the comparison that distinguishes a duplicate from a conflict.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -15,16 +15,17 @@ use crate::value::Value;
 pub struct Operation {
     /// The consumer's name.
     pub consumer: String,
-    /// The business key: the same for every copy and every re-wrapping of the fact.
+    /// The business key. It is equal for all messages that describe the same fact, even under different event
+    /// ids.
     pub key: String,
-    /// The id of the event that carried it.
+    /// The id of the event that carried the operation.
     pub event_id: Option<EventId>,
-    /// What must be equal for a repeat to be a duplicate.
+    /// The values that must be equal for a second message with this key to be a duplicate.
     pub comparison: Comparison,
-    /// The version of the comparison, from 1, stored with the marker: raised whenever its fields change.
+    /// The comparison's version, from 1. It is stored with the marker; raise it whenever the compared fields
+    /// change.
     pub comparison_version: u32,
-    /// The same operation as earlier versions compared it, so that a field added later does not turn the markers
-    /// written before into conflicts.
+    /// The comparisons of earlier versions, so that adding a field does not turn old markers into conflicts.
     pub earlier: Vec<EarlierComparison>,
     /// The aggregate's version, when the message carries one.
     pub aggregate_version: Option<i64>,
@@ -32,16 +33,16 @@ pub struct Operation {
     pub guard: Option<Guard>,
 }
 
-/// What an earlier version of the consumer would have compared.
+/// An operation's comparison under an earlier version of the consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EarlierComparison {
-    /// That version.
+    /// The earlier version number.
     pub version: u32,
-    /// What it compared, with this message's values.
+    /// That version's comparison, with this message's values.
     pub comparison: Comparison,
 }
 
-/// What tells a duplicate from a conflict.
+/// The values that distinguish a duplicate from a conflict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Comparison {
     /// Named columns of the marker table.
@@ -59,7 +60,7 @@ pub struct Compared {
     pub value: Value,
 }
 
-/// A marker as the database holds it.
+/// A marker (deduplication record) as read from the database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoredMarker {
     /// The event that was applied.
@@ -68,15 +69,15 @@ pub struct StoredMarker {
     pub columns: BTreeMap<String, Option<String>>,
     /// The fingerprint column.
     pub fingerprint: Option<String>,
-    /// The version of the comparison that wrote it; `None` was written before versions were kept, and means 1.
+    /// The comparison version that wrote the marker; `None` means 1.
     pub comparison_version: Option<u32>,
 }
 
 /// The marker was written by a version of the comparison that this consumer does not know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the marker was compared by version {0}, which this consumer does not know: deploy the config that wrote it, or \
-     add that version to compare_history"
+    "the deduplication record was written by comparison version {0}, which this consumer does not know: \
+     deploy the config that wrote it, or add that version to compare_history"
 )]
 pub struct UnknownComparison(pub u32);
 
@@ -88,7 +89,6 @@ fn hexadecimal(digest: &[u8]) -> String {
 }
 
 impl Default for Operation {
-    /// An operation that compares nothing, for tests and as a base to fill in.
     fn default() -> Self {
         Self {
             consumer: String::new(),
@@ -104,10 +104,8 @@ impl Default for Operation {
 }
 
 impl Operation {
-    /// True when the stored marker stands for the same operation, judged as the version that wrote it compared.
-    ///
-    /// # Errors
-    /// The marker's version is neither the current one nor among the earlier ones.
+    /// Returns true if the marker records this same operation, using the comparison version that wrote the
+    /// marker.
     pub fn same_as(&self, stored: &StoredMarker) -> Result<bool, UnknownComparison> {
         let version = stored.comparison_version.unwrap_or(1);
         if version == self.comparison_version {
@@ -117,7 +115,7 @@ impl Operation {
         earlier.map(|earlier| earlier.comparison.matches(stored)).ok_or(UnknownComparison(version))
     }
 
-    /// Every comparison column that a marker of this operation may hold, over all versions, each once.
+    /// Returns the distinct marker columns of all comparison versions.
     pub fn marker_columns(&self) -> Vec<&str> {
         let mut names: Vec<&str> = Vec::new();
         for comparison in self.comparisons() {
@@ -131,7 +129,7 @@ impl Operation {
         names
     }
 
-    /// True when any version compares by fingerprint.
+    /// Returns true if any comparison version uses a fingerprint.
     pub fn uses_fingerprint(&self) -> bool {
         self.comparisons().any(|comparison| matches!(comparison, Comparison::Fingerprint(_)))
     }
@@ -142,12 +140,12 @@ impl Operation {
 }
 
 impl Comparison {
-    /// A fingerprint of a whole payload in canonical form: key order, spacing and the spelling of numbers do not count.
+    /// Fingerprints a whole payload. Key order, white space and number formatting do not affect the result.
     pub fn fingerprint_of(payload: &Json) -> Self {
         Self::Fingerprint(hexadecimal(&Sha256::digest(payload.canonical())))
     }
 
-    /// True when the stored marker stands for the same operation.
+    /// Returns true if the marker holds the same values.
     pub fn matches(&self, stored: &StoredMarker) -> bool {
         match self {
             Self::Columns(columns) => columns.iter().all(|compared| {
@@ -160,7 +158,7 @@ impl Comparison {
         }
     }
 
-    /// The comparison as readable text, for conflict records.
+    /// Formats the comparison for conflict records.
     pub fn text(&self) -> String {
         match self {
             Self::Columns(columns) => columns
@@ -234,7 +232,7 @@ mod tests {
         assert!(!one.matches(&StoredMarker::default()));
     }
 
-    /// A field that is added later must not turn history into conflicts.
+    /// Adding a field must not turn existing markers into conflicts.
     #[test]
     fn a_marker_is_judged_by_the_version_that_wrote_it() {
         let both = Comparison::Columns(vec![
@@ -251,7 +249,7 @@ mod tests {
         marker.columns.insert("currency".into(), None);
 
         assert_eq!(operation.marker_columns(), ["amount", "currency"]);
-        assert_eq!(operation.same_as(&marker), Ok(true), "written before versions were kept");
+        assert_eq!(operation.same_as(&marker), Ok(true), "a marker without a version counts as version 1");
         marker.comparison_version = Some(2);
         assert_eq!(operation.same_as(&marker), Ok(false), "version 2 would have stored the currency");
         marker.comparison_version = Some(3);

@@ -1,4 +1,4 @@
-//! What a publish came to. Each arm holds its evidence; only [`Outcome::Confirmed`] can lead to SENT.
+//! The outcome of a publish. Only [`Outcome::Confirmed`] can mark a row SENT.
 
 use std::fmt;
 use std::num::NonZeroU64;
@@ -11,12 +11,12 @@ use crate::effect::Ending;
 #[doc(hidden)]
 pub use self::UnknownReason as Doubt;
 
-/// The result of one publish. Not a `Result`: no `?` can carry a failure past its classification, and there is
-/// no default and no conversion from a timeout.
+/// The outcome of one publish. This is deliberately not a `Result`, so that `?` cannot skip classifying a
+/// failure.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The broker took the message and proved it.
+    /// The destination confirmed the message.
     Confirmed(Proof),
     /// The broker has nowhere to put the message (basic.return, missing exchange, topic without route).
     Unroutable {
@@ -25,44 +25,45 @@ pub enum Outcome {
         /// The broker's reply text.
         text: String,
     },
-    /// The message is at fault and will never be taken as it is.
+    /// The message is invalid, and the destination will never accept it.
     Rejected {
-        /// Why, for the row's `last_error`.
+        /// The text for the row's `last_error`.
         reason: String,
     },
-    /// The destination is at fault; the message was certainly not taken or the broker said so.
+    /// The destination failed, and certainly did not accept the message.
     Refused {
-        /// Why the message was not taken, in words.
+        /// The text for the row's `last_error`.
         reason: String,
-        /// How long the destination asked to be left alone.
+        /// The delay that the destination requested.
         retry_after: Option<Duration>,
     },
-    /// Nobody knows: the message may or may not have been taken.
+    /// The destination may or may not have accepted the message.
     Unknown(UnknownReason),
-    /// A provider does not take the request, and its answer is recorded when the row is given up.
+    /// An HTTP provider rejected the request. Its answer is stored if the row is dead-lettered.
     Declined {
-        /// Why, for the row's `last_error`.
+        /// The text for the row's `last_error`.
         reason: String,
-        /// The answer.
+        /// The provider's answer.
         ending: Arc<Ending>,
-        /// Asking again changes nothing, whatever becomes of other events.
+        /// Whether the rejection is final, regardless of how other events fare.
         for_good: bool,
     },
-    /// An earlier copy may have had its effect, so no other one can now. That speaks against neither event nor destination.
+    /// An earlier call is in doubt, so no call may be made now. This counts against neither event nor
+    /// destination.
     Doubtful {
-        /// What is known, in words.
+        /// The text for the row's `last_error`.
         reason: String,
-        /// From when on it is worth another look; `None` leaves it to people.
+        /// When to check again; `None` if an operator must decide.
         again: Option<Duration>,
     },
 }
 
-/// A positive answer. Each arm needs fields that only such an answer carries.
+/// Evidence that a destination accepted a message. Each variant needs data that only a confirmation carries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
     /// A publisher confirm without a return for the same message.
     PublisherConfirm {
-        /// The channel it came on.
+        /// The channel that received the confirm.
         channel: ChannelId,
         /// The confirmed delivery tag.
         tag: DeliveryTag,
@@ -74,19 +75,19 @@ pub enum Proof {
         /// The offset or row id.
         offset: i64,
     },
-    /// The broker answered that it stored the message as safely as it is configured to.
+    /// The broker stored the message with its configured durability.
     Stored {
         /// The endpoint that answered.
         endpoint: String,
-        /// The offset in a queue that the answer does not name.
+        /// The message's offset. The response does not say in which queue.
         offset: i64,
     },
-    /// The broker answered that it stored the message, though less safely, and the config accepts this answer by name.
+    /// The broker stored the message with reduced durability, and the config accepts this status.
     AcceptedAs {
-        /// The broker's name for it.
+        /// The broker's name for the status.
         status: &'static str,
     },
-    /// A provider has answered, or a look-up has found the effect.
+    /// An HTTP provider answered, or a lookup found the effect.
     Answered(Arc<Ending>),
 }
 
@@ -99,15 +100,15 @@ pub enum UnknownReason {
     ConnectionLost(String),
     /// The channel was closed by the broker while other messages were in flight on it too.
     ChannelClosed(String),
-    /// The broker answered, and its answer proves neither that the message is safe nor that it was not taken.
+    /// The broker's response proves neither that the message is stored nor that it was dropped.
     Inconclusive(String),
     /// The relay stopped waiting, for instance at the end of its drain.
     Abandoned,
-    /// A provider, or a gateway before it, says that it is in trouble; it may have done the effect all the same.
+    /// A provider or its gateway reported a server error. The call may still have had an effect.
     Answered {
         /// The HTTP status.
         status: u16,
-        /// How long it asked to be left alone.
+        /// The delay that the provider requested.
         retry_after: Option<Duration>,
     },
 }
@@ -118,7 +119,7 @@ impl fmt::Display for UnknownReason {
             Self::ConfirmTimedOut => formatter.write_str("no confirm before the publish deadline"),
             Self::ConnectionLost(reason) => write!(formatter, "connection lost: {reason}"),
             Self::ChannelClosed(reason) => write!(formatter, "channel closed: {reason}"),
-            Self::Inconclusive(answer) => write!(formatter, "the answer proves nothing: {answer}"),
+            Self::Inconclusive(answer) => write!(formatter, "inconclusive response: {answer}"),
             Self::Answered { status, retry_after: None } => write!(formatter, "{ANSWERED}{status}"),
             Self::Answered { status, retry_after: Some(_) } => {
                 write!(formatter, "{ANSWERED}{status} with Retry-After")
@@ -128,37 +129,38 @@ impl fmt::Display for UnknownReason {
     }
 }
 
-/// How the reason for a provider's answer begins, and what separates it from the body.
+/// The prefix of every reason that quotes a provider's answer, and the separator before the body.
 const ANSWERED: &str = "the provider answered ";
 const BEFORE_BODY: &str = ", body: ";
-/// The most characters of a body in a reason, and the most bytes that are read for them.
+/// Maximum characters of a response body in a reason, and maximum bytes scanned for them.
 const BODY_CHARS_MAX: usize = 120;
 const BODY_BYTES_READ: usize = 1024;
 /// A word of at least this length is masked if it has a digit, a slash or an at sign.
 const MASKED_CHARS_MIN: usize = 8;
 
-/// The reason for a provider's answer: its status, a `remark` with its own leading punctuation, and the start of the body as
-/// one printable line.
+/// Formats a provider's answer as one line: the status, a `remark` (with its own leading punctuation), and
+/// the start of the body.
 ///
-/// Error bodies may repeat a key, a path or a value of the request, so words that look like one are masked. That also
-/// keeps request ids out, and equal failures get equal reasons.
+/// Error bodies may echo a key, path or value from the request, so words that look like one are masked.
+/// Masking also removes request ids, so that equal failures get equal reasons.
 pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
-    // These answers are about the credentials, and often quote them.
+    // Authentication errors often quote the credentials.
     let body = if matches!(status, 401 | 407) { &[] } else { body };
     let text = String::from_utf8_lossy(&body[..body.len().min(BODY_BYTES_READ)]);
     let in_word = |character: char| character.is_ascii_alphanumeric() || "_-+/=@.%".contains(character);
     let mut masked = String::new();
     for piece in text.split_inclusive(|character| !in_word(character)) {
         let word = piece.trim_end_matches(|character| !in_word(character));
-        let telling = word.contains(|character: char| character.is_ascii_digit() || "/@".contains(character));
-        masked.push_str(if telling && word.len() >= MASKED_CHARS_MIN { "***" } else { word });
+        let sensitive =
+            word.contains(|character: char| character.is_ascii_digit() || "/@".contains(character));
+        masked.push_str(if sensitive && word.len() >= MASKED_CHARS_MIN { "***" } else { word });
         let printable = |character: char| character.is_ascii_graphic() || character.is_alphanumeric();
         masked.extend(
             piece[word.len()..].chars().map(|character| if printable(character) { character } else { ' ' }),
         );
     }
     let line = masked.split_whitespace().collect::<Vec<_>>().join(" ");
-    // The attempt log finds the copies that may have arrived by this text.
+    // The attempt log uses this text to find publishes that may have arrived.
     let line = line.replace("unknown: ", "unknown ");
     match line.char_indices().nth(BODY_CHARS_MAX) {
         _ if line.is_empty() => format!("{ANSWERED}{status}{remark}"),
@@ -167,21 +169,22 @@ pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
     }
 }
 
-/// A reason without the body that [`answer_reason`] put at its end. Logs show no bodies.
+/// Strips the response body that [`answer_reason`] appended, because logs must not contain bodies.
 pub fn without_body(reason: &str) -> &str {
     reason.split_once(BEFORE_BODY).map_or(reason, |(before, _)| before)
 }
 
-/// Whether the reason of an outcome comes from [`answer_reason`], so that the request has reached the provider.
+/// Returns true if the reason comes from [`answer_reason`], which means that the request reached the
+/// provider.
 pub(crate) fn is_answer(reason: &str) -> bool {
     reason.starts_with(ANSWERED)
 }
 
-/// One incarnation of a broker channel. A reopened channel has another incarnation, so a tag of the old one
-/// can never be mistaken for a tag of the new one.
+/// Identifies a broker channel. A reopened channel gets a new id, so old and new delivery tags cannot be
+/// confused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ChannelId {
-    /// Counts connections in this process.
+    /// The connection's sequence number within this process.
     pub incarnation: u64,
     /// The channel's number on that connection.
     pub number: u16,

@@ -1,4 +1,5 @@
-//! Ports: what adapters implement. Each sentence of a trait's documentation is a test in the conformance suite.
+//! The traits that database and broker adapters implement. The conformance suites test the rules documented
+//! here.
 
 use std::error::Error;
 use std::future::Future;
@@ -14,103 +15,113 @@ use crate::statement::Statement;
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::value::Value;
 
-/// Why a store did not do what it was asked.
+// Earlier name, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::PublishMode as Lane;
+
+/// A failed database operation, classified by how the caller should react.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The store cannot be reached, is read-only, or its connection broke before COMMIT was sent. Nothing changed.
     #[error("the store is unavailable: {0}")]
     Unavailable(String),
-    /// A deadlock, a lock wait timeout or a busy database: rolled back, worth another try at once.
+    /// A deadlock, lock wait timeout or busy database. The transaction was rolled back and can be retried at
+    /// once.
     #[error("the store is contended: {0}")]
     Contended(String),
-    /// COMMIT was sent and no answer came: it may or may not have been applied.
+    /// COMMIT was sent but not answered, so it may or may not have been applied.
     #[error("the outcome of COMMIT is unknown: {0}")]
     CommitUnknown(String),
-    /// A table, column or privilege is missing or has the wrong type, or a setting of the server does not let consign write.
+    /// A table, column or privilege is missing or has the wrong type, or a server setting prevents writes.
     #[error("the database is not set up for consign: {0}")]
     Schema(String),
-    /// A value was refused: too long for its column, out of range, not valid JSON. So is any other error that the database
-    /// sent and that is not known to concern the server, the schema or a lock.
-    #[error("the store refused a value: {0}")]
+    /// The database rejected a value: too long, out of range or invalid JSON. This variant also covers any
+    /// database error that is not known to concern the server, the schema or a lock.
+    #[error("the store rejected a value: {0}")]
     Data(String),
-    /// A statement changed another number of rows than it must; the transaction was rolled back.
+    /// A statement changed an unexpected number of rows, and the transaction was rolled back.
     #[error("a statement changed an unexpected number of rows: {0}")]
     Mismatch(String),
 }
 
-/// What a claim brought.
+/// The rows that a claim returned.
 #[derive(Debug, Default)]
 pub struct Claimed {
     /// Rows ready to publish.
     pub claims: Vec<Claim>,
-    /// Rows that can never be published, to be settled DEAD.
+    /// Unreadable rows, to be marked DEAD.
     pub malformed: Vec<Settlement>,
     /// True when more rows were due than the request allowed.
     pub more: bool,
-    /// Due rows that cannot be published yet and were put off, out of the way of those behind them.
+    /// Number of due rows that cannot be published yet and were postponed, so that they do not block later
+    /// rows.
     pub deferred: usize,
 }
 
-/// A table of events, shared by any number of relays.
+/// An outbox table, shared by any number of relays.
 pub trait OutboxStore: Send + Sync {
-    /// Claims due rows in one short transaction: NEW rows whose `available_at` has come, oldest first, rows locked by
-    /// others skipped; each becomes SENDING under the request's token with its attempts raised by one. Returns only
-    /// after COMMIT. A row swept twice is claimed alone, marked [`Claim::suspected`]. A row that cannot be
-    /// decoded comes back as malformed and hinders nobody. On [`StoreError::CommitUnknown`] nothing is owned.
-    /// A store may pass by a row that turns up with an old date, or was locked, for a bounded number of claims.
-    /// Dropping the future loses at most time: the unit of work runs to its end.
+    /// Claims due NEW rows, oldest first and skipping locked rows, and returns after the COMMIT. Each row
+    /// becomes SENDING under the request's token, and its attempt count is incremented.
+    ///
+    /// A row whose lease expired twice is claimed alone ([`Claim::suspected`]). An unreadable row is returned
+    /// as malformed. A backdated or previously locked row may be missed for a bounded number of claims. After
+    /// [`StoreError::CommitUnknown`] the relay holds nothing. Dropping the future does not cancel the
+    /// transaction.
     fn claim(&self, request: ClaimRequest) -> impl Future<Output = Result<Claimed, StoreError>> + Send;
 
-    /// Settles rows under their tokens, in one transaction; the answers are in the order of the batch. A row that no
-    /// longer carries its token is [`Settled::Fenced`] and untouched. May be repeated after a lost answer.
+    /// Records publish results in one transaction, and returns one answer per row in order. A row that no
+    /// longer has its token is left unchanged ([`Settled::Fenced`]). Safe to retry after a lost response.
     fn settle(&self, batch: &SettleBatch) -> impl Future<Output = Result<Vec<Settled>, StoreError>> + Send;
 
-    /// Puts rows whose lease has ended back to NEW, or to DEAD when they may be given up: their attempts reached the cap,
-    /// they are old enough, and the claim before this one ended in a sweep too, where the table can tell. Relays that are
-    /// killed take no other rows along. Rows locked by others are skipped. Any relay may sweep.
+    /// Returns rows with an expired lease to NEW, skipping locked rows. Any relay may call this. A row
+    /// becomes DEAD instead if it has reached the attempt limit and the minimum age, and (where the table
+    /// records it) its previous lease also expired. A relay crash therefore does not dead-letter unrelated
+    /// rows.
     fn sweep(&self, request: SweepRequest) -> impl Future<Output = Result<Swept, StoreError>> + Send;
 
-    /// Tells the other relays of this table what `notes` say, in their order, and hears what trouble all of them know of,
-    /// in one unit of work. What nobody spoke of for an hour is forgotten. Where processes cannot tell each other,
-    /// [`StoreError::Schema`] says so, and each is on its own.
+    /// Writes `notes` in order and returns the systemic failures known to all relays, in one transaction.
+    /// Entries expire an hour after their last update. Returns [`StoreError::Schema`] if the store cannot
+    /// share failures.
     fn share_trouble(
         &self,
         notes: &[SystemicFailureNote],
     ) -> impl Future<Output = Result<Vec<SystemicFailure>, StoreError>> + Send {
         let _ = notes;
-        async { Err(StoreError::Schema("this store shares no trouble".into())) }
+        async {
+            Err(StoreError::Schema("this store cannot share systemic failures between processes".into()))
+        }
     }
 
-    /// Says whether the relay stands by for another one that has a route which it lacks. A store that reserves rows for its relay,
-    /// by partitions or as their owner, gives that up meanwhile.
+    /// Sets whether this relay yields to another relay that has a route that it lacks. While it yields, the
+    /// store must release any partitions or leadership that it holds.
     fn stand_by(&self, standing_by: bool) {
         let _ = standing_by;
     }
 }
 
-/// Which way a publish takes inside a destination.
+/// How a destination sends a publish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lane {
-    /// Many in flight on a shared channel.
+pub enum PublishMode {
+    /// On a shared channel, concurrently with other publishes.
     Window,
-    /// Alone on a channel of its own, so that what happens to the channel is this message's doing.
+    /// Alone on a dedicated channel, so that a channel error can be attributed to this message.
     Quarantine,
 }
 
-/// Whether a destination takes publishes now.
+/// Whether a destination currently accepts publishes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Readiness {
     /// Connected and not blocked.
     Accepting,
-    /// Not connected, or blocked by the broker; with the reason.
+    /// Disconnected or blocked by the broker, for the given reason.
     Unavailable(String),
 }
 
-/// Somewhere events go.
+/// A broker or HTTP provider that events are published to.
 pub trait Destination: Send + Sync {
-    /// Publishes and resolves by the deadline. Never fails: every end is an [`Outcome`]. A timeout is
-    /// [`Outcome::Unknown`]; a message of which provably nothing left is [`Outcome::Refused`].
-    fn publish(&self, lane: Lane, publish: Publish) -> impl Future<Output = Outcome> + Send;
+    /// Publishes an event and returns by its deadline. A timeout is [`Outcome::Unknown`], and a message that
+    /// was certainly not sent is [`Outcome::Refused`].
+    fn publish(&self, mode: PublishMode, publish: Publish) -> impl Future<Output = Outcome> + Send;
 
     /// Resolves when the destination's readiness differs from `known`.
     fn readiness_after(&self, known: &Readiness) -> impl Future<Output = Readiness> + Send;
@@ -121,15 +132,16 @@ pub trait Destination: Send + Sync {
     }
 }
 
-/// Somewhere deliveries come from. One source feeds one consumer.
+/// A queue or subscription that feeds one consumer.
 pub trait Source: Send {
-    /// The handle that settles one delivery.
+    /// The handle that acknowledges one delivery.
     type Receipt: Receipt + 'static;
 
-    /// The next delivery. The source reconnects by itself; `None` after [`Source::stop`] when nothing more comes.
+    /// Returns the next delivery, reconnecting as needed. Returns `None` once drained after [`Source::stop`].
     fn next(&mut self) -> impl Future<Output = Option<crate::delivery::Delivery<Self::Receipt>>> + Send;
 
-    /// True when deliveries that this consumer leaves here hold up other consumers: then it takes them while it pauses, too.
+    /// Returns true if unfetched deliveries block other consumers. The consumer then fetches even with an
+    /// open circuit.
     fn holds_up_others(&self) -> bool {
         false
     }
@@ -137,18 +149,18 @@ pub trait Source: Send {
     /// Stops new deliveries; receipts already handed out stay valid.
     fn stop(&mut self) -> impl Future<Output = ()> + Send;
 
-    /// Ends the source after the last receipt was settled, and returns when the broker has taken every settlement or
-    /// cannot be reached within seconds. A process that exits without it may lose the last acknowledgements, and
-    /// their messages come again.
+    /// Closes the source after its last receipt was used. Waits until the broker has received all
+    /// acknowledgements, or is unreachable for a few seconds. Exiting without this call may cause
+    /// redeliveries.
     fn close(self) -> impl Future<Output = ()> + Send;
 }
 
-/// What inserting a marker came to. The unique key decides, never a SELECT.
+/// The result of inserting a marker. The unique key decides, never a SELECT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// The marker is new.
     Inserted,
-    /// The key is taken: roll back, then read the marker.
+    /// The key already exists. Roll back, then read the marker.
     Taken,
 }
 
@@ -161,10 +173,10 @@ pub enum CommitError {
     Unknown(StoreError),
 }
 
-/// Why one statement did not run once for each of several operations.
+/// The error of [`InboxTransaction::execute_each`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EachError {
-    /// The operation at fault, by its place in the list; `None` when it is one of them and nobody knows which.
+    /// Index of the operation that failed, if known.
     pub at: Option<usize>,
     /// The statement's failure.
     pub error: StoreError,
@@ -175,21 +187,21 @@ pub struct EachError {
 pub struct Advance<'a> {
     /// The aggregate.
     pub aggregate: &'a str,
-    /// Where it stands now.
+    /// The aggregate's new version or state.
     pub progress: Progress,
-    /// True when [`InboxTransaction::lock_progress`] found nothing: the row is new, and the unique key decides
-    /// between two that write it first.
+    /// True if [`InboxTransaction::lock_progress`] found no row. The unique key then resolves concurrent
+    /// inserts.
     pub first: bool,
 }
 
 /// One open inbox transaction.
 pub trait InboxTransaction: Send + Sized {
-    /// Inserts the marker row. Never `INSERT IGNORE`. After [`Mark::Taken`] the caller must roll back. Only a marker that is
-    /// there takes a key: what another unique key of the table refuses is [`StoreError::Data`].
+    /// Inserts the marker row, never with `INSERT IGNORE`. After [`Mark::Taken`] the caller must roll back. A
+    /// violation of any other unique key of the table is [`StoreError::Data`].
     fn mark(&mut self, operation: &Operation) -> impl Future<Output = Result<Mark, StoreError>> + Send;
 
-    /// Inserts the markers of several operations of one consumer, in the order given, which every caller sorts by key
-    /// so that two of them cannot wait for each other. [`Mark::Taken`] does not say which key it was.
+    /// Inserts the markers of one consumer's operations in the given order. Callers sort them by key to avoid
+    /// deadlocks. [`Mark::Taken`] does not identify the existing key.
     fn mark_all(
         &mut self,
         operations: &[&Operation],
@@ -204,25 +216,24 @@ pub trait InboxTransaction: Send + Sized {
         }
     }
 
-    /// Reads and locks what a consumer applied to each of these aggregates, in the order given, which every caller
-    /// sorts. `None` where nothing was applied.
+    /// Reads and locks the consumer's progress for each aggregate, in the given (sorted) order.
     fn lock_progress(
         &mut self,
         consumer: &str,
         aggregates: &[&str],
     ) -> impl Future<Output = Result<Vec<Option<Progress>>, StoreError>> + Send;
 
-    /// Writes aggregates' progress, in the order given. A row that another transaction wrote first is
-    /// [`StoreError::Contended`]: the unit is to be run again.
+    /// Writes progress in the given order. Returns [`StoreError::Contended`] if another transaction inserted
+    /// a row first.
     fn save_progress(
         &mut self,
         consumer: &str,
         advances: &[Advance<'_>],
     ) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// Runs a declared statement once for each list of values, in order, and returns the rows each run matched. An
-    /// adapter may run fewer statements where the result is provably the same; then it may not know which operation
-    /// failed.
+    /// Runs a statement once per list of values, in order, and returns the matched row counts. An adapter may
+    /// merge the runs if the result is provably the same; it may then be unable to identify a failed
+    /// operation.
     fn execute_each(
         &mut self,
         statement: &Statement,
@@ -245,8 +256,8 @@ pub trait InboxTransaction: Send + Sized {
         values: &[Value],
     ) -> impl Future<Output = Result<u64, StoreError>> + Send;
 
-    /// What an error means that a handler met on its own way to the database. One that is not of the database, nor has
-    /// such a one among its sources, is [`StoreError::Data`]: it speaks against the message.
+    /// Classifies an error that a handler returned. An error with no database error among its sources is
+    /// [`StoreError::Data`], and counts as a failed attempt of the message.
     fn meaning(&self, error: &(dyn Error + 'static)) -> StoreError {
         StoreError::Data(error.to_string())
     }
@@ -258,8 +269,8 @@ pub trait InboxTransaction: Send + Sized {
         async { false }
     }
 
-    /// The time since the Unix epoch before which markers of this consumer may have been purged; `None` when none were. Called
-    /// after the markers were inserted, it covers every purge that had deleted one of them.
+    /// Returns the time (since the Unix epoch) before which this consumer's markers may have been purged, if
+    /// any. When called after inserting the markers, it covers every purge that deleted one of them.
     fn purge_cutoff(
         &mut self,
         consumer: &str,
@@ -268,85 +279,85 @@ pub trait InboxTransaction: Send + Sized {
         async { Ok(None) }
     }
 
-    /// Commits.
+    /// Commits the transaction.
     fn commit(self) -> impl Future<Output = Result<(), CommitError>> + Send;
 
-    /// Rolls back, by name; the connection is usable again afterwards or thrown away.
+    /// Rolls back explicitly. Afterwards the connection is either reusable or discarded.
     fn rollback(self) -> impl Future<Output = Result<(), StoreError>> + Send;
 }
 
-/// A delivery that cannot be processed, about to be put aside for operators.
+/// A delivery to store in the dead-letter table.
 #[derive(Clone, Debug)]
 pub struct DeadDelivery<'a> {
-    /// The consumer that gave up.
+    /// The consumer's name.
     pub consumer: &'a str,
     /// The delivery's business key, when it could be computed.
     pub business_key: Option<&'a str>,
     /// The message.
     pub message: &'a Message,
-    /// Why it was given up, in words.
+    /// Why the delivery was dead-lettered.
     pub reason: &'a str,
 }
 
-/// Why a delivery waits in the database.
+/// Why a delivery is parked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ParkReason {
-    /// It was refused and is to be tried again later.
+    /// The delivery failed and waits for its next attempt.
     Retry,
-    /// A step of its aggregate before it is missing.
+    /// An earlier version of its aggregate is missing.
     Gap,
-    /// An operator sent it back from the dead deliveries or the conflicts.
+    /// An operator requeued it from the dead letters or the conflicts.
     Requeued,
-    /// It was refused, and nothing speaks against it alone: the cause may be one that it shares with others.
+    /// The delivery failed, but the cause may be systemic.
     Held,
 }
 
-/// A delivery that is to wait in the database instead of in front of its queue.
+/// A delivery to park, so that it waits in the database and does not block its queue.
 #[derive(Clone, Debug)]
 pub struct ParkDelivery<'a> {
-    /// The consumer.
+    /// The consumer's name.
     pub consumer: &'a str,
     /// The delivery's business key.
     pub business_key: Option<&'a str>,
-    /// The message, kept whole.
+    /// The complete message.
     pub message: &'a Message,
-    /// Why it waits.
+    /// Why the delivery is parked.
     pub reason: ParkReason,
-    /// The same in words.
+    /// The error text.
     pub detail: &'a str,
-    /// How often it was refused so far.
+    /// Number of failed attempts so far.
     pub attempts: u32,
-    /// The aggregate and the version that it is to apply, where each has its turn.
+    /// The delivery's aggregate and version, if it has a sequential guard.
     pub step: Option<(&'a str, i64)>,
-    /// When it is tried again at the latest. A gap is tried as soon as the step before it was applied.
+    /// Maximum delay until the retry. A gap is retried as soon as the previous version is applied.
     pub delay: Duration,
 }
 
-/// A delivery that waited in the database.
+/// A parked delivery that is due and leased to this process.
 #[derive(Clone, Debug)]
 pub struct ParkedDelivery {
-    /// The row.
+    /// The row's id.
     pub id: i64,
-    /// The lease under which it was handed out.
+    /// The lease token.
     pub lease_token: String,
-    /// Why it waited.
+    /// Why the delivery was parked.
     pub reason: ParkReason,
-    /// True when its time is over, which ends the wait for a gap; not while an earlier step of its aggregate is parked for
-    /// another reason than a gap.
+    /// Whether the delay has elapsed, which ends the wait for a gap. False while an earlier version of the
+    /// aggregate is parked for a reason other than a gap.
     pub overdue: bool,
     /// The message; its delivery count is the number of attempts so far plus one.
     pub message: Message,
 }
 
-/// Deliveries that wait in the consumer's own database: for their next attempt, or for the step before them. They
-/// survive restarts, block no queue, and are not counted by the broker.
+/// Stores deliveries that wait for a retry or an earlier version. Parked deliveries survive restarts, block
+/// no queue, and do not raise the broker's delivery count.
 pub trait Parking: Send + Sync {
-    /// Parks a delivery and commits it. The same message of the same consumer is parked once: parking it again
-    /// replaces its reason, attempts and delay, and ends a lease on it.
+    /// Parks a delivery and commits. Parking the same message for the same consumer again updates its reason,
+    /// attempts and delay, and ends any lease on it.
     fn park(&self, parked: &ParkDelivery<'_>) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// Hands out at most `limit` deliveries of the consumer whose time has come or whose step has become the next
-    /// one, oldest first, each leased for `lease`. Rows locked or leased by others are skipped.
+    /// Leases up to `limit` deliveries whose delay has elapsed or whose version is next, oldest first. Skips
+    /// rows that are locked or leased.
     fn due(
         &self,
         consumer: &str,
@@ -354,26 +365,25 @@ pub trait Parking: Send + Sync {
         lease: Duration,
     ) -> impl Future<Output = Result<Vec<ParkedDelivery>, StoreError>> + Send;
 
-    /// Removes a delivery after it was processed. `false` when the lease is no longer held: someone else has it.
+    /// Deletes a processed delivery. Returns `false` if the lease was lost to another process.
     fn unpark(&self, id: i64, lease_token: &str) -> impl Future<Output = Result<bool, StoreError>> + Send;
 
-    /// Ends the lease of a delivery that was not processed, so that the next one may have it at once. Nothing happens when the
-    /// lease is no longer held. A store may leave it to its lease.
+    /// Ends the lease of an unprocessed delivery early, if it is still held. A store may let the lease expire
+    /// instead.
     fn give_back(&self, id: i64, lease_token: &str) -> impl Future<Output = Result<(), StoreError>> + Send {
         let _ = (id, lease_token);
         async { Ok(()) }
     }
 
-    /// Makes deliveries that are parked as [`ParkReason::Held`] due at once, a bounded number of them. True when there may be
-    /// more. A store may leave all of them to their time.
+    /// Makes a bounded number of [`ParkReason::Held`] deliveries due now. Returns true if more may remain.
+    /// Optional.
     fn release(&self, consumer: &str) -> impl Future<Output = Result<bool, StoreError>> + Send {
         let _ = consumer;
         async { Ok(false) }
     }
 
-    /// Gives deliveries of these types, parked under the name `strays` because no consumer of some process takes them,
-    /// to the consumer that does, due at once. Those leased by others are left, and so are copies of what waits for that
-    /// consumer already. A store may leave all of them where they are.
+    /// Moves unhandled messages of these types, parked under the name `strays`, to `consumer` and makes them
+    /// due. Skips leased rows and messages that are already parked for that consumer. Optional.
     fn adopt(
         &self,
         strays: &str,
@@ -385,7 +395,7 @@ pub trait Parking: Send + Sync {
     }
 }
 
-/// A consumer's side: markers and business writes in one database.
+/// The consumer's database, which holds both the markers and the business tables.
 pub trait InboxStore: Send + Sync {
     /// An open transaction.
     type Transaction: InboxTransaction;
@@ -413,7 +423,8 @@ pub trait InboxStore: Send + Sync {
         }
     }
 
-    /// Records a conflict and commits it. The same conflicting content again raises the record's count.
+    /// Records a conflict and commits. A conflict with the same content increments the existing record's
+    /// count.
     fn record_conflict(
         &self,
         operation: &Operation,
@@ -421,7 +432,7 @@ pub trait InboxStore: Send + Sync {
         existing: &StoredMarker,
     ) -> impl Future<Output = Result<(), StoreError>> + Send;
 
-    /// Records a dead delivery and commits it.
+    /// Stores a dead letter and commits.
     fn record_dead(&self, dead: &DeadDelivery<'_>) -> impl Future<Output = Result<(), StoreError>> + Send;
 
     /// The same as [`OutboxStore::share_trouble`] for the processes of one consumer.
@@ -431,6 +442,8 @@ pub trait InboxStore: Send + Sync {
         notes: &[SystemicFailureNote],
     ) -> impl Future<Output = Result<Vec<SystemicFailure>, StoreError>> + Send {
         let _ = (consumer, notes);
-        async { Err(StoreError::Schema("this store shares no trouble".into())) }
+        async {
+            Err(StoreError::Schema("this store cannot share systemic failures between processes".into()))
+        }
     }
 }

@@ -1,38 +1,40 @@
-//! The relay engine: takes inputs, gives commands; no I/O, no clock, no randomness of its own.
+//! The relay engine: a deterministic state machine that moves outbox rows to their destinations.
 //!
-//! It claims while there is room, publishes within a window per destination, and settles in batches. Everything
-//! it holds is bounded by rows and by bytes, so a slow broker stops the claims.
+//! The caller passes each [`Input`] to [`Relay::handle`] and executes the resulting [`Command`]s. The engine
+//! *claims* a batch of rows under a lease, *publishes* them within a window per destination, and *settles*
+//! them (records their results) in batches. It also *sweeps*: it recovers rows whose lease expired. The rows
+//! and bytes that it holds are bounded, so a slow broker stops further claims.
 
 mod backoff;
 mod chains;
 mod circuit;
 mod claimer;
+mod destination;
 mod drain;
 mod evidence;
 mod handover;
 mod judge;
-mod notices;
-mod outlet;
+mod log_limiter;
+#[cfg(feature = "mutants")]
+mod mutants;
 mod provider_judge;
 mod provider_queue;
 mod publisher;
 mod report;
-mod returns;
+mod route_circuit;
+mod route_circuits;
 mod settings;
 mod settler;
+mod stagger;
 mod sweeper;
 mod unreadable;
-mod way;
-mod ways;
-#[cfg(feature = "mutants")]
-mod wrong;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::lease::{Claim, ClaimRequest, Publish, PublishId};
 use crate::outcome::Outcome;
-use crate::ports::{Claimed, Lane, Readiness, StoreError};
+use crate::ports::{Claimed, PublishMode, Readiness, StoreError};
 use crate::route::{DestinationName, Route, RouteTable};
 use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
@@ -43,62 +45,63 @@ pub use settings::{DeadHead, Order, RelaySettings};
 
 use backoff::Backoff;
 use chains::Chains;
+use destination::DestinationState;
 use handover::Handover;
-use notices::Notices;
-use outlet::Outlet;
-use returns::Returns;
+use log_limiter::LogLimiter;
+use route_circuits::RouteCircuits;
+use stagger::Stagger;
 use unreadable::Unreadable;
-use ways::Ways;
 
-/// What the engine is told.
+/// A result or notification that the caller passes to the engine.
 #[derive(Debug)]
 pub enum Input {
     /// A claim committed.
     Claimed(Claimed),
-    /// A claim failed, or its COMMIT got no answer: nothing is owned.
+    /// A claim failed, or its COMMIT was not answered. The relay holds none of its rows.
     ClaimFailed(StoreError),
-    /// A publish came to its end.
+    /// A publish completed.
     Outcome(PublishId, Outcome),
-    /// A batch was settled; answers in its order.
+    /// A batch was settled. The answers are in batch order.
     Settled(SettleBatch, Vec<Settled>),
-    /// A batch was not settled, or nobody knows.
+    /// Settling a batch failed, or its outcome is unknown.
     SettleFailed(SettleBatch, StoreError),
     /// A sweep committed.
     Swept(Swept),
-    /// A sweep failed; another one follows.
+    /// A sweep failed. The engine retries it.
     SweepFailed(StoreError),
-    /// What trouble all relays know of.
+    /// The systemic failures that all relays have reported.
     Trouble(Vec<SystemicFailure>),
-    /// Relays cannot tell each other about trouble now: this one is on its own until it asks again.
+    /// Sharing systemic failures failed. This relay decides alone until the next exchange.
     TroubleUnshared(StoreError),
     /// A destination's readiness changed.
     Readiness(DestinationName, Readiness),
-    /// A producer says that there is something to claim.
+    /// A producer signalled that new rows are available.
     Wakeup,
-    /// The moment of [`Relay::next_timer`] has come.
+    /// The time returned by [`Relay::next_timer`] was reached.
     Timer,
-    /// New settings and routes from now on; the routes' destinations must be those the engine was made with.
+    /// Replaces the settings and routes. The set of destinations must not change.
     Reconfigure(Box<RelaySettings>, RouteTable),
-    /// Stop claiming, wait for what is in flight, settle, release the rest.
+    /// Shut down: stop claiming, wait for in-flight publishes, settle them, and release the remaining rows.
     Drain,
 }
 
-/// What the engine asks for.
+/// An action that the caller must perform for the engine.
 #[derive(Debug)]
 pub enum Command {
     /// Claim rows; answer with [`Input::Claimed`] or [`Input::ClaimFailed`].
     Claim(ClaimRequest),
     /// Publish; answer with [`Input::Outcome`] under the same id.
-    Publish(PublishId, Lane, Publish),
+    Publish(PublishId, PublishMode, Publish),
     /// Settle; answer with [`Input::Settled`] or [`Input::SettleFailed`].
     Settle(SettleBatch),
     /// Sweep; answer with [`Input::Swept`] or [`Input::SweepFailed`].
     Sweep(SweepRequest),
-    /// Tell the other relays about trouble, and hear from them; answer with [`Input::Trouble`] or [`Input::TroubleUnshared`].
+    /// Exchange systemic failures with other relays; answer with [`Input::Trouble`] or
+    /// [`Input::TroubleUnshared`].
     ShareTrouble(Vec<SystemicFailureNote>),
-    /// Tell operators.
+    /// Log this for operators.
     Report(Report),
-    /// The drain is over; nothing is held any more.
+    /// The drain has finished, and the engine holds no rows.
     Stopped,
 }
 
@@ -108,29 +111,29 @@ enum Phase {
     Draining {
         until: Monotonic,
     },
-    /// The drain's deadline has passed: only the store is still waited for.
+    /// The drain's deadline has passed. The engine waits only for the database.
     Abandoning,
     Stopped,
 }
 
-/// The engine of one relay over one outbox.
+/// The state machine of one relay for one outbox.
 #[derive(Debug)]
 pub struct Relay<D> {
     settings: RelaySettings,
     routes: RouteTable,
     draw: D,
     phase: Phase,
-    outlets: BTreeMap<DestinationName, Outlet>,
+    destinations: BTreeMap<DestinationName, DestinationState>,
     /// Claimed rows that wait for an earlier event of their aggregate.
     chains: Chains,
-    /// A twice-swept row: published only while nothing else is held.
+    /// A row whose lease expired twice. It is published only while no other row is held.
     alone: Option<(Claim, Route)>,
-    /// The publish of a twice-swept row: nothing else is claimed while it is in flight.
-    alone_flight: Option<PublishId>,
+    /// The publish of the `alone` row. Nothing is claimed while it is in flight.
+    alone_publish: Option<PublishId>,
     settlements: Vec<Settlement>,
     settle_due: Option<Monotonic>,
     settle_backoff: Backoff,
-    /// Batches that failed and go out again before anything else is settled.
+    /// Batches that failed to settle. They are retried before any new batch.
     unsettled: VecDeque<SettleBatch>,
     settling: usize,
     claiming: bool,
@@ -140,29 +143,30 @@ pub struct Relay<D> {
     sweeping: bool,
     sweep_due: Monotonic,
     sweep_backoff: Backoff,
-    ways: Ways,
+    route_circuits: RouteCircuits,
     handover: Handover,
     unreadable: Unreadable,
-    /// When the store last took an event for SENT.
+    /// When a row was last marked SENT.
     sent_at: Option<Monotonic>,
-    /// The refusals to mark an event SENT since then.
+    /// Failures to mark a row SENT since `sent_at`.
     refusing: Option<settler::Refusing>,
-    /// When the rows without a route come back.
-    strays: BTreeMap<Duration, Returns>,
-    /// When the rows come back that the store refuses to settle.
-    unsettleable: Returns,
-    notices: Notices,
-    /// The rows that operators know of because the store refuses to settle them.
-    refusals: Notices,
+    /// Staggers the retries of unreadable rows and rows without a route, per delay.
+    postponed: BTreeMap<Duration, Stagger>,
+    /// Staggers the retries of rows whose status update the database rejects.
+    unsettleable: Stagger,
+    log_limiter: LogLimiter,
+    /// Limits the log lines about rows whose status update the database rejects.
+    unsettled_log_limiter: LogLimiter,
     next_id: u64,
     commands: VecDeque<Command>,
     totals: Totals,
 }
 
 impl<D: Draw> Relay<D> {
-    /// An engine that starts by sweeping and claiming at `now`.
+    /// Creates an engine that starts with a sweep and a claim.
     pub fn new(settings: RelaySettings, routes: RouteTable, draw: D, now: Monotonic) -> Self {
-        let outlets = routes.destinations().iter().map(|name| (name.clone(), Outlet::new(now))).collect();
+        let destinations =
+            routes.destinations().iter().map(|name| (name.clone(), DestinationState::new(now))).collect();
         let poll = settings.poll_min;
         let chains = Chains::new(settings.order);
         let mut relay = Self {
@@ -170,10 +174,10 @@ impl<D: Draw> Relay<D> {
             routes,
             draw,
             phase: Phase::Running,
-            outlets,
+            destinations,
             chains,
             alone: None,
-            alone_flight: None,
+            alone_publish: None,
             settlements: Vec::new(),
             settle_due: None,
             settle_backoff: Backoff::default(),
@@ -186,15 +190,15 @@ impl<D: Draw> Relay<D> {
             sweeping: false,
             sweep_due: now,
             sweep_backoff: Backoff::default(),
-            ways: Ways::new(now),
+            route_circuits: RouteCircuits::new(now),
             handover: Handover::default(),
             unreadable: Unreadable::default(),
             sent_at: None,
             refusing: None,
-            strays: BTreeMap::new(),
-            unsettleable: Returns::few(),
-            notices: Notices::default(),
-            refusals: Notices::default(),
+            postponed: BTreeMap::new(),
+            unsettleable: Stagger::slow(),
+            log_limiter: LogLimiter::default(),
+            unsettled_log_limiter: LogLimiter::default(),
             next_id: 0,
             commands: VecDeque::new(),
             totals: Totals::default(),
@@ -203,7 +207,7 @@ impl<D: Draw> Relay<D> {
         relay
     }
 
-    /// Takes one input and works out what follows. After [`Command::Stopped`] inputs are ignored.
+    /// Processes one input and queues the resulting commands. Inputs after [`Command::Stopped`] are ignored.
     pub fn handle(&mut self, now: Monotonic, input: Input) {
         if self.phase == Phase::Stopped {
             return;
@@ -211,20 +215,20 @@ impl<D: Draw> Relay<D> {
         match input {
             Input::Claimed(claimed) => self.claimed(now, claimed),
             Input::ClaimFailed(error) => self.claim_failed(now, error),
-            Input::Outcome(id, outcome) => self.landed(now, id, outcome),
+            Input::Outcome(id, outcome) => self.completed(now, id, outcome),
             Input::Settled(batch, answers) => self.settled(now, &batch, &answers),
             Input::SettleFailed(batch, error) => self.settle_failed(now, batch, error),
             Input::Swept(swept) => self.swept(now, swept),
             Input::SweepFailed(error) => self.sweep_failed(now, error),
             Input::Trouble(known) => {
-                let (entries, troubles): (Vec<_>, _) =
+                let (entries, failures): (Vec<_>, _) =
                     known.into_iter().partition(SystemicFailure::is_handover);
                 self.handover.read(now, &self.routes, &entries);
-                for way in self.ways.hear(now, troubles) {
-                    self.report(Report::Resumed(way));
+                for route in self.route_circuits.merge(now, failures) {
+                    self.report(Report::Resumed(route));
                 }
             }
-            Input::TroubleUnshared(error) => self.ways.hear_nothing(now, &error),
+            Input::TroubleUnshared(error) => self.route_circuits.exchange_failed(now, &error),
             Input::Readiness(name, readiness) => self.readiness(now, name, readiness),
             Input::Wakeup => self.wake(now),
             Input::Timer => {}
@@ -234,18 +238,18 @@ impl<D: Draw> Relay<D> {
         self.advance(now);
     }
 
-    /// The next command, if any.
+    /// Removes and returns the next queued command.
     pub fn next_command(&mut self) -> Option<Command> {
         self.commands.pop_front()
     }
 
-    /// When [`Input::Timer`] is wanted next, if ever.
+    /// Returns when the engine next needs [`Input::Timer`].
     pub fn next_timer(&self) -> Option<Monotonic> {
-        let open = self.outlets.values().filter(|outlet| !outlet.quarantining());
-        let probe = open.filter_map(|outlet| outlet.circuit.probe_at()).min();
+        let open = self.destinations.values().filter(|destination| !destination.quarantining());
+        let probe = open.filter_map(|destination| destination.circuit.probe_at()).min();
         let claim = match self.claim_size(self.claim_due) {
             Some(_) => Some(self.claim_due),
-            None if self.has_room() => probe.map(|at| at.max(self.claim_due)),
+            None if self.has_capacity() => probe.map(|at| at.max(self.claim_due)),
             None => None,
         };
         let claim = self.handover.standby().map_or(claim, |(_, until)| Some(*until));
@@ -256,23 +260,24 @@ impl<D: Draw> Relay<D> {
         let running = self.phase == Phase::Running;
         let sweep = (running && !self.sweeping).then_some(self.sweep_due);
         let settle = if self.settling == 0 { self.settle_due } else { None };
-        let trouble = self.ways.ask_at().filter(|_| running);
-        [claim.filter(|_| running), sweep, trouble, settle, drain].into_iter().flatten().min()
+        let exchange = self.route_circuits.exchange_at().filter(|_| running);
+        [claim.filter(|_| running), sweep, exchange, settle, drain].into_iter().flatten().min()
     }
 
-    /// Whether a circuit breaker holds back events for the destination, because too many publishes failed in a row.
+    /// Returns true if the destination's circuit breaker is open, because too many publishes failed in a row.
     pub fn circuit_is_open(&self, now: Monotonic, name: &DestinationName) -> bool {
-        let open =
-            |outlet: &Outlet| outlet.circuit.is_open(now) || outlet.provider.backlog_circuit.is_open(now);
-        self.outlets.get(name).is_some_and(open)
+        let open = |destination: &DestinationState| {
+            destination.circuit.is_open(now) || destination.provider.backlog_circuit.is_open(now)
+        };
+        self.destinations.get(name).is_some_and(open)
     }
 
-    /// Totals since start.
+    /// Returns the counters since the engine started.
     pub const fn totals(&self) -> Totals {
         self.totals
     }
 
-    /// Rows the relay holds a lease on at this moment, as far as it knows.
+    /// Returns the number of rows that the relay has claimed and not yet settled.
     pub fn held(&self) -> usize {
         self.publishing() + self.settlements.len() + self.settling + self.unsettled_rows()
     }
@@ -282,37 +287,37 @@ impl<D: Draw> Relay<D> {
     }
 
     fn publishing(&self) -> usize {
-        self.outlets.values().map(Outlet::held).sum::<usize>()
+        self.destinations.values().map(DestinationState::held).sum::<usize>()
             + self.chains.rows()
             + usize::from(self.alone.is_some())
     }
 
-    /// What is held and in flight goes on; windows, limits, policies and routes are the new ones at once. The order
-    /// stays: the store claims by it.
+    /// Applies new settings and routes at once. The ordering mode stays, because the store's claims depend on
+    /// it.
     fn reconfigure(&mut self, settings: &RelaySettings, routes: RouteTable) {
         assert!(
             routes.destinations().iter().eq(self.routes.destinations()),
-            "the destinations of a relay do not change"
+            "reconfiguring must not change the relay's destinations"
         );
         let order = self.settings.order;
         self.poll = self.poll.clamp(settings.poll_min, settings.poll_max);
         self.settings = RelaySettings { order, ..settings.clone() };
         self.routes = routes;
-        self.ways.forget();
+        self.route_circuits.forget();
     }
 
     fn advance(&mut self, now: Monotonic) {
-        self.give_up_drain(now);
+        self.abandon_drain(now);
         self.pump(now);
         self.settle(now);
         self.sweep(now);
         self.handover.expire(now);
         self.claim(now);
         if let Some(at) = self.handover.exchange_at() {
-            self.ways.ask_by(at);
+            self.route_circuits.exchange_by(at);
         }
         if self.phase == Phase::Running
-            && let Some(mut notes) = self.ways.ask(now)
+            && let Some(mut notes) = self.route_circuits.start_exchange(now)
         {
             notes.extend(self.handover_entries(now));
             self.commands.push_back(Command::ShareTrouble(notes));
@@ -324,9 +329,8 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    /// The outlet of a destination that a route or a flight names.
-    fn outlet(&mut self, name: &DestinationName) -> &mut Outlet {
-        self.outlets.get_mut(name).expect("routes lead to configured destinations only")
+    fn destination(&mut self, name: &DestinationName) -> &mut DestinationState {
+        self.destinations.get_mut(name).expect("routes only name configured destinations")
     }
 
     fn report(&mut self, report: Report) {

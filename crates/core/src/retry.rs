@@ -1,36 +1,36 @@
-//! When a row is tried again, and when it is given up.
+//! The retry policy: backoff for failed publishes, and when a row is dead-lettered.
 
 use std::time::Duration;
 
 use crate::safeguard::{Safeguard, stands};
 use crate::time::Draw;
 
-/// How failed publishes are retried. Every number comes from the config.
+/// How failed publishes are retried.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RetryPolicy {
-    /// The first delay's ceiling.
+    /// Maximum delay before the first retry. It doubles with every attempt.
     pub base: Duration,
-    /// No delay's ceiling is higher than this.
+    /// Upper limit of the exponential backoff.
     pub cap: Duration,
-    /// The share of each delay that is random, 0 to 1; the whole of it keeps relays and rows out of step best.
+    /// The random share of each delay, from 0 to 1. Full jitter spreads retries best.
     pub jitter: f64,
-    /// A row with this many counted attempts may be given up.
+    /// Number of failed attempts after which a row may be dead-lettered.
     pub attempts_max: u32,
-    /// A younger row is never given up for exhaustion, however many attempts it has.
+    /// Minimum age at which `attempts_max` can dead-letter a row.
     pub min_age_before_dead: Duration,
-    /// A row this old is given up at its next counted failure, however few attempts it has; `None` for never.
+    /// Age at which the next failed attempt dead-letters a row, regardless of `attempts_max`.
     pub max_age: Option<Duration>,
-    /// What an unroutable message comes to.
+    /// How unroutable messages are handled.
     pub unroutable: UnroutablePolicy,
 }
 
-/// What follows an Unroutable outcome.
+/// How to handle a message that the broker cannot route.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum UnroutablePolicy {
     /// Retry with backoff until the attempts are exhausted: topology is often deployed late.
     #[default]
     Retry,
-    /// DEAD at once.
+    /// Dead-letter the event without waiting for `attempts_max`.
     Dead,
 }
 
@@ -49,13 +49,13 @@ impl Default for RetryPolicy {
 }
 
 impl RetryPolicy {
-    /// The delay before attempt `attempt + 1`: exponential with jitter, never under 100 ms.
+    /// Returns the delay before attempt `attempt + 1`: exponential with jitter, and at least 100 ms.
     pub fn delay(&self, attempt: u32, draw: &mut impl Draw) -> Duration {
         self.refused_delay(attempt, Duration::ZERO, draw)
     }
 
-    /// The delay of a row that its destination refused, created `age` ago: at most as long again as it has waited, within
-    /// the cap. A refusal counts no attempt, so that attempts alone would never make the delay longer.
+    /// Returns the delay after a failure of the destination. Such failures do not count as attempts, so the
+    /// delay grows with the row's `age` instead, up to the cap.
     pub fn refused_delay(&self, attempt: u32, age: Duration, draw: &mut impl Draw) -> Duration {
         const FLOOR: Duration = Duration::from_millis(100);
         if !stands(Safeguard::RetryPause) {
@@ -66,9 +66,14 @@ impl RetryPolicy {
         FLOOR + ceiling.mul_f64(1.0 - self.jitter * (1.0 - draw.fraction()))
     }
 
-    /// True when a row with `attempt` counted attempts, created `age` ago, is given up.
+    /// Returns true if a row with this attempt count and age has used up its retries.
     pub fn exhausted(&self, attempt: u32, age: Duration) -> bool {
         let old = age >= self.min_age_before_dead || !stands(Safeguard::MinimumAge);
         (attempt >= self.attempts_max && old) || self.max_age.is_some_and(|max_age| age >= max_age)
     }
+}
+
+/// Formats the `last_error` of a row that has used up its retries.
+pub(crate) fn exhausted_reason(attempts: u32, why: &str) -> String {
+    format!("given up after {attempts} attempt{}: {why}", if attempts == 1 { "" } else { "s" })
 }

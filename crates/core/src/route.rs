@@ -13,12 +13,12 @@ use crate::retry::RetryPolicy;
 pub struct DestinationName(Arc<str>);
 
 impl DestinationName {
-    /// A destination's name as written in the config.
+    /// Wraps a name from the config.
     pub fn new(name: impl Into<Arc<str>>) -> Self {
         Self(name.into())
     }
 
-    /// The name as text.
+    /// Returns the name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -48,29 +48,29 @@ pub struct Route {
 /// One rule of the route table.
 #[derive(Clone, Debug)]
 pub struct Rule {
-    /// An event type, or a prefix followed by `*`; `*` alone takes every type.
+    /// An event type, or a prefix followed by `*`. A lone `*` matches every type.
     pub event_type: String,
-    /// The destination for it.
+    /// The destination of matching events.
     pub destination: DestinationName,
     /// The template of the route key; see [`Template`].
     pub key: Template,
-    /// How events that take this rule are retried; `None` leaves it to the destination's policy.
+    /// The retry policy of matching events; `None` uses the destination's policy.
     pub retry: Option<RetryPolicy>,
 }
 
 impl Rule {
-    /// What the types it takes begin with; `None` for a rule that takes a single type.
+    /// Returns the prefix before `*`; `None` if the rule matches a single type.
     pub fn prefix(&self) -> Option<&str> {
         self.event_type.strip_suffix('*')
     }
 
-    /// Whether it is a rule for events of this type.
+    /// Returns true if the rule matches this event type.
     pub fn takes(&self, event_type: &str) -> bool {
         self.prefix().map_or(self.event_type == event_type, |prefix| event_type.starts_with(prefix))
     }
 }
 
-/// The routes, first match wins.
+/// The routing rules. The first match wins.
 #[derive(Clone, Debug, Default)]
 pub struct RouteTable {
     rules: Vec<Rule>,
@@ -82,22 +82,22 @@ pub struct RouteTable {
 /// A destination's own window and publish deadline, in place of the relay's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Publishes in flight at most.
+    /// Maximum number of in-flight publishes.
     pub window: usize,
-    /// The longest wait for an outcome. No publish begins that its lease would cut short.
+    /// Maximum wait for an outcome. A publish does not start if its lease would shorten this wait.
     pub deadline: Duration,
 }
 
-/// Why an event has nowhere to go. The row waits and is loud about it; it never goes DEAD for a missing rule.
+/// Why an event has no route. The row is logged and retried, and never dead-lettered for this reason.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoRoute {
-    /// No rule takes the type.
-    #[error("no route takes event type {event_type:?}: add a [[route]] with a matching event_type")]
+    /// No rule matches the event type.
+    #[error("no route matches event type {event_type:?}: add a [[route]] with a matching event_type")]
     NoRule {
         /// The event's type.
         event_type: String,
     },
-    /// The row, or the rule that takes it, names a destination that is not configured.
+    /// The row or its rule names a destination that is not configured.
     #[error("the event goes to destination {name:?}, which is not configured: add [destination.{name}]")]
     UnknownDestination {
         /// The destination's name.
@@ -106,12 +106,12 @@ pub enum NoRoute {
 }
 
 impl RouteTable {
-    /// A table of `rules` over the configured destinations `names`.
+    /// Creates a table from `rules` and the names of all configured destinations.
     pub fn new(rules: Vec<Rule>, names: Vec<DestinationName>) -> Self {
         Self { rules, names, ..Self::default() }
     }
 
-    /// The same table with the limits of an HTTP provider. The relay also judges the failures of this destination by the
+    /// Sets the limits of an HTTP provider. The relay then attributes this destination's failures by the
     /// rules for providers (`docs/internals/decisions/0014`).
     #[must_use]
     pub fn with_limits(mut self, destination: DestinationName, limits: Limits) -> Self {
@@ -123,43 +123,43 @@ impl RouteTable {
         self.limits.get(destination).copied()
     }
 
-    /// The same table with retry policies of its destinations' own.
+    /// Sets the retry policies of individual destinations.
     #[must_use]
     pub fn with_retry(mut self, retry: BTreeMap<DestinationName, RetryPolicy>) -> Self {
         self.retry = retry;
         self
     }
 
-    /// The rules, in the order in which they are asked.
+    /// Returns the rules in matching order.
     pub fn rules(&self) -> &[Rule] {
         &self.rules
     }
 
-    /// Every configured destination.
+    /// Returns all configured destinations.
     pub fn destinations(&self) -> &[DestinationName] {
         &self.names
     }
 
-    /// True without any rule: nothing of an outbox has anywhere to go.
+    /// Returns true if there are no rules.
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
-    /// Whether a rule leads there. A row may name any destination by itself.
+    /// Returns true if a rule names this destination. A row can also name any destination directly.
     pub fn leads_to(&self, destination: &DestinationName) -> bool {
         self.rules.iter().any(|rule| rule.destination == *destination)
     }
 
-    /// The policy for an event on its way to `destination`: its rule's own, else the destination's; `None` leaves it to
-    /// the relay's.
+    /// Returns the retry policy of the event's rule, else of its destination. `None` means the relay's
+    /// policy.
     pub fn retry(&self, event: &Event, destination: &DestinationName) -> Option<&RetryPolicy> {
-        // A row that names its destination did not take the rule's way.
+        // A row that names its own destination bypasses the rule.
         let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
         let rule = rule.filter(|_| event.destination.is_none());
         rule.and_then(|rule| rule.retry.as_ref()).or_else(|| self.retry.get(destination))
     }
 
-    /// The attempts and the age that a row has under any policy before it is given up, `relay` being the relay's own.
+    /// Returns the highest `attempts_max` and `min_age_before_dead` of all policies, including the `relay`'s.
     pub(crate) fn least_before_dead(&self, relay: &RetryPolicy) -> (u32, Duration) {
         let rules = self.rules.iter().filter_map(|rule| rule.retry.as_ref());
         rules.chain(self.retry.values()).fold(
@@ -170,8 +170,8 @@ impl RouteTable {
         )
     }
 
-    /// What the route keys of events like this one have in common: the template of the rule, or the key that the row names
-    /// without the aggregate's id.
+    /// Returns the pattern of the event's route key: the rule's template, or the row's key with its aggregate
+    /// id masked.
     pub(crate) fn address(&self, event: &Event) -> String {
         let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
         match (&event.route_key, rule) {
@@ -186,9 +186,6 @@ impl RouteTable {
     }
 
     /// Finds the event's route.
-    ///
-    /// # Errors
-    /// Nothing takes the event, or it goes to a destination that is not configured.
     pub fn resolve(&self, event: &Event) -> Result<Route, NoRoute> {
         let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
         let wanted = match (&event.destination, rule) {
@@ -241,7 +238,7 @@ impl fmt::Display for Part {
 /// Why a template cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTemplate {
-    /// A `{` has no `}`.
+    /// A `{` has no matching `}`.
     #[error("{template:?} has a {{ without }}: close the placeholder")]
     Unclosed {
         /// The whole template.
@@ -260,10 +257,7 @@ pub enum InvalidTemplate {
 }
 
 impl Template {
-    /// Parses a template once, at start.
-    ///
-    /// # Errors
-    /// The template has an unclosed or unknown placeholder.
+    /// Parses a template.
     pub fn parse(template: &str) -> Result<Self, InvalidTemplate> {
         let mut parts = Vec::new();
         let mut rest = template;
@@ -294,7 +288,7 @@ impl Template {
         Ok(Self(parts))
     }
 
-    /// Whether the aggregate's id is in every key.
+    /// Returns true if the template contains `{aggregate_id}`.
     pub fn has_aggregate_id(&self) -> bool {
         self.0.contains(&Part::AggregateId)
     }

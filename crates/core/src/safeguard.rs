@@ -1,25 +1,24 @@
-//! The guards that everything rests on, by name, so that a test can take one away and see that somebody notices.
-//!
-//! In every build but that of a test with the feature `mutants` each of them stands, and asking costs nothing.
+//! Named safety checks, which mutation tests disable one at a time to verify that the simulator detects the
+//! bug. Without the feature `mutants`, every safeguard is enabled and costs nothing.
 
 macro_rules! safeguards {
     ($($safeguard:ident $name:literal $meaning:literal,)+) => {
-        /// A guard of an engine.
+        /// A safety check in the relay or consumer engine.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Safeguard {
             $(#[doc = $meaning] $safeguard,)+
         }
 
         impl Safeguard {
-            /// Every guard.
+            /// All safeguards.
             pub const ALL: &[Self] = &[$(Self::$safeguard,)+];
 
-            /// For instance `lease-budget`.
+            /// Returns the safeguard's id, such as `lease-budget`.
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$safeguard => $name,)+ }
             }
 
-            /// What it keeps from happening, as a sentence.
+            /// Returns the rule that the safeguard enforces, as a sentence.
             pub const fn meaning(self) -> &'static str {
                 match self { $(Self::$safeguard => $meaning,)+ }
             }
@@ -28,76 +27,76 @@ macro_rules! safeguards {
 }
 
 safeguards! {
-    LeaseBudget "lease-budget" "Nothing is published when too little of its lease is left.",
-    DeadlineInLease "deadline-in-lease" "A publish is waited for only as long as its lease allows.",
-    FreshToken "fresh-token" "Every claim has a token of its own.",
-    UnknownIsNotSent "unknown-is-not-sent" "Only a proof makes a row SENT; silence does not.",
-    RefusalRefunds "refusal-refunds" "A refusal gives the attempt back.",
-    OutageIsNoFault "outage-is-no-fault" "Silence counts against a row only when its destination answered others, or it was alone.",
-    ChannelDeathBlamesNobody "channel-death-blames-nobody" "The messages of a dead channel are tried one by one before any of them is blamed.",
-    MinimumAge "minimum-age" "A young row is never given up, however many attempts it had.",
-    BlameNeedsSuccess "blame-needs-success" "An event is given up only when it fails again after another one succeeded where it fails.",
+    LeaseBudget "lease-budget" "A row is not published when too little of its lease is left.",
+    DeadlineInLease "deadline-in-lease" "A publish times out before its lease expires.",
+    FreshToken "fresh-token" "Every claim has a new lease token.",
+    UnknownIsNotSent "unknown-is-not-sent" "A row becomes SENT only after a confirmation, never after a timeout.",
+    RefusalRefunds "refusal-refunds" "A failure of the destination does not count as an attempt.",
+    OutageIsNoFault "outage-is-no-fault" "A timeout counts against a row only if the destination confirmed others, or the row was alone.",
+    ChannelDeathBlamesNobody "channel-death-blames-nobody" "Messages from a closed channel are retried one by one before a failure counts against any of them.",
+    MinimumAge "minimum-age" "A row below the minimum age is not dead-lettered, regardless of its attempts.",
+    BlameNeedsSuccess "blame-needs-success" "An event is dead-lettered only if it fails again after another event succeeded on its route.",
     UntriedProbe "untried-probe" "Events that have not failed yet go to a provider before those that have, and probe its circuit.",
     StrikeCounts "strike-counts" "A failed HTTP call counts as an attempt while other events succeed.",
     StrikeNeedsSuccess "strike-needs-success" "A failed HTTP call counts only if another event succeeded since the previous failure.",
-    RepeatedStrikes "repeated-strikes" "A failed HTTP call ends its event only after several failures with successes between them.",
-    DeclineIsFinal "decline-is-final" "A provider's explicit decline ends its event without evidence from other events.",
-    RetryPause "retry-pause" "A row is not tried again at once.",
-    OneClaim "one-claim-at-a-time" "One claim at a time.",
-    RoomBeforeClaim "room-before-claim" "Nothing is claimed that there is no room for.",
-    NoClaimWhileUnsettled "no-claim-while-unsettled" "Nothing is claimed while settles fail.",
-    NoClaimInDrain "no-claim-in-drain" "A relay that is told to stop claims nothing.",
-    Window "window" "A destination has only so many publishes in flight.",
-    WindowBytes "window-bytes" "A destination has only so many bytes in flight.",
-    Unavailable "unavailable" "Nothing is published to a destination that is known to be away.",
-    AwayGoesBack "away-goes-back" "Rows of a destination that is away go back, so that others have room.",
+    RepeatedStrikes "repeated-strikes" "An HTTP event is dead-lettered only after several failures with successes between them.",
+    DeclineIsFinal "decline-is-final" "A provider's explicit rejection dead-letters the event without evidence from other events.",
+    RetryPause "retry-pause" "Every retry has a delay.",
+    OneClaim "one-claim-at-a-time" "A relay runs one claim at a time.",
+    RoomBeforeClaim "room-before-claim" "A relay claims only as many rows as it has capacity for.",
+    NoClaimWhileUnsettled "no-claim-while-unsettled" "A relay does not claim while it cannot record results.",
+    NoClaimInDrain "no-claim-in-drain" "A relay does not claim during shutdown.",
+    Window "window" "The number of in-flight publishes per destination is limited.",
+    WindowBytes "window-bytes" "The in-flight bytes per destination are limited.",
+    Unavailable "unavailable" "Nothing is published to a destination that is known to be unavailable.",
+    AwayGoesBack "away-goes-back" "Rows for an unavailable destination are released, to free capacity for other rows.",
     OneProbe "one-probe" "An open circuit lets one message through.",
-    QuarantineOneByOne "quarantine-one-by-one" "Suspects of a dead channel are published one at a time.",
-    SuspectAlone "suspect-alone" "A row that was swept twice is published with nothing beside it.",
-    OneSettle "one-settle-at-a-time" "One settle at a time.",
-    SettleAgain "settle-again" "A settle that failed goes out again.",
-    RepeatIsKnown "repeat-is-known" "A settle whose COMMIT got no answer says that it is a repeat.",
+    QuarantineOneByOne "quarantine-one-by-one" "Messages from a closed channel are published one at a time.",
+    SuspectAlone "suspect-alone" "A row whose lease expired twice is published alone.",
+    OneSettle "one-settle-at-a-time" "A relay writes one batch of results at a time.",
+    SettleAgain "settle-again" "A failed write of results is retried.",
+    RepeatIsKnown "repeat-is-known" "A write of results is marked as a retry after a COMMIT with an unknown outcome.",
     Chain "chain" "The events of an aggregate are published one after the other.",
-    ChainGoesBack "chain-goes-back" "What follows an event that goes back goes back with it.",
-    ChainStopsAtLoss "chain-stops-at-loss" "What follows an event that was lost to another relay goes back.",
-    ChainStopsAtDead "chain-stops-at-dead" "What follows a dead event waits for people.",
-    DrainReleases "drain-releases" "A relay that is told to stop gives back what it has not published.",
-    SweepCap "sweep-cap" "A sweep gives up a row only after its last attempt.",
+    ChainGoesBack "chain-goes-back" "When an event is retried, the later events of its aggregate are released too.",
+    ChainStopsAtLoss "chain-stops-at-loss" "When another relay takes over an event, the later events of its aggregate are released.",
+    ChainStopsAtDead "chain-stops-at-dead" "Events behind a DEAD event wait for an operator.",
+    DrainReleases "drain-releases" "A relay releases its unpublished rows during shutdown.",
+    SweepCap "sweep-cap" "A sweep dead-letters a row only after its last attempt.",
     Handover "handover" "A relay stands by while another one offers a route that it lacks.",
     HandoverTurns "handover-turns" "Relays that each lack a route of the other take turns.",
-    FirstClaims "first-claims" "After an owner that did not take leave, the first rows are claimed, and as repeats.",
-    HeldIsNotRead "held-is-not-read" "An owner does not read again what it has in its hands.",
-    DoubtAge "doubt-age" "A doubtful effect is sent again only while its provider remembers the key.",
-    SettledLookup "settled-lookup" "A look-up that finds nothing counts only when the last copy has come to rest.",
-    DoubtOutlivesRefusal "doubt-outlives-refusal" "The refusal of a later copy ends no doubt about an earlier one.",
-    CommitBeforeAck "commit-before-ack" "A delivery is acknowledged after its COMMIT was answered.",
-    UnknownIsNotCommitted "unknown-is-not-committed" "A COMMIT without an answer does not count as done.",
-    RollbackIsNotCommitted "rollback-is-not-committed" "A COMMIT that was rolled back does not count as done.",
-    MarkerInTransaction "marker-in-transaction" "The marker is written in the transaction of its effect.",
-    TakenRollsBack "taken-rolls-back" "A unit of which a key is taken is rolled back whole.",
-    RefusalRollsBack "refusal-rolls-back" "A unit of which a delivery is refused is rolled back whole.",
-    CopiesInTurn "copies-in-turn" "Copies of one operation in a batch follow each other.",
-    ConflictIsRecorded "conflict-is-recorded" "The same key with other content is recorded as a conflict.",
-    ConflictRecordCommitted "conflict-record-committed" "A conflict counts as recorded once that is committed.",
+    FirstClaims "first-claims" "After a leader crashes, its successor claims the first rows and marks them as possible duplicates.",
+    HeldIsNotRead "held-is-not-read" "A leader does not read a row that it already holds.",
+    DoubtAge "doubt-age" "An in-doubt call is retried only while the provider still deduplicates its idempotency key.",
+    SettledLookup "settled-lookup" "An empty lookup counts only after the provider has had time to finish the last call.",
+    DoubtOutlivesRefusal "doubt-outlives-refusal" "A rejected retry does not resolve an earlier in-doubt call.",
+    CommitBeforeAck "commit-before-ack" "A delivery is acknowledged only after its COMMIT succeeded.",
+    UnknownIsNotCommitted "unknown-is-not-committed" "A COMMIT with an unknown outcome does not count as successful.",
+    RollbackIsNotCommitted "rollback-is-not-committed" "A COMMIT that was rolled back does not count as successful.",
+    MarkerInTransaction "marker-in-transaction" "The deduplication record is written in the same transaction as the business change.",
+    TakenRollsBack "taken-rolls-back" "A transaction that contains a duplicate key is rolled back completely.",
+    RefusalRollsBack "refusal-rolls-back" "A transaction that contains a failed delivery is rolled back completely.",
+    CopiesInTurn "copies-in-turn" "Duplicates within a batch are processed one after the other.",
+    ConflictIsRecorded "conflict-is-recorded" "The same key with different content is recorded as a conflict.",
+    ConflictRecordCommitted "conflict-record-committed" "A conflict counts as recorded only after its record is committed.",
     NewerVersion "newer-version" "A version that is not newer changes nothing.",
-    NextVersion "next-version" "A version that comes too early waits.",
-    ProgressIsSaved "progress-is-saved" "How far an aggregate came is written with the effect.",
-    HintIsChecked "hint-is-checked" "What the filter takes for a repeat is looked up before it counts as one.",
-    FilterHearsCommits "filter-hears-commits" "The filter is told only of what is committed.",
-    AckByDelivery "ack-by-delivery" "What was refused in a batch is not acknowledged with the rest of it.",
-    ParkCommitted "park-committed" "A delivery counts as parked once that is committed.",
-    DeadRecordCommitted "dead-record-committed" "A delivery counts as dead once its record is committed.",
-    DeadLetterProof "dead-letter-proof" "A dead letter counts as taken only with a proof.",
-    LastAttempt "last-attempt" "A delivery that is refused too often is put aside.",
-    OthersSucceed "others-succeed" "A refused delivery is put aside only after another one was applied.",
-    OnlyRefusalsCount "only-refusals-count" "What a broker delivered, and no handler refused, is no attempt.",
-    GapEnds "gap-ends" "The wait for a missing step has an end.",
+    NextVersion "next-version" "A version that arrives too early waits for the previous version.",
+    ProgressIsSaved "progress-is-saved" "An aggregate's version is stored together with the business change.",
+    HintIsChecked "hint-is-checked" "A hit in the duplicate filter is verified in the database.",
+    FilterHearsCommits "filter-hears-commits" "Only committed operations are added to the duplicate filter.",
+    AckByDelivery "ack-by-delivery" "A failed delivery is not acknowledged with the rest of its batch.",
+    ParkCommitted "park-committed" "A delivery counts as parked only after its row is committed.",
+    DeadRecordCommitted "dead-record-committed" "A delivery counts as dead-lettered only after its record is committed.",
+    DeadLetterProof "dead-letter-proof" "A dead letter counts as published only after a confirmation.",
+    LastAttempt "last-attempt" "A delivery that fails too often is dead-lettered.",
+    OthersSucceed "others-succeed" "A failed delivery is dead-lettered only after another delivery was applied.",
+    OnlyRefusalsCount "only-refusals-count" "A redelivery counts as an attempt only if the handler failed.",
+    GapEnds "gap-ends" "The wait for a missing version has a timeout.",
     StatementErrorIsIsolated "statement-error-is-isolated" "An error that looks like an outage, and fails only a handler's statement, is retried for that delivery alone.",
     OutageNeedsLaterSuccess "outage-needs-later-success" "An error that looks like an outage counts against a delivery only after another one was applied later.",
     PurgeCutoff "purge-cutoff" "An event without a marker that is older than the cut-off of a purge is not applied.",
 }
 
-/// True unless a test has taken the guard away.
+/// Returns true unless a mutation test has disabled the safeguard.
 #[cfg(not(feature = "mutants"))]
 #[inline]
 pub(crate) const fn stands(_: Safeguard) -> bool {
@@ -123,12 +122,12 @@ mod removal {
 
     static REMOVED_FOR_GOOD: OnceLock<Safeguard> = OnceLock::new();
 
-    /// Takes a guard away from the engines of this thread; `None` puts all of them back.
+    /// Disables a safeguard on this thread. `None` enables all safeguards again.
     pub fn remove(safeguard: Option<Safeguard>) {
         REMOVED.set(safeguard);
     }
 
-    /// Takes a guard away from the engines of this process, whichever thread they run on; only the first call counts.
+    /// Disables a safeguard on all threads. Only the first call has an effect.
     pub fn remove_for_good(safeguard: Safeguard) {
         let _ = REMOVED_FOR_GOOD.set(safeguard);
     }
@@ -137,7 +136,7 @@ mod removal {
         REMOVED.get() != Some(safeguard) && REMOVED_FOR_GOOD.get() != Some(&safeguard)
     }
 
-    /// What a missing guard takes for a proof. No shipped binary can make one out of nothing.
+    /// Forges a proof for mutation tests. Release builds do not contain this function.
     pub(crate) const fn made_up_proof() -> Proof {
         Proof::Appended { partition: 0, offset: 0 }
     }

@@ -1,4 +1,4 @@
-//! Settlements: what becomes of a claimed row, under its own token only.
+//! Settlements: the recorded result of a claimed row, valid only with that claim's lease token.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,8 +8,8 @@ use crate::event::EventId;
 use crate::lease::{Lease, LeaseToken};
 use crate::outcome::Proof;
 
-/// One row's way out of SENDING. Private fields: it comes from a claim and nowhere else, so settling needs the
-/// token of that very claim.
+/// The status change that ends a row's SENDING state. Only a claim can create one, so it always has the lease
+/// token.
 ///
 /// ```
 /// # use consign_core::settle::{Settlement, Transition};
@@ -18,7 +18,7 @@ use crate::outcome::Proof;
 /// }
 /// ```
 ///
-/// It cannot be forged, nor turned into another one, nor sent twice:
+/// It cannot be forged, modified or used twice:
 ///
 /// ```compile_fail,E0451
 /// # use consign_core::{event::EventId, settle::{Settlement, Transition}};
@@ -51,19 +51,19 @@ pub struct Settlement {
     ending: Option<Arc<Ending>>,
 }
 
-/// What a claim knows of its row's past: how many attempts were counted, its own among them, and how old the row is.
+/// A row's attempt count, including the current claim, and its age.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tries {
     pub(crate) attempt: u32,
     pub(crate) age: Duration,
 }
 
-/// Whether anything of a claimed row may have left for its destination.
+/// Whether a claimed row may have reached its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trial {
-    /// It was never handed to a destination: there was no attempt.
+    /// The row was never passed to a destination.
     Untried,
-    /// It was published at least once under its lease, whatever came of it.
+    /// The row was published at least once under this lease, with any outcome.
     Tried,
 }
 
@@ -74,17 +74,15 @@ impl Settlement {
         Self { id, lease, trial, tries, to, ending }
     }
 
-    /// The same with the answer that a provider declined with.
     pub(crate) fn declined(self, ending: Arc<Ending>) -> Self {
         Self { ending: Some(ending), ..self }
     }
 
-    /// What a provider answered. A store records it with the settle that ends the row accordingly.
+    /// Returns the provider's answer, which the store records in the same transaction as a final status.
     pub fn ending(&self) -> Option<&Arc<Ending>> {
         self.ending.as_ref()
     }
 
-    /// Another way out for the row, because the store refuses this one.
     pub(crate) fn instead(self, to: Transition) -> Self {
         Self { to, ..self }
     }
@@ -93,9 +91,10 @@ impl Settlement {
         self.tries
     }
 
-    /// Puts a reason that any store takes in the place of its own; false when it carries none of its own.
+    /// Replaces the error text with one that any database accepts. Returns false if there is nothing to
+    /// replace.
     pub(crate) fn forget_reason(&mut self) -> bool {
-        const PLAIN: &str = "the store refused the text of the reason";
+        const PLAIN: &str = "the database rejected the original error text";
         let reason = match &mut self.to {
             Transition::Sent(_) => return false,
             Transition::Retry { why, .. } | Transition::Release { why, .. } => why,
@@ -108,55 +107,55 @@ impl Settlement {
         true
     }
 
-    /// The row's id.
+    /// Returns the row's id.
     pub fn id(&self) -> &EventId {
         &self.id
     }
 
-    /// The token its claim wrote.
+    /// Returns the claim's lease token.
     pub fn token(&self) -> &LeaseToken {
         &self.lease.token
     }
 
-    /// Whether the row was published under this lease.
+    /// Returns whether the row was published under this lease.
     pub fn trial(&self) -> Trial {
         self.trial
     }
 
-    /// Where the row goes.
+    /// Returns the status change.
     pub fn to(&self) -> &Transition {
         &self.to
     }
 }
 
-/// Where a row goes from SENDING.
+/// A row's next status after SENDING.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Transition {
-    /// SENT: the broker proved that it took the message.
+    /// SENT: the destination confirmed the message.
     Sent(Proof),
     /// Back to NEW after `delay`; the attempt counts.
     Retry {
         /// How long until the row may be claimed again.
         delay: Duration,
-        /// For `last_error`.
+        /// The text for `last_error`.
         why: String,
     },
-    /// Back to NEW after `delay`; the attempt is given back, since the row was not at fault.
+    /// Back to NEW after `delay`. The attempt does not count, because the row did not cause the failure.
     Release {
         /// How long until the row may be claimed again.
         delay: Duration,
-        /// For `last_error`; empty when there is nothing to tell.
+        /// The text for `last_error`; may be empty.
         why: String,
     },
-    /// DEAD, with the reason.
+    /// DEAD: the row becomes a dead letter.
     Dead {
-        /// For `last_error`.
+        /// The text for `last_error`.
         reason: String,
     },
 }
 
 impl Transition {
-    /// The status that the row gets.
+    /// Returns the value for the `status` column.
     pub fn status(&self) -> &'static str {
         match self {
             Self::Sent(_) => "SENT",
@@ -165,7 +164,7 @@ impl Transition {
         }
     }
 
-    /// The word for `last_outcome`.
+    /// Returns the value for the `last_outcome` column.
     pub fn word(&self) -> &'static str {
         match self {
             Self::Sent(_) => "confirmed",
@@ -176,12 +175,12 @@ impl Transition {
     }
 }
 
-/// Settlements that go to the store together.
+/// Settlements that are written in one transaction.
 #[derive(Debug)]
 pub struct SettleBatch {
-    /// The rows, in the order the answers are given.
+    /// The settlements. The store answers in the same order.
     pub settlements: Vec<Settlement>,
-    /// True when an earlier try of the same batch may have been applied: its COMMIT got no answer.
+    /// Whether an earlier attempt at this batch may have committed.
     pub repeat: bool,
 }
 
@@ -190,30 +189,30 @@ pub struct SettleBatch {
 pub enum Settled {
     /// The row changed.
     Applied,
-    /// A repeated settle found the row where the first try had put it.
+    /// The row already has this result from an earlier attempt at the batch.
     AlreadyApplied,
-    /// The row no longer carries this token: somebody else owns or settled it. Counted, never forced.
+    /// The row no longer has this token, because another relay claimed or settled it. It was left unchanged.
     Fenced,
 }
 
-/// One sweep about to be made.
+/// A request to recover rows whose lease has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SweepRequest {
-    /// Rows at most.
+    /// Maximum number of rows.
     pub limit: u32,
-    /// How long a swept row waits.
+    /// Delay before a recovered row is due again.
     pub delay: Duration,
-    /// A row with fewer attempts is never given up.
+    /// Minimum attempt count for marking a row DEAD.
     pub attempts_max: u32,
-    /// A younger row is never given up.
+    /// Minimum age for marking a row DEAD.
     pub min_age_before_dead: Duration,
 }
 
-/// What one sweep did with rows whose lease had ended.
+/// The result of a sweep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Swept {
-    /// Rows put back to NEW.
+    /// Rows returned to NEW.
     pub returned: u32,
-    /// Rows that were given up.
+    /// Rows marked DEAD.
     pub dead: u32,
 }

@@ -22,29 +22,29 @@ pub struct Statement {
     parameters: Vec<String>,
     shape: Option<SetShape>,
     upsert: Option<Upsert>,
-    /// How many rows it must change.
+    /// The number of rows that the statement must change.
     pub expect_rows: ExpectRows,
 }
 
 /// How many rows a statement must change for the operation to count as applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectRows {
-    /// This many.
+    /// Exactly this number.
     Exactly(u64),
-    /// This many or more.
+    /// This number or more.
     AtLeast(u64),
-    /// Whatever it changes.
+    /// Any number, including zero.
     Any,
 }
 
 /// Why a statement cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidStatement {
-    /// Nothing but white space and comments.
+    /// The text has only white space and comments.
     #[error("the statement is empty: write one INSERT, UPDATE or DELETE")]
     Empty,
     /// More text follows a semicolon.
-    #[error("the statement goes on after a semicolon: write one statement per entry")]
+    #[error("text follows the semicolon: write one statement per entry")]
     Several,
     /// A kind of statement that does not belong inside the operation's transaction.
     #[error(
@@ -57,18 +57,18 @@ pub enum InvalidStatement {
     /// A parameter names no binding.
     #[error("parameter :{name} is unknown: {fix}")]
     UnknownParameter {
-        /// The name behind the colon.
+        /// The parameter's name.
         name: String,
         /// The nearest known name, or how to add one.
         fix: String,
     },
-    /// A quote or comment has no end.
+    /// A quote or comment is not closed.
     #[error("a {what} is not closed")]
     Unclosed {
         /// The quote or comment that was opened.
         what: &'static str,
     },
-    /// Databases would read the text in different ways, so that a parameter could end up inside a string.
+    /// Databases parse the text differently, so a parameter could end up inside a string.
     #[error("{what}")]
     Ambiguous {
         /// What was found, and what to write instead.
@@ -82,7 +82,7 @@ pub enum InvalidStatement {
 pub struct InvalidRowCount(String);
 
 impl Default for ExpectRows {
-    /// Exactly one row: an operation that silently changes nothing, or too much, is an error.
+    /// Exactly one row, so that an operation cannot silently change nothing or too much.
     fn default() -> Self {
         Self::Exactly(1)
     }
@@ -118,7 +118,7 @@ impl FromStr for ExpectRows {
 }
 
 impl ExpectRows {
-    /// True when `rows` is what was expected.
+    /// Returns true if `rows` meets the expectation.
     pub fn accepts(self, rows: u64) -> bool {
         match self {
             Self::Exactly(wanted) => rows == wanted,
@@ -129,12 +129,8 @@ impl ExpectRows {
 }
 
 impl Statement {
-    /// Reads a statement whose `:name` parameters are among `known`, once, at start. Names inside quotes, comments
-    /// and after `::` are left alone; a trailing semicolon is dropped.
-    ///
-    /// # Errors
-    /// The statement is empty, is more than one, may commit by itself, uses an unknown name, or could be read
-    /// differently by different databases.
+    /// Parses a statement whose `:name` parameters must be in `known`. Names inside quotes or comments and
+    /// after `::` are not parameters. A trailing semicolon is dropped.
     pub fn parse<'a>(
         sql: &str,
         known: impl IntoIterator<Item = &'a str>,
@@ -178,22 +174,22 @@ impl Statement {
         Ok(Self { sql: out.trim().to_owned(), parameters, shape, upsert, expect_rows })
     }
 
-    /// The SQL with a `?` for every parameter.
+    /// Returns the SQL with a `?` for every parameter.
     pub fn sql(&self) -> &str {
         &self.sql
     }
 
-    /// The names behind the placeholders, in order.
+    /// Returns the parameter names in placeholder order.
     pub fn parameters(&self) -> &[String] {
         &self.parameters
     }
 
-    /// The form in which many runs of it can become one, when it has a form that is known.
+    /// Returns the statement's shape, if many executions of it can be merged into one.
     pub fn shape(&self) -> Option<&SetShape> {
         self.shape.as_ref()
     }
 
-    /// How many rows it was about when the database counted `rows`: one that was there before may count twice.
+    /// Corrects the database's row count for single-row upserts, in which MySQL counts an updated row twice.
     pub fn matched(&self, rows: u64) -> u64 {
         match self.upsert {
             Some(Upsert::Row) => rows.min(1),
@@ -201,12 +197,12 @@ impl Statement {
         }
     }
 
-    /// True when it must change an exact number of rows, and a database that counts changed ones twice cannot tell.
+    /// Returns true for a multi-row upsert that expects an exact count, which MySQL cannot report.
     pub fn is_miscounted(&self) -> bool {
         self.upsert == Some(Upsert::Rows) && matches!(self.expect_rows, ExpectRows::Exactly(_))
     }
 
-    /// The values behind the placeholders, in order.
+    /// Returns the values to bind, in placeholder order.
     pub fn values(&self, fields: &BTreeMap<String, Value>) -> Vec<Value> {
         self.parameters.iter().map(|name| fields.get(name).cloned().unwrap_or(Value::Null)).collect()
     }
@@ -242,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_comments_and_casts_are_left_alone() {
+    fn quotes_comments_and_casts_contain_no_parameters() {
         for untouched in [
             "INSERT INTO t VALUES (':amount')",
             "INSERT INTO t VALUES ('it''s :amount')",
@@ -267,7 +263,7 @@ mod tests {
         }
     }
 
-    /// What one database reads as the end of a string another reads as its middle; a parameter must not depend on it.
+    /// Databases disagree on where these strings and comments end, and so on what is a parameter.
     #[test]
     fn sql_that_databases_read_differently_is_refused() {
         for sql in [
@@ -319,7 +315,8 @@ mod tests {
         assert!(parse("UPDATE t SET a = 1 ; -- done").is_ok());
     }
 
-    /// DDL and transaction words commit in the middle, and the marker would stand without its effect.
+    /// DDL and transaction statements commit implicitly, which would store the marker without its business
+    /// change.
     #[test]
     fn statements_that_may_commit_by_themselves_are_refused() {
         for word in ["COMMIT", "BEGIN", "SET", "CREATE", "TRUNCATE", "CALL", "LOCK", "SELECT"] {
@@ -333,11 +330,11 @@ mod tests {
 
     #[test]
     fn an_unknown_parameter_names_the_nearest_known_one() {
-        let slip = parse("UPDATE t SET a = :amuont").unwrap_err();
-        let stranger = parse("UPDATE t SET a = :colour").unwrap_err();
+        let typo = parse("UPDATE t SET a = :amuont").unwrap_err();
+        let unrelated = parse("UPDATE t SET a = :colour").unwrap_err();
 
-        assert_eq!(slip.to_string(), "parameter :amuont is unknown: did you mean :amount?");
-        assert!(stranger.to_string().contains("bind.colour = "));
+        assert_eq!(typo.to_string(), "parameter :amuont is unknown: did you mean :amount?");
+        assert!(unrelated.to_string().contains("bind.colour = "));
         assert!(parse("UPDATE t SET a = :amounté").is_err());
     }
 

@@ -1,8 +1,8 @@
-//! Trouble: work of one kind that fails whoever's it is. Processes tell each other about it, so that all of them pause and
-//! one tries, and so that what succeeds in one process counts in all.
+//! Systemic failures, which affect all messages of one kind. Processes share them through the database, so
+//! that all open their circuit breakers, only one probes, and a success in one process counts for all.
 //!
-//! A *scope* is what the pieces of work have in common: a destination, event type and route key for events, whatever a
-//! consumer takes for its deliveries. Dates are the database's; processes say and hear how long ago something was.
+//! A *scope* names the affected messages, such as a destination, event type and route key. The database owns
+//! all timestamps, so processes exchange only ages.
 
 use std::time::Duration;
 
@@ -12,63 +12,62 @@ pub use self::SystemicFailure as Trouble;
 #[doc(hidden)]
 pub use self::SystemicFailureNote as TroubleNote;
 
-/// The longest scope in characters; see [`scope`].
 const SCOPE_CHARS_MAX: usize = 512;
 
-/// The first character of scopes that are no failures, but entries of the handover between relays with different routes. No
-/// destination's name begins with it, and it sorts last, so these entries do not push failures out of a limited answer.
+/// Prefix of the scopes that are handover entries and not failures. No destination name begins with it, and
+/// it sorts last, so these entries cannot displace failures in a query with a LIMIT.
 pub(crate) const HANDOVER_MARK: char = '~';
 
-/// What one process found out about a scope.
+/// One process's observation about a scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SystemicFailureNote {
-    /// Work fails there.
+    /// Messages in the scope are failing.
     Failed {
-        /// Where.
+        /// The affected scope.
         scope: String,
-        /// How long ago the work began that failed.
+        /// Time since the failed attempt started.
         ago: Duration,
-        /// Why, for people.
+        /// The error text, for operators.
         reason: String,
-        /// How long nobody is to try; `None` leaves a pause as it is, and begins none.
+        /// How long to keep the circuit open; `None` leaves the circuit unchanged.
         pause: Option<Duration>,
     },
-    /// Work succeeded there: a pause that began before it ends. Where no trouble is known, nothing happens.
+    /// A message succeeded, which closes a circuit that opened earlier. Ignored if the scope has no failure.
     Succeeded {
-        /// Where.
+        /// The affected scope.
         scope: String,
-        /// How long ago.
+        /// Time since the success.
         ago: Duration,
     },
-    /// This process wants to try, to see whether the trouble is over. When the pause has run out, it is renewed for the others
-    /// and this call is told so: [`SystemicFailure::probe`].
+    /// Requests permission to probe. If a probe is due, the store keeps the circuit open for the other
+    /// processes and sets [`SystemicFailure::probe`] for this one.
     Probe {
-        /// Where.
+        /// The affected scope.
         scope: String,
-        /// How long the others wait for what comes of it.
+        /// How long the other processes wait for the probe's result.
         lease: Duration,
     },
 }
 
-/// Trouble as all processes know it.
+/// The shared state of a failing scope.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SystemicFailure {
-    /// Where.
+    /// The affected scope.
     pub scope: String,
-    /// How long ago it began. Trouble after a success is new.
+    /// Time since the failure began. A failure after a success starts anew.
     pub since: Duration,
-    /// How much of the pause is left, zero when it is time to try; `None` while nothing pauses.
+    /// Time until the next probe, or zero if one is due; `None` if the circuit is closed.
     pub paused: Option<Duration>,
-    /// Why work fails there, in the words of the process that said so last.
+    /// The most recently reported error.
     pub reason: String,
-    /// How long ago work succeeded there for the last time since the trouble is known.
+    /// Time since the last success, if there was one after the failure was recorded.
     pub succeeded: Option<Duration>,
-    /// True for the one process that is to try now, in the answer to its [`SystemicFailureNote::Probe`].
+    /// True for the one process whose [`SystemicFailureNote::Probe`] was granted.
     pub probe: bool,
 }
 
 impl SystemicFailure {
-    /// True when work fails there, and nothing has succeeded since that began.
+    /// Returns true if nothing has succeeded in the scope since the failure began.
     pub fn is_open(&self) -> bool {
         !self.is_handover() && self.succeeded.is_none_or(|ago| ago > self.since)
     }
@@ -79,14 +78,14 @@ impl SystemicFailure {
 }
 
 impl SystemicFailureNote {
-    /// Where.
+    /// Returns the affected scope.
     pub fn scope(&self) -> &str {
         match self {
             Self::Failed { scope, .. } | Self::Succeeded { scope, .. } | Self::Probe { scope, .. } => scope,
         }
     }
 
-    /// The same, told this much later.
+    /// Adjusts the note's durations for being sent `by` later.
     pub(crate) fn older(mut self, by: Duration) -> Self {
         match &mut self {
             Self::Failed { ago, pause, .. } => {
@@ -100,7 +99,7 @@ impl SystemicFailureNote {
     }
 }
 
-/// The scope of this text: cut, so that every store finds it again as it was.
+/// Removes NUL characters and truncates the text, so that every database stores the scope unchanged.
 pub fn scope(text: &str) -> String {
     text.chars().filter(|character| *character != '\0').take(SCOPE_CHARS_MAX).collect()
 }

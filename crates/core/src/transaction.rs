@@ -1,23 +1,21 @@
-//! Transaction messages: a message that consumers get exactly when a local transaction commits, on a broker that holds
-//! it back until it is told so.
+//! Transactional messages, as in RocketMQ: consumers receive a message if and only if a local transaction
+//! commits.
+//!
+//! The producer sends a *half message*, which the broker hides until it gets a commit or rollback. If neither
+//! arrives, the broker sends a *check-back*, which is answered from a marker row.
 //!
 //! ```text
-//! begin ─► Prepared ─mark, in the caller's transaction─► Marked ─COMMIT─► "commit sent" ─found in its topic─► Evidence
-//!             │                                            │
-//!             └ abandon: Rollback                          └ rolled back: Rollback · unsure: nothing is said
-//! check-back: Question ─look─► COMMITTED: Commit · ROLLED_BACK: Rollback · absent: Unknown, or fence, then Rollback
+//! producer:   half message ─► Prepared ─insert marker─► Marked ─COMMIT─► send commit ─found in topic─► Evidence
+//! check-back: marker COMMITTED ─► Commit    ROLLED_BACK ─► Rollback    absent ─► Unknown, or fence and Rollback
 //! ```
 //!
-//! The marker row is the truth, and its key is the fence: a local transaction inserts COMMITTED, a check-back that finds
-//! nothing after the longest local transaction inserts ROLLED_BACK, and only one of the two can be there. So a local
-//! transaction that is late cannot commit any more, and "rolled back" is true when it is said.
+//! The marker's unique key is the fence. The local transaction inserts COMMITTED. A check-back that finds no
+//! marker after the transaction's time limit inserts ROLLED_BACK, so a late transaction can no longer commit.
+//! The broker does not acknowledge the final commit, so a message counts as published only once it is found
+//! in its topic.
 //!
-//! The final commit has no acknowledgement: it proves nothing. A message counts as out when it was found in its topic.
-//!
-//! [`Commit`] and [`Rollback`] are proofs; only this module makes them.
-//!
-//! - [`message`]: what is sent. [`marker`]: the store of markers. [`half`]: the broker's side.
-//! - [`check`]: the answer to a question. [`local`]: the producer's way. [`repair`]: what the broker gave up on.
+//! [`local`] is the producer's side, [`check`] answers check-backs, and [`repair`] resends missing messages.
+//! [`message`], [`marker`] and [`half`] define the message, the marker store and the broker interface.
 
 pub mod check;
 pub mod half;
@@ -42,7 +40,7 @@ pub use self::UnknownReason as Doubt;
 #[derive(Debug, PartialEq, Eq)]
 pub struct Commit(());
 
-/// Proof that the local transaction did not commit and cannot any more.
+/// Proof that the local transaction did not commit and never can.
 ///
 /// ```compile_fail,E0423
 /// use consign_core::transaction::Rollback;
@@ -51,24 +49,24 @@ pub struct Commit(());
 #[derive(Debug, PartialEq, Eq)]
 pub struct Rollback(());
 
-/// How a transaction ended, as the broker is told.
+/// The result of a local transaction, as sent to the broker.
 #[derive(Debug, PartialEq, Eq)]
 pub enum End {
-    /// Consumers may get the message.
+    /// The broker delivers the message.
     Commit(Commit),
-    /// Nobody gets it.
+    /// The broker discards the message.
     Rollback(Rollback),
 }
 
-/// What a check-back is answered.
+/// The answer to a check-back.
 #[must_use = "a question without an answer is asked again, and counts"]
 #[derive(Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Consumers may get the message.
+    /// The broker delivers the message.
     Commit(Commit),
-    /// Nobody gets it.
+    /// The broker discards the message.
     Rollback(Rollback),
-    /// Ask again.
+    /// The broker should check again later.
     Unknown(UnknownReason),
 }
 
@@ -81,11 +79,11 @@ pub enum UnknownReason {
     Undated,
     /// The local transaction may still be running.
     Young,
-    /// The transaction is older than what the store remembers for certain.
+    /// The transaction is so old that its marker may have been purged.
     Forgotten,
-    /// A fence found the key taken, and nobody has committed it.
+    /// The fence's insert found the key in use, but no committed marker exists.
     Contested,
-    /// The store did not answer, or not as it must.
+    /// The marker store failed.
     Store(crate::ports::StoreError),
 }
 
@@ -95,14 +93,18 @@ impl fmt::Display for UnknownReason {
             Self::Foreign => formatter.write_str("the message belongs to another marker store"),
             Self::Undated => formatter.write_str("the message does not say when its transaction began"),
             Self::Young => formatter.write_str("the local transaction may still be running"),
-            Self::Forgotten => formatter.write_str("the transaction is older than what markers are kept for"),
-            Self::Contested => formatter.write_str("the marker's key is taken by nothing that is committed"),
+            Self::Forgotten => {
+                formatter.write_str("the transaction is so old that its marker may have been purged")
+            }
+            Self::Contested => {
+                formatter.write_str("the marker's key is in use by a transaction that has not committed")
+            }
             Self::Store(error) => write!(formatter, "{error}"),
         }
     }
 }
 
-/// How long transactions take and how long they are remembered.
+/// The time limit of local transactions, and the retention of their markers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spans {
     longest: Duration,
@@ -111,43 +113,41 @@ pub struct Spans {
     keep_unconfirmed: Duration,
 }
 
-/// Spans that do not fit together.
+/// Why the durations in [`Spans`] are inconsistent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSpans {
-    /// A local transaction may take as long as the broker asks.
+    /// A local transaction could outlast the broker's check-backs.
     #[error(
-        "longest_local {longest:?} reaches horizon {horizon:?}: a transaction must be over before the broker stops asking"
+        "longest_local {longest:?} reaches horizon {horizon:?}: a transaction must end before the broker \
+         stops its check-backs"
     )]
     LongestReachesHorizon {
-        /// The longest local transaction.
+        /// The time limit of a local transaction.
         longest: Duration,
-        /// How long the broker may ask.
+        /// How long the broker sends check-backs.
         horizon: Duration,
     },
-    /// Markers would be forgotten while the broker may still ask about them.
+    /// Markers would be purged while the broker may still send check-backs for them.
     #[error(
-        "{field} {span:?} is less than horizon {horizon:?} and an hour: the broker may still ask about what is forgotten"
+        "{field} {span:?} is less than horizon {horizon:?} and an hour: markers would be purged while the \
+         broker may still check them"
     )]
     ForgetsTooEarly {
-        /// The span at fault.
+        /// The name of the setting that is too short.
         field: &'static str,
-        /// Its value.
+        /// The setting's value.
         span: Duration,
-        /// How long the broker may ask.
+        /// How long the broker sends check-backs.
         horizon: Duration,
     },
 }
 
 impl Spans {
-    /// Between the last question the broker may ask and the first marker that is forgotten.
+    /// Minimum time between the last possible check-back and the purge of its marker.
     const MARGIN: Duration = Duration::from_hours(1);
 
-    /// `longest`: how long a local transaction may take. `horizon`: how long after its beginning the broker may still ask;
-    /// later questions are answered "unknown". `keep`: how long markers stay that are confirmed or rolled back;
-    /// `keep_unconfirmed`: those that are committed and were never found in their topic.
-    ///
-    /// # Errors
-    /// `longest` reaches the horizon, or markers would be forgotten within it.
+    /// Checks that `longest` is below `horizon`, and that both retentions exceed `horizon` by at least an
+    /// hour.
     pub fn new(
         longest: Duration,
         horizon: Duration,
@@ -166,29 +166,30 @@ impl Spans {
         Ok(Self { longest, horizon, keep, keep_unconfirmed })
     }
 
-    /// How long a local transaction may take.
+    /// Returns the time limit of a local transaction.
     pub const fn longest(self) -> Duration {
         self.longest
     }
 
-    /// How long after its beginning the broker may ask about a transaction.
+    /// Returns how long the broker may send check-backs. After that, a missing marker is answered with
+    /// "unknown".
     pub const fn horizon(self) -> Duration {
         self.horizon
     }
 
-    /// How long markers stay that are confirmed or rolled back.
+    /// Returns the retention of confirmed and rolled-back markers.
     pub const fn keep(self) -> Duration {
         self.keep
     }
 
-    /// How long markers stay that are committed and were never found in their topic.
+    /// Returns the retention of committed markers whose message was never found in its topic.
     pub const fn keep_unconfirmed(self) -> Duration {
         self.keep_unconfirmed
     }
 }
 
 impl Default for Spans {
-    /// One minute; three days, for which brokers keep messages; four days; thirty days.
+    /// The default horizon of three days matches the brokers' message retention.
     fn default() -> Self {
         Self {
             longest: Duration::from_mins(1),

@@ -1,4 +1,4 @@
-//! Values taken from a payload, typed by the config and exact: no number goes through a float.
+//! Typed values read from a payload. Numbers are exact and never converted to floats.
 
 use std::fmt;
 
@@ -19,7 +19,7 @@ pub enum Value {
     Decimal(String),
     /// Text.
     Text(String),
-    /// A truth value.
+    /// A boolean.
     Boolean(bool),
     /// JSON text in canonical form.
     Json(String),
@@ -27,7 +27,7 @@ pub enum Value {
     Timestamp(Timestamp),
 }
 
-/// The type a config gives a value.
+/// The configured type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueType {
     /// A whole number; `1.0` is one, `1.5` is not.
@@ -40,7 +40,7 @@ pub enum ValueType {
     Boolean,
     /// Any JSON, in canonical form.
     Json,
-    /// A time as text with an offset, which stands for an instant to the microsecond.
+    /// A timestamp as text with a UTC offset, with microsecond precision.
     Timestamp,
 }
 
@@ -90,10 +90,7 @@ impl From<String> for Value {
 }
 
 impl Value {
-    /// Reads a JSON value as `wanted`. JSON null is [`Value::Null`] under every type.
-    ///
-    /// # Errors
-    /// The value has another type; it is never converted.
+    /// Reads a JSON value as `wanted`, without conversion. JSON null is [`Value::Null`] for every type.
     pub fn read(json: &Json, wanted: ValueType) -> Result<Self, WrongType> {
         let wrong = || WrongType { wanted, found: json.kind().to_owned() };
         match (wanted, json) {
@@ -119,8 +116,8 @@ impl Value {
         }
     }
 
-    /// True when a column's text, as the database gives it, stands for this value: numbers by value,
-    /// times by instant as far as the column keeps them, text by bytes.
+    /// Returns true if a column's text equals this value. Numbers are compared by value, text by bytes, and
+    /// timestamps at the column's precision.
     pub fn same_as_stored(&self, stored: Option<&str>) -> bool {
         let Some(stored) = stored else { return *self == Self::Null };
         let number = |text: &str| Json::parse(text.as_bytes()).ok().and_then(|json| json.number_text());
@@ -137,7 +134,8 @@ impl Value {
                 let digits = stored
                     .split_once('.')
                     .map_or(0, |(_, fraction)| fraction.bytes().take_while(u8::is_ascii_digit).count());
-                // DATETIME and DATETIME(3) hold what was cut to them; of other lengths text may have lost its zeros.
+                // DATETIME and DATETIME(3) hold truncated values. Other lengths may just have lost trailing
+                // zeros.
                 let kept = match digits {
                     0 => wanted.cut(0),
                     3 => wanted.cut(3),
@@ -148,7 +146,7 @@ impl Value {
         }
     }
 
-    /// The value as text, for keys and records; null is empty.
+    /// Formats the value for keys and records. Null is the empty string.
     pub fn text(&self) -> String {
         match self {
             Self::Null => String::new(),
@@ -177,7 +175,10 @@ mod tests {
         assert!(paid_at.same_as_stored(Some("2026-01-31 23:59:59.500")));
         assert!(paid_at.same_as_stored(Some("2026-01-31 23:59:59")));
         assert!(paid_at.same_as_stored(Some("2026-01-31 23:59:59.5004")));
-        assert!(!paid_at.same_as_stored(Some("2026-01-31 23:59:59.5")), "a text without its zeros");
+        assert!(
+            !paid_at.same_as_stored(Some("2026-01-31 23:59:59.5")),
+            "a shorter fraction is compared exactly"
+        );
         assert!(!paid_at.same_as_stored(Some("2026-01-31 23:59:59.501")));
         assert!(!paid_at.same_as_stored(Some("2026-02-01 00:00:00")));
         assert!(!paid_at.same_as_stored(Some("2026-01-31 23:59:59.500401")));
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_column_holds_a_value_by_what_it_means_and_text_to_the_byte() {
+    fn stored_values_compare_by_value_and_text_by_bytes() {
         let json = Value::Json(r#"{"a":1,"b":2}"#.into());
         for (value, text, same, other) in [
             (Value::Integer(7), "7", ["7", "7.0"], ["8", "seven"]),
@@ -206,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_time_is_refused_with_what_it_is_instead() {
+    fn invalid_timestamps_are_rejected_with_the_reason() {
         for (text, refusal) in [
             ("2026-01-31T23:59:59", "is a time without an offset, not a timestamp"),
             ("2016-12-31T23:59:60Z", "is a leap second, not a timestamp"),

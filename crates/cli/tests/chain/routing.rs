@@ -298,7 +298,7 @@ async fn a_row_without_a_route_waits_loudly_and_goes_out_once_there_is_one() {
         .await;
     world.eventually(SOON, "the row is back in line", async || world.count("NEW").await == 1).await;
     let error = cell(&world, "SELECT last_error FROM outbox_event WHERE event_id = 'lost'").await;
-    assert!(error.contains("no route takes event type \"OrderRefunded\""), "{error}");
+    assert!(error.contains("no route matches event type \"OrderRefunded\""), "{error}");
     assert_eq!(world.count("DEAD").await, 0);
     relay.terminate();
     assert!(relay.wait(SOON).await.success());

@@ -146,7 +146,7 @@ fn guards_that_cannot_work_are_refused() {
         ),
         (
             transition.clone(),
-            "33: consumer[0].guard.allowed: no transition starts from nothing, so no aggregate could ever begin: add \"->FIRST\"".into(),
+            "33: consumer[0].guard.allowed: no transition defines an initial state: add \"->FIRST\"".into(),
         ),
         (
             format!("{transition}\nallowed = [\"->NEW\", \"NEW=>PAID\"]"),
@@ -202,7 +202,7 @@ fn histories_that_cannot_be_told_apart_are_refused() {
         ),
         (
             "compare_version = 2\ncompare_history = [{ version = 0, compare = [] }]",
-            "25: consumer[0].compare_history[0].version: version 0 does not exist: count from 1",
+            "25: consumer[0].compare_history[0].version: version 0 is invalid: versions start at 1",
         ),
         (
             &format!("{first}, {{ version = 1, compare = [] }}]"),

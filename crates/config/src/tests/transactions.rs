@@ -86,7 +86,7 @@ fn sections_that_cannot_work_are_refused() {
         (
             "\"orders-db\"",
             "\"orders db\"",
-            "12: transaction.store: marker store name \"orders db\" does not do: use 1 to 64 of a-z, A-Z, 0-9, '-', '_', '.' and ':'",
+            "12: transaction.store: marker store name \"orders db\" is invalid: use 1 to 64 of a-z, A-Z, 0-9, '-', '_', '.' and ':'",
         ),
         (
             "= 30",

@@ -1,9 +1,9 @@
-//! Counting refusals where deliveries cannot be parked.
+//! Counts failed attempts in memory, for deliveries that cannot be parked.
 
 use std::collections::{HashMap, VecDeque};
 
-/// How often deliveries of a key were refused by this process. Bounded: the oldest keys are forgotten first, which
-/// costs a few more attempts and loses nothing.
+/// Failed attempts per business key. Evicts the oldest key when full, which only costs that key extra
+/// attempts.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     counts: HashMap<String, u32>,
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_are_counted_for_each_key_apart_until_it_is_forgotten() {
+    fn failures_are_counted_per_key_until_the_key_is_removed() {
         let mut attempts = Attempts::default();
 
         let counts = ["a", "b", "a", "a", "b"].map(|key| attempts.count(key));
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_keys_make_room_for_new_ones() {
+    fn the_oldest_keys_are_evicted_first() {
         let mut attempts = Attempts::default();
         let oldest = ["forgotten", "oldest", "older"];
         for key in oldest {
@@ -70,8 +70,8 @@ mod tests {
         }
 
         assert_eq!(attempts.counts.len(), Attempts::KEYS_MAX);
-        assert_eq!(attempts.count("older"), 2, "it is among the newest");
-        assert_eq!(attempts.count("oldest"), 1, "it was forgotten");
+        assert_eq!(attempts.count("older"), 2, "a recent key is kept");
+        assert_eq!(attempts.count("oldest"), 1, "the oldest key was evicted");
         assert_eq!(attempts.counts.len(), Attempts::KEYS_MAX);
     }
 }

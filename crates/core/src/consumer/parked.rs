@@ -1,4 +1,4 @@
-//! The handle of a delivery that waited in the database, beside the broker's.
+//! One receipt type for deliveries from the broker and for deliveries that were parked in the database.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,47 +7,47 @@ use crate::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use crate::ports::{ParkReason, ParkedDelivery, Parking};
 use crate::time::Monotonic;
 
-/// The handle on a parked delivery: its row, under a lease.
+/// The receipt of a parked delivery: a lease on its row.
 #[derive(Debug)]
 pub struct ParkedReceipt<S> {
     store: Arc<S>,
     id: i64,
     lease_token: String,
-    /// When the lease ends, by the process's clock.
+    /// When the lease expires.
     until: Monotonic,
-    /// How often the delivery was refused before.
+    /// Number of earlier failed attempts.
     refusals: u32,
 }
 
-/// What is known of a parked delivery besides its message.
+/// Why a delivery was parked, and whether its wait has timed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// Why it waited.
+    /// Why the delivery was parked.
     pub reason: ParkReason,
-    /// Its time is over.
+    /// Whether the wait has timed out.
     pub overdue: bool,
 }
 
-/// A delivery's handle, wherever the delivery came from.
+/// The receipt of a delivery from either source.
 #[derive(Debug)]
 pub enum AnyReceipt<R, S> {
     /// From the broker.
     Broker(R),
     /// From the consumer's own database.
     Parked(ParkedReceipt<S>),
-    /// Acknowledged before its time, as a missing guard would do.
+    /// Already acknowledged, by a mutation test that disables `commit-before-ack`.
     #[cfg(feature = "mutants")]
     Spent,
 }
 
 impl<R, S: Parking> AnyReceipt<R, S> {
-    /// A delivery that the broker handed out.
+    /// Wraps a delivery from the broker.
     pub fn from_broker(delivery: Delivery<R>) -> Delivery<Self> {
         let Delivery { message, receipt } = delivery;
         Delivery { message, receipt: Self::Broker(receipt) }
     }
 
-    /// A delivery that the store handed out under a lease until then, and what is known of its wait.
+    /// Wraps a parked delivery whose lease expires at `until`.
     pub fn from_parked(store: Arc<S>, parked: ParkedDelivery, until: Monotonic) -> (Delivery<Self>, Wait) {
         let ParkedDelivery { id, lease_token, reason, overdue, message } = parked;
         let refusals = message.delivery_count.saturating_sub(1);
@@ -55,7 +55,7 @@ impl<R, S: Parking> AnyReceipt<R, S> {
         (Delivery { message, receipt }, Wait { reason, overdue })
     }
 
-    /// True when the delivery belongs to whoever takes it next: its lease is over.
+    /// Returns true if the lease has expired, so that another consumer may take the delivery.
     pub(super) fn lapsed(&self, now: Monotonic) -> bool {
         matches!(self, Self::Parked(parked) if parked.until <= now)
     }
@@ -65,7 +65,7 @@ impl<S: Parking> ParkedReceipt<S> {
     async fn ack(self, _: AckPermit) -> Result<(), ReceiptLost> {
         match self.store.unpark(self.id, &self.lease_token).await {
             Ok(true) => Ok(()),
-            Ok(false) => Err(ReceiptLost("the parked delivery was taken over".into())),
+            Ok(false) => Err(ReceiptLost("another consumer process took over the parked delivery".into())),
             Err(error) => Err(ReceiptLost(error.to_string())),
         }
     }
@@ -81,7 +81,7 @@ impl<R: Receipt, S: Parking> Receipt for AnyReceipt<R, S> {
         }
     }
 
-    /// A parked delivery that is not to come again at once is left to its lease.
+    /// With a non-zero delay, a parked delivery is simply left until its lease expires.
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
         match self {
             Self::Broker(receipt) => receipt.retry(delay).await,
@@ -95,7 +95,7 @@ impl<R: Receipt, S: Parking> Receipt for AnyReceipt<R, S> {
         }
     }
 
-    /// A parked delivery has left its broker.
+    /// A parked delivery is no longer in the broker, so its row is deleted instead.
     async fn put_aside(self, permit: AckPermit) -> Result<(), ReceiptLost> {
         match self {
             Self::Broker(receipt) => receipt.put_aside(permit).await,

@@ -1,58 +1,58 @@
-//! What becomes of a batch: its transactions, then the acknowledgements, the parked and the dead.
+//! Processes a batch: runs its transactions, then acknowledges, parks or dead-letters each delivery.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::attempts::Attempts;
-use super::blame::{Blame, Pausing, Round};
-use super::refused::Wait;
+use super::attribution::{Attribution, CircuitReport, Round};
+use super::failure::RetryPlan;
 #[cfg(feature = "mutants")]
-use super::wrong;
+use super::mutants;
 use super::{
     AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News,
     Surroundings,
 };
 use crate::delivery::{Delivery, Receipt};
-use crate::filter::{Hint, RepeatFilter};
+use crate::filter::{DuplicateFilter, Hint};
 use crate::inbox::{Cause, Committed, Concluded, Failed, Handler, Inbox, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, StoreError};
 use crate::safeguard::{Safeguard, stands};
 use crate::time::Monotonic;
 
-/// After so many tries in a row, deliveries in hand are parked if the store takes them. That is a few minutes, up to a
-/// quarter of an hour: RabbitMQ closes a channel on which nothing was acknowledged for half an hour.
-pub(super) const HELD_TRIES: u32 = 12;
+/// Unacknowledged deliveries are parked after this many consecutive failures, which take 15 minutes at most.
+/// RabbitMQ closes a channel on which a delivery stays unacknowledged for 30 minutes.
+pub(super) const TRIES_IN_MEMORY: u32 = 12;
 
-/// Deliveries that have failed for this long are parked after one more try if the store answers, so that `status` shows them
-/// with their error within a minute.
+/// If the database is reachable, deliveries that have failed for this long are parked after one more attempt,
+/// so that `consign status` shows their error within a minute.
 const STUCK_AFTER: Duration = Duration::from_secs(20);
 
-/// Everything the batches of one consumer share.
+/// Processes the batches of one consumer. All of the consumer's tasks share one worker.
 #[derive(Debug)]
 pub struct Worker<S, D, F, E> {
-    /// The consumer's name, part of every marker's key.
+    /// The consumer's name, which is part of every marker's key.
     pub name: String,
-    /// Markers and business tables.
+    /// The inbox that applies operations.
     pub inbox: Arc<Inbox<S>>,
-    /// Where failures go.
+    /// Where dead letters are sent.
     pub dead_letters: Arc<DeadLetters<D>>,
-    /// What spares transactions for repeats.
+    /// The filter that avoids write transactions for likely duplicates.
     pub filter: Arc<F>,
-    /// How it runs.
+    /// The consumer's settings.
     pub settings: ConsumerSettings,
-    /// The process around it.
+    /// The host process's clock, timers and logging.
     pub surroundings: E,
     attempts: Mutex<Attempts>,
-    blame: Mutex<Blame>,
+    attribution: Mutex<Attribution>,
 }
 
-/// What a batch came to.
+/// The result of a batch.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Report {
-    /// What its deliveries came to.
+    /// The batch's contribution to the consumer's counters.
     pub totals: ConsumerTotals,
-    /// How it went, for the lane.
+    /// Statistics for sizing the next batch.
     pub course: Course,
 }
 
@@ -60,10 +60,10 @@ impl<S, D, F, E> Worker<S, D, F, E>
 where
     S: InboxStore + Parking,
     D: Destination,
-    F: RepeatFilter,
+    F: DuplicateFilter,
     E: Surroundings,
 {
-    /// A worker that has refused nothing yet.
+    /// Creates a worker with no failure history.
     pub fn new(
         name: impl Into<String>,
         inbox: Arc<Inbox<S>>,
@@ -73,20 +73,20 @@ where
         surroundings: E,
     ) -> Self {
         let (name, attempts) = (name.into(), Mutex::new(Attempts::default()));
-        let blame = Mutex::new(Blame::new(surroundings.now()));
-        Self { name, inbox, dead_letters, filter, settings, surroundings, attempts, blame }
+        let attribution = Mutex::new(Attribution::new(surroundings.now()));
+        Self { name, inbox, dead_letters, filter, settings, surroundings, attempts, attribution }
     }
 
-    /// While the consumer pauses, because what it gets is refused alike: when it wants the next delivery, and only that one.
-    /// Others that it gets are parked.
+    /// Returns when to fetch the next probe, if the circuit breaker is open. Other deliveries are then
+    /// parked.
     pub fn wants_one_at(&self) -> Option<Monotonic> {
-        self.blame().probe_at()
+        self.attribution().probe_at()
     }
 
-    /// Processes a batch to its end: each delivery is acknowledged, parked, put aside or handed back, and stays in hand
-    /// while the store is away.
+    /// Processes a batch until every delivery is acknowledged, parked, dead-lettered or returned to the
+    /// broker. Retries for as long as the database is unavailable.
     ///
-    /// Run it in a task that nothing aborts: a unit of work must reach its COMMIT or ROLLBACK.
+    /// Run this in a task that is never aborted, so that each transaction reaches its COMMIT or ROLLBACK.
     pub async fn process<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         batch: Batch<AnyReceipt<R, S>, H>,
@@ -96,7 +96,7 @@ where
         report.totals.batches = 1;
         self.work(batch, &mut report).await;
         self.surroundings.resume();
-        self.tell_of_pause();
+        self.report_open_circuit();
         report
     }
 
@@ -110,16 +110,16 @@ where
         let (mut tries, mut began, mut stuck) = (0, None, false);
         #[cfg(feature = "mutants")]
         if !stands(Safeguard::CommitBeforeAck) {
-            wrong::acknowledge_early(&mut units).await;
+            mutants::acknowledge_early(&mut units).await;
         }
         loop {
-            // Left to their next lease: under the one that is over, nothing that is done here could be settled, and
-            // deliveries that wait longer than their leases would be processed for ever.
+            // Drop parked deliveries whose lease has expired. Their result could not be recorded under that
+            // lease, so they would be processed forever.
             let now = self.surroundings.now();
             let stuck_at = began.get_or_insert(now).plus(STUCK_AFTER);
             units.retain(|unit| !unit.delivery.receipt.lapsed(now));
-            let mut in_hand = Vec::new();
-            let mut round = self.blame().round();
+            let mut in_memory = Vec::new();
+            let mut round = self.attribution().round();
             for Concluded { result, operation, handler } in self.run(units, look_first).await {
                 let kept = match result {
                     Ok(committed) => self.committed(committed, &operation, &mut round, report).await,
@@ -134,7 +134,7 @@ where
                         ProcessError::Handler(_) | ProcessError::Gap { .. }
                             if report.course.rows > 1 && !stands(Safeguard::AckByDelivery) =>
                         {
-                            let _ = wrong::acknowledge_unproven(failed).await;
+                            let _ = mutants::acknowledge_unproven(failed).await;
                             None
                         }
                         ProcessError::Handler(_) | ProcessError::Gap { .. } => {
@@ -142,25 +142,26 @@ where
                         }
                     },
                 };
-                in_hand.extend(kept.map(|failed| (failed, operation, handler)));
+                in_memory.extend(kept.map(|failed| (failed, operation, handler)));
             }
             tries += 1;
-            if tries >= HELD_TRIES || stuck {
-                in_hand = self.set_down(in_hand, tries, report).await;
+            if tries >= TRIES_IN_MEMORY || stuck {
+                in_memory = self.park_stuck(in_memory, tries, report).await;
             }
-            let Some((failed, operation, _)) = in_hand.first() else { return };
-            // The store is away or contended: the deliveries stay in hand, so that the broker counts nothing.
-            self.tell(&News::InHand { operation, error: &failed.error, rows: in_hand.len(), tries });
+            let Some((failed, operation, _)) = in_memory.first() else { return };
+            // The database is unavailable or contended. Keep the deliveries, so that their delivery count
+            // stays.
+            self.tell(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
             let probe = (!failed.stays_with_broker()).then(|| operation.clone());
             let left = stuck_at.since(self.surroundings.now());
             let pause = if left.is_zero() { self.pause(tries) } else { self.pause(tries).min(left) };
             if !self.surroundings.pause(pause).await {
-                for (failed, ..) in in_hand {
+                for (failed, ..) in in_memory {
                     self.hand_back(failed, Duration::ZERO, report).await;
                 }
                 return;
             }
-            // Asked before the try: deliveries that only waited for the end of an outage are applied by it, in their order.
+            // Check before the retry, so that deliveries that only waited for an outage are applied in order.
             stuck = match probe.filter(|_| self.surroundings.now() >= stuck_at) {
                 Some(operation) => self.inbox.store().marker(&operation).await.is_ok(),
                 None => false,
@@ -170,47 +171,50 @@ where
                 operation,
                 handler,
             };
-            units = in_hand.into_iter().map(again).collect();
-            // An unknown COMMIT may have been applied.
+            units = in_memory.into_iter().map(again).collect();
+            // A COMMIT with an unknown outcome may have succeeded.
             look_first = true;
         }
     }
 
-    /// Parks what has been in hand for too long, as it is: the store may be there for others, and the broker will not wait
-    /// for ever. Gives back what stays in hand. A store that takes none of it is away, and then no more is wanted.
-    async fn set_down<R: Receipt, H>(
+    /// Parks deliveries that have been unacknowledged for too long, and returns those that must stay in
+    /// memory. If the database is unavailable, the consumer stops fetching.
+    async fn park_stuck<R: Receipt, H>(
         &self,
-        in_hand: Vec<Held<R, H>>,
+        in_memory: Vec<Held<R, H>>,
         tries: u32,
         report: &mut Report,
     ) -> Vec<Held<R, H>> {
         let mut kept = Vec::new();
-        let mut away = false;
-        for (failed, operation, handler) in in_hand {
+        let mut unavailable = false;
+        for (failed, operation, handler) in in_memory {
             if failed.stays_with_broker() && matches!(failed.error, ProcessError::Handler(_)) {
-                // What was refused gives others their turn.
+                // Return the failed delivery so that other messages can proceed.
                 self.hand_back(failed, Duration::ZERO, report).await;
                 continue;
             }
-            if away || failed.stays_with_broker() {
-                // Nothing is parked of these, so that the store is asked for something else.
-                away = away
+            if unavailable || failed.stays_with_broker() {
+                // These deliveries are not parked, so a marker read tests whether the database is reachable.
+                unavailable = unavailable
                     || matches!(self.inbox.store().marker(&operation).await, Err(StoreError::Unavailable(_)));
                 kept.push((failed, operation, handler));
                 continue;
             }
             let key = operation.key.as_str();
-            // A delivery that only shared a batch with the stuck one comes back soon; one that is stuck again waits longest.
+            // A delivery that only shared a batch with a stuck one is retried soon. A second time, it waits
+            // longest.
             let parked_before = failed.refusals().is_some();
-            let delay = self.pause(if parked_before { HELD_TRIES } else { tries });
+            let delay = self.pause(if parked_before { TRIES_IN_MEMORY } else { tries });
             let attempts = self.refusals(&failed, Some(key));
-            let wait = Wait { reason: ParkReason::Retry, attempts, delay, in_hand: true };
+            let wait = RetryPlan { reason: ParkReason::Retry, attempts, delay, in_memory: true };
             let back = match self.park(failed, Some(&operation), wait, report).await {
                 Ok(()) => continue,
-                Err((failed, StoreError::Data(_) | StoreError::Schema(_))) if tries < HELD_TRIES => failed,
-                // Neither applied in all this time, nor small enough to wait.
+                Err((failed, StoreError::Data(_) | StoreError::Schema(_))) if tries < TRIES_IN_MEMORY => {
+                    failed
+                }
+                // The message still fails and is too large to park.
                 Err((failed, StoreError::Data(_))) => {
-                    match self.bury(self.counted(failed, Some(key)), Some(key), report).await {
+                    match self.dead_letter(self.counted(failed, Some(key)), Some(key), report).await {
                         Ok(()) => continue,
                         Err(failed) => failed,
                     }
@@ -221,19 +225,20 @@ where
                 }
                 Err((failed, StoreError::Schema(_))) => failed,
                 Err((failed, _)) => {
-                    away = true;
+                    unavailable = true;
                     failed
                 }
             };
             kept.push((back, operation, handler));
         }
-        if away {
+        if unavailable {
             self.surroundings.rest();
         }
         kept
     }
 
-    /// Processes units, those apart that the filter takes for repeats: they probably need no transaction.
+    /// Processes the deliveries. Those that the filter has seen run separately, and probably need only a
+    /// read.
     async fn run<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         units: Vec<Unit<R, H>>,
@@ -267,7 +272,8 @@ where
         concluded
     }
 
-    /// Acknowledges, unless a conflict's policy wants something else. Gives back what has to stay in hand.
+    /// Acknowledges a committed delivery or applies the conflict policy. Returns it if it must stay in
+    /// memory.
     async fn committed<R: Receipt>(
         &self,
         committed: Committed<R>,
@@ -287,15 +293,17 @@ where
         }
         report.course.repeats += usize::from(matches!(processed, Processed::Duplicate | Processed::Conflict));
         if processed == Processed::Applied && operation.guard.is_some() {
-            // The next step of the aggregate may be waiting.
+            // The aggregate's next version may be parked.
             self.surroundings.wake_parked();
         }
         if processed == Processed::Conflict {
             match self.settings.on_conflict {
                 ConflictPolicy::RecordAndAck => {}
                 ConflictPolicy::DeadLetter => {
-                    let failed = committed.refuse("conflict: same business key, other content");
-                    return self.give_up(self.counted(failed, Some(key)), operation, report).await;
+                    let failed = committed.refuse("conflict: same business key, different content");
+                    return self
+                        .dead_letter_or_retry(self.counted(failed, Some(key)), operation, report)
+                        .await;
                 }
                 ConflictPolicy::Stop => {
                     let reason = format!("conflict on {key:?}: see consign conflicts list");
@@ -312,14 +320,14 @@ where
         None
     }
 
-    /// How often a delivery was refused before: its place knows, or else this process.
+    /// Returns the number of earlier failed attempts, from the receipt or else from memory.
     pub(super) fn refusals<R: Receipt>(&self, failed: &Failed<R>, key: Option<&str>) -> u32 {
         let here = || key.map_or(0, |key| self.attempts().of(key));
         let refused = failed.refusals().unwrap_or_else(here);
         if stands(Safeguard::OnlyRefusalsCount) { refused } else { failed.message.delivery_count.max(1) - 1 }
     }
 
-    /// From here on the delivery's count is that of its tries, which operators read in logs and records.
+    /// Replaces the broker's delivery count with the attempt number, which appears in logs and dead letters.
     pub(super) fn counted<R: Receipt>(&self, mut failed: Failed<R>, key: Option<&str>) -> Failed<R> {
         failed.message.delivery_count = self.refusals(&failed, key) + 1;
         failed
@@ -337,9 +345,9 @@ where
         }
     }
 
-    /// Hands back what was never processed.
+    /// Returns an unprocessed delivery to its source.
     pub async fn return_unprocessed<R: Receipt>(&self, delivery: Delivery<R>) {
-        // A lost receipt comes again as well.
+        // If the receipt is lost, the broker redelivers the message anyway.
         let _ = delivery.receipt.retry(Duration::ZERO).await;
     }
 
@@ -353,17 +361,16 @@ where
         self.surroundings.tell(news);
     }
 
-    /// Says that the consumer pauses, now and then for as long as it does.
-    pub(super) fn tell_of_pause(&self) {
+    pub(super) fn report_open_circuit(&self) {
         let now = self.surroundings.now();
-        let pausing = self.blame().due_news(now);
-        if let Some(Pausing { event_type, reason, since }) = pausing {
+        let circuit = self.attribution().due_report(now);
+        if let Some(CircuitReport { event_type, reason, since }) = circuit {
             self.tell(&News::Pausing { event_type: &event_type, reason: &reason, lasts: now.since(since) });
         }
     }
 
-    pub(super) fn blame(&self) -> std::sync::MutexGuard<'_, Blame> {
-        self.blame.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn attribution(&self) -> std::sync::MutexGuard<'_, Attribution> {
+        self.attribution.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn attempts(&self) -> std::sync::MutexGuard<'_, Attempts> {
@@ -371,5 +378,4 @@ where
     }
 }
 
-/// A delivery in hand, with what it asks for.
 type Held<R, H> = (Failed<R>, Operation, H);

@@ -8,7 +8,7 @@ use crate::json::{InvalidJson, Json};
 use crate::spelling::nearest_name;
 use crate::value::{Value, ValueType, WrongType};
 
-/// Names every consumer has without binding them: the event's id and its type.
+/// Names that every consumer can use without a binding.
 pub const BUILT_IN_NAMES: [&str; 2] = ["event_id", "event_type"];
 
 /// The values of one message by binding name.
@@ -19,18 +19,18 @@ pub type Fields = BTreeMap<String, Value>;
 pub enum BindingSource {
     /// A JSON pointer (RFC 6901) into the payload; the empty pointer is the whole payload.
     Pointer(String),
-    /// A message header. Copies of one event may differ in their headers, so a header is never identity.
+    /// A message header. Headers can differ between duplicates, so keys and comparisons cannot use them.
     Header(String),
 }
 
-/// One bound value.
+/// The source and type of one named value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Binding {
-    /// Where it comes from.
+    /// Where the value is read from.
     pub source: BindingSource,
-    /// The type it must have; nothing is converted.
+    /// The required type. Values are never converted.
     pub value_type: ValueType,
-    /// True when a message without it is refused. An optional value that is absent is NULL.
+    /// Whether a message without the value is rejected. A missing optional value is NULL.
     pub required: bool,
 }
 
@@ -41,22 +41,22 @@ pub struct Bindings(BTreeMap<String, Binding>);
 /// Why a binding cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidBinding {
-    /// The name cannot stand behind a colon in SQL.
+    /// The name is not a valid SQL parameter name.
     #[error("{name:?} is not a binding name: use letters, digits and _, not starting with a digit")]
     Name {
-        /// The name.
+        /// The binding's name.
         name: String,
     },
-    /// The name belongs to every consumer already.
-    #[error("{name:?} is built in: every consumer has it, choose another name for the binding")]
+    /// The name is one of [`BUILT_IN_NAMES`].
+    #[error("{name:?} is built in: choose another name for the binding")]
     BuiltIn {
-        /// The name.
+        /// The binding's name.
         name: String,
     },
-    /// The pointer is not one.
+    /// The JSON pointer is malformed.
     #[error("{pointer:?} is not a JSON pointer: write /field/inner, with ~1 for a slash and ~0 for a tilde")]
     Pointer {
-        /// The pointer.
+        /// The configured pointer.
         pointer: String,
     },
     /// The header name is empty.
@@ -64,7 +64,7 @@ pub enum InvalidBinding {
     Header,
 }
 
-/// Why a message does not give a consumer the values it needs. Payload content is never part of the text.
+/// Why a bound value cannot be read from a message. The text never includes payload content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FieldRefusal {
     /// The payload is not JSON, and a binding reads from it.
@@ -73,37 +73,37 @@ pub enum FieldRefusal {
     /// A required value is absent or null.
     #[error("{name} is missing: {source_text} is absent or null")]
     Missing {
-        /// The binding.
+        /// The binding's name.
         name: String,
-        /// Its source, readable.
+        /// A description of the binding's source.
         source_text: String,
     },
-    /// The way to a required value ends at something that has no fields.
+    /// The pointer to a required value passes through a value that is not an object.
     #[error("{name} is missing: {place} is {found}, not an object")]
     NoObject {
-        /// The binding.
+        /// The binding's name.
         name: String,
-        /// Where the way ends, readable.
+        /// A description of where the pointer stops.
         place: String,
-        /// What is there.
+        /// The kind of JSON value found there.
         found: &'static str,
     },
-    /// A value has another type than configured.
+    /// A value does not have the configured type.
     #[error("{name} has the wrong type: {source_text} {cause}")]
     WrongType {
-        /// The binding.
+        /// The binding's name.
         name: String,
-        /// Its source, readable.
+        /// A description of the binding's source.
         source_text: String,
-        /// What was found and wanted.
+        /// The actual and expected types.
         cause: WrongType,
     },
-    /// A header that should hold a number, a truth value or JSON holds something else.
-    #[error("{name} has the wrong type: {source_text} is text that does not read as {wanted}")]
+    /// A header cannot be parsed as the configured type.
+    #[error("{name} has the wrong type: {source_text} cannot be parsed as {wanted}")]
     HeaderText {
-        /// The binding.
+        /// The binding's name.
         name: String,
-        /// Its source, readable.
+        /// A description of the binding's source.
         source_text: String,
         /// The configured type.
         wanted: ValueType,
@@ -121,10 +121,7 @@ impl fmt::Display for BindingSource {
 }
 
 impl Binding {
-    /// Checks a binding that is to be called `name`.
-    ///
-    /// # Errors
-    /// The name, the pointer or the header name cannot be used.
+    /// Validates the binding's source and its `name`.
     pub fn check(&self, name: &str) -> Result<(), InvalidBinding> {
         let mut characters = name.chars();
         let valid = characters.next().is_some_and(|first| first.is_ascii_alphabetic() || first == '_')
@@ -144,7 +141,6 @@ impl Binding {
         }
     }
 
-    /// Why there is no value.
     fn missing(&self, name: &str, payload: &Json) -> FieldRefusal {
         let obstacle = match &self.source {
             BindingSource::Pointer(pointer) => payload.obstacle(pointer),
@@ -190,26 +186,23 @@ impl Binding {
 }
 
 impl Bindings {
-    /// The bindings under their names; each is checked.
-    ///
-    /// # Errors
-    /// The first binding that cannot be used.
+    /// Validates the bindings, and fails at the first invalid one.
     pub fn new(bindings: BTreeMap<String, Binding>) -> Result<Self, InvalidBinding> {
         bindings.iter().try_for_each(|(name, binding)| binding.check(name))?;
         Ok(Self(bindings))
     }
 
-    /// The binding called `name`; built-in names have none.
+    /// Returns the binding called `name`. Built-in names have none.
     pub fn get(&self, name: &str) -> Option<&Binding> {
         self.0.get(name)
     }
 
-    /// Every name a key, a comparison or a statement may use: the bindings and the built-in names.
+    /// Returns all names that a key, comparison or statement may use, including the built-in names.
     pub fn known_names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str).chain(BUILT_IN_NAMES)
     }
 
-    /// What to write instead of an unknown name: the nearest known one, or the binding that is missing.
+    /// Suggests a fix for an unknown name: the closest known name, or the binding to add.
     pub(super) fn fix_for(&self, name: &str) -> String {
         nearest_name(name, self.known_names()).map_or_else(
             || format!("bind it with bind.{name} = {{ pointer = \"/…\", type = \"…\" }}"),
@@ -217,15 +210,12 @@ impl Bindings {
         )
     }
 
-    /// Reads every value of a message.
-    ///
-    /// # Errors
-    /// A required value is missing, or a value has another type than configured.
+    /// Reads all bound values from a message.
     pub fn read(&self, message: &Message) -> Result<Fields, FieldRefusal> {
         self.read_some(message, |_| true)
     }
 
-    /// Reads the values of those names alone that are wanted, and of the built-in ones.
+    /// Reads the built-in values and the bindings that `wanted` selects.
     pub(super) fn read_some(
         &self,
         message: &Message,
@@ -234,7 +224,7 @@ impl Bindings {
         let wanted = || self.0.iter().filter(|(name, _)| wanted(name));
         let from_payload =
             |(_, binding): (&String, &Binding)| matches!(binding.source, BindingSource::Pointer(_));
-        // A consumer that binds nothing of the payload takes payloads that are not JSON.
+        // The payload need not be JSON if no binding reads it.
         let payload = if wanted().any(from_payload) { Json::parse(&message.body)? } else { Json::Null };
         let text = |text: &Option<String>| match text {
             Some(text) if !text.is_empty() => Value::Text(text.clone()),
@@ -255,7 +245,6 @@ impl Bindings {
     }
 }
 
-/// The first header of that exact name.
 pub(super) fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
     message.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
 }
@@ -284,7 +273,7 @@ mod tests {
         Message { body: Bytes::copy_from_slice(body.as_bytes()), ..Message::default() }
     }
 
-    /// serde-rs/json#1170: no number goes through a float.
+    /// Numbers must not be rounded through a float (serde-rs/json#1170).
     #[test]
     fn numbers_are_read_exactly_or_refused() {
         for (body, value_type, expected) in [
@@ -319,9 +308,9 @@ mod tests {
         }
     }
 
-    /// T11, Workable/rabbit-queue#75: "absent" would send people to look for the field.
+    /// Reporting the field as "absent" would hide the real problem (Workable/rabbit-queue#75).
     #[test]
-    fn a_payload_that_was_encoded_twice_is_told_so() {
+    fn a_double_encoded_payload_is_reported_as_such() {
         let refusal = |pointer, body| {
             pointed(pointer, ValueType::Integer).read(&message(body)).unwrap_err().to_string()
         };
@@ -393,14 +382,14 @@ mod tests {
 
         assert_eq!(
             refusal.to_string(),
-            "field has the wrong type: header tries is text that does not read as an integer"
+            "field has the wrong type: header tries cannot be parsed as an integer"
         );
         assert_eq!(missing.to_string(), "field is missing: header absent is absent or null");
         assert_eq!(instant["field"].text(), "2026-01-31 23:59:59.000000");
     }
 
     #[test]
-    fn the_whole_payload_is_called_by_its_name() {
+    fn errors_call_the_empty_pointer_the_payload() {
         let refusal = pointed("", ValueType::Integer).read(&message("{}")).unwrap_err();
 
         assert_eq!(refusal.to_string(), "field has the wrong type: the payload is an object, not an integer");

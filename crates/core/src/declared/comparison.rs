@@ -1,4 +1,4 @@
-//! Declared comparisons: which bindings tell a duplicate from a conflict, now and in earlier versions of a config.
+//! Declared comparisons: the bindings that distinguish a duplicate from a conflict.
 
 use std::fmt::Write;
 
@@ -10,10 +10,10 @@ use crate::operation::{Compared, Comparison};
 use crate::spelling::nearest_name;
 use crate::value::Value;
 
-/// What tells a duplicate from a conflict.
+/// The values that must be equal for a second message with the same key to be a duplicate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeclaredComparison {
-    /// Marker columns and the bindings they hold. An empty list says that the key alone decides.
+    /// Bindings stored in marker columns. With an empty list, the key alone decides.
     Columns(Vec<ComparedBinding>),
     /// A SHA-256 over these bindings in canonical form, kept in the marker's `fingerprint` column.
     Fingerprint(Vec<String>),
@@ -31,55 +31,56 @@ pub struct ComparedBinding {
 /// Why a comparison cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidComparison {
-    /// It names no binding.
+    /// A name has no binding.
     #[error("{name:?} is not bound: {fix}")]
     UnknownName {
-        /// The name.
+        /// The unknown name.
         name: String,
         /// The nearest known name, or how to add one.
         fix: String,
     },
-    /// Copies of one event may differ in their headers.
+    /// A binding reads a header, which can differ between duplicates.
     #[error(
-        "{name:?} is read from a header and may differ between copies of one event: compare payload fields"
+        "{name:?} is read from a header and may differ between duplicates of one event: compare payload \
+         fields"
     )]
     Header {
-        /// The name.
+        /// The binding's name.
         name: String,
     },
-    /// The same operation in a new envelope would be a conflict.
-    #[error("{name:?} differs when the same fact is sent again: compare payload fields")]
+    /// Comparing event ids would make a re-sent operation a conflict.
+    #[error("{name:?} differs when a producer sends the same operation again: compare payload fields")]
     EventId {
-        /// The name.
+        /// The name that was compared.
         name: String,
     },
-    /// A name stands in the list twice.
+    /// A name is listed twice.
     #[error("{name:?} is listed twice: remove one")]
     Repeated {
         /// The column or binding.
         name: String,
     },
-    /// A digest over nothing is the same for every message.
+    /// The fingerprint has no fields, so it would be equal for all messages.
     #[error("the fingerprint covers no field: list the bindings that must be equal")]
     EmptyFingerprint,
 }
 
-/// What an earlier version of the config compared. Markers written by it are judged by it.
+/// An earlier version of the comparison, used for the markers that this version wrote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EarlierDeclared {
-    /// That version, below the current one.
+    /// The version number, below the current one.
     pub version: u32,
-    /// What it compared; its bindings are still there.
+    /// That version's comparison. Its bindings must still exist.
     pub comparison: DeclaredComparison,
 }
 
-/// Why the versions of a comparison do not fit together.
+/// Why a comparison history is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidHistory {
     /// Versions count from 1.
-    #[error("version 0 does not exist: count from 1")]
+    #[error("version 0 is invalid: versions start at 1")]
     Zero,
-    /// An earlier version is not earlier.
+    /// A version in the history is not below the current version.
     #[error(
         "version {version} is not earlier than compare_version, which is {current}: raise compare_version whenever the \
          comparison changes"
@@ -93,15 +94,12 @@ pub enum InvalidHistory {
     /// Two entries have one version.
     #[error("version {0} is listed twice: keep the comparison that was deployed under it")]
     Repeated(u32),
-    /// What it compared does not fit the bindings.
+    /// An earlier comparison does not match the bindings.
     #[error(transparent)]
     Comparison(#[from] InvalidComparison),
 }
 
-/// Checks the versions before `current`.
-///
-/// # Errors
-/// The place in the list of the first version that cannot be used, and why.
+/// Validates the versions before `current`. The error includes the index of the first invalid entry.
 pub fn check_history(
     current: u32,
     earlier: &[EarlierDeclared],
@@ -125,9 +123,6 @@ pub fn check_history(
 
 impl DeclaredComparison {
     /// Checks the comparison against the bindings.
-    ///
-    /// # Errors
-    /// It uses an unknown name, a header or the event id, repeats a name, or is an empty fingerprint.
     pub fn check(&self, bindings: &Bindings) -> Result<(), InvalidComparison> {
         let (columns, names): (Vec<&str>, Vec<&str>) = match self {
             Self::Columns(columns) => {
@@ -160,7 +155,6 @@ impl DeclaredComparison {
         Ok(())
     }
 
-    /// The marker columns it uses; none for a fingerprint.
     pub(super) fn columns(&self) -> &[ComparedBinding] {
         match self {
             Self::Columns(columns) => columns,
@@ -187,7 +181,7 @@ impl DeclaredComparison {
     }
 }
 
-/// The digest of the named values: SHA-256 over one canonical JSON object with a key per binding.
+/// Returns the SHA-256 of a canonical JSON object that has one key per binding.
 pub(super) fn fingerprint(values: Vec<(&str, Value)>) -> String {
     let mut entries: Vec<(String, Json)> =
         values.into_iter().map(|(name, value)| (name.to_owned(), json(&value))).collect();
@@ -201,12 +195,12 @@ pub(super) fn fingerprint(values: Vec<(&str, Value)>) -> String {
 
 fn json(value: &Value) -> Json {
     let reads =
-        |text: &str| Json::parse(text.as_bytes()).expect("values hold numbers and JSON in valid form");
+        |text: &str| Json::parse(text.as_bytes()).expect("a Value holds valid JSON or a valid number");
     match value {
         Value::Null => Json::Null,
         Value::Boolean(truth) => Json::Boolean(*truth),
         Value::Text(text) => Json::Text(text.clone()),
-        // One text per instant, whatever offset the message has.
+        // Normalized, so that the message's UTC offset does not affect the fingerprint.
         Value::Timestamp(instant) => Json::Text(instant.to_string()),
         Value::Integer(number) => reads(&number.to_string()),
         Value::Decimal(text) | Value::Json(text) => reads(text),

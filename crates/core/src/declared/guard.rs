@@ -1,4 +1,4 @@
-//! Declared guards: which aggregate an operation belongs to, and which step it takes there.
+//! Declared guards: how to read an operation's aggregate and its version or state from a message.
 
 use std::sync::Arc;
 
@@ -8,40 +8,40 @@ use crate::declared::key::{InvalidKey, KeyRefusal, KeyTemplate};
 use crate::guard::{Guard, Step, Transitions};
 use crate::value::{Value, ValueType};
 
-/// How many characters an aggregate may have: the contract's `aggregate VARCHAR(255)`.
+/// Maximum length of an aggregate name, as in the column `aggregate VARCHAR(255)`.
 const AGGREGATE_CHARACTERS_MAX: usize = 255;
 
 /// The guard of a declared consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeclaredGuard {
-    /// How the aggregate is named, under the same rules as a business key.
+    /// The template of the aggregate's name. It follows the rules for business keys.
     pub aggregate: KeyTemplate,
-    /// What is asked of each operation.
+    /// The condition that each operation must meet.
     pub rule: DeclaredRule,
 }
 
-/// What a guard asks of each operation.
+/// The condition that a guard enforces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeclaredRule {
-    /// Its version is newer than the applied one.
+    /// The version must be newer than the last applied version.
     ApplyIfNewer(VersionSource),
-    /// Its version is the one after the applied one.
+    /// The version must directly follow the last applied version.
     Sequential {
-        /// Where its version is.
+        /// Where the version is read from.
         version: VersionSource,
-        /// The version of an aggregate's first step.
+        /// An aggregate's first version.
         first: i64,
     },
-    /// Its state may follow the applied one.
+    /// The new state must be an allowed transition from the current state.
     Transition {
-        /// The binding that holds its state.
+        /// The binding that holds the new state.
         state: String,
-        /// Which states may follow each other.
+        /// The allowed transitions.
         allowed: Arc<Transitions>,
     },
 }
 
-/// Where the aggregate's version is.
+/// Where an aggregate's version is read from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionSource {
     /// In the header `consign-aggregate-version`.
@@ -53,13 +53,13 @@ pub enum VersionSource {
 /// Why a guard cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidGuard {
-    /// The aggregate does not fit the bindings.
+    /// The aggregate template does not match the bindings.
     #[error(transparent)]
     Aggregate(#[from] InvalidKey),
     /// A name is not bound.
     #[error("{name:?} is not bound: {fix}")]
     UnknownName {
-        /// The name.
+        /// The unknown name.
         name: String,
         /// The nearest known name, or how to add one.
         fix: String,
@@ -67,11 +67,11 @@ pub enum InvalidGuard {
     /// The binding has a type that the guard cannot use.
     #[error("{name:?} has type {found}, and the guard needs {wanted}: bind another field")]
     Type {
-        /// The binding.
+        /// The binding's name.
         name: String,
-        /// The type it has.
+        /// The binding's type.
         found: ValueType,
-        /// The type it must have.
+        /// The required type.
         wanted: ValueType,
     },
     /// The value may be absent.
@@ -79,18 +79,18 @@ pub enum InvalidGuard {
         "{name:?} may be absent, and a guard needs it in every message: bind a payload field without required = false"
     )]
     Optional {
-        /// The binding.
+        /// The binding's name.
         name: String,
     },
 }
 
-/// Why a message cannot be guarded. Payload content is never part of the text.
+/// Why a guard cannot be evaluated for a message. The text never includes payload content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GuardRefusal {
-    /// The values give no aggregate.
+    /// The aggregate's name cannot be built from the values.
     #[error("the guard's aggregate cannot be formed: {0}")]
     Aggregate(#[from] KeyRefusal),
-    /// The header is missing.
+    /// The version header is missing.
     #[error(
         "header {AGGREGATE_VERSION_HEADER} is missing, and the guard needs it: let the producer set it, or bind the \
          version to a payload field"
@@ -99,16 +99,13 @@ pub enum GuardRefusal {
     /// The version does not fit its column.
     #[error("{name} does not fit into 64 bits, and the guard needs it as a version")]
     Version {
-        /// The binding.
+        /// The binding's name.
         name: String,
     },
 }
 
 impl DeclaredGuard {
     /// Checks the guard against the bindings.
-    ///
-    /// # Errors
-    /// The aggregate does not fit, or a binding is unknown, optional or of the wrong type.
     pub fn check(&self, bindings: &Bindings) -> Result<(), InvalidGuard> {
         self.aggregate.check(bindings)?;
         match &self.rule {
@@ -120,12 +117,10 @@ impl DeclaredGuard {
         }
     }
 
-    /// True when every version is awaited.
     pub(super) const fn is_sequential(&self) -> bool {
         matches!(self.rule, DeclaredRule::Sequential { .. })
     }
 
-    /// True when it reads the binding of this name.
     pub(super) fn uses(&self, name: &str) -> bool {
         let binding = match &self.rule {
             DeclaredRule::ApplyIfNewer(version) | DeclaredRule::Sequential { version, .. } => match version {
@@ -137,7 +132,7 @@ impl DeclaredGuard {
         self.aggregate.uses(name) || binding.is_some_and(|binding| binding == name)
     }
 
-    /// The guard of one message, whose version header was read before.
+    /// Builds the guard for one message.
     pub(super) fn of(&self, fields: &Fields, header_version: Option<i64>) -> Result<Guard, GuardRefusal> {
         let version = |source: &VersionSource| match source {
             VersionSource::Header => header_version.ok_or(GuardRefusal::NoVersion),
@@ -251,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_s_values_name_the_aggregate_and_the_step() {
+    fn the_aggregate_and_step_come_from_the_message() {
         let version = VersionSource::Binding("version".into());
         let sequential = guard(DeclaredRule::Sequential { version, first: 0 });
         let fields = fields(Value::Integer(7));

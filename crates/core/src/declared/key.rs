@@ -5,8 +5,8 @@ use crate::value::{Value, ValueType};
 
 /// The template of a business key, such as `order:{order_id}:paid`. Placeholders are binding names.
 ///
-/// Two different sets of values never give the same key: a value that contains the text which ends its place in
-/// the template is refused, and so are two placeholders with nothing between them.
+/// Different values never produce the same key. To ensure this, adjacent placeholders are rejected, and so is
+/// a value that contains the separator that follows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyTemplate {
     text: String,
@@ -22,19 +22,19 @@ enum Part {
 /// Why a key template cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidKey {
-    /// A brace has no partner.
+    /// A brace is unpaired.
     #[error("{template:?} has an unpaired brace: write placeholders as {{name}}")]
     Brace {
         /// The whole template.
         template: String,
     },
-    /// Nothing in the key comes from the message.
+    /// The template has no placeholder.
     #[error("{template:?} has no placeholder, so every delivery would be the same operation: add a {{name}}")]
     Constant {
         /// The whole template.
         template: String,
     },
-    /// `1` and `23` would give the same key as `12` and `3`.
+    /// Two placeholders are adjacent, so `1` and `23` would give the same key as `12` and `3`.
     #[error(
         "{template:?} has placeholders without text between them, so different values could give one key: put a separator between them"
     )]
@@ -52,9 +52,10 @@ pub enum InvalidKey {
         /// The nearest known name, or how to add one.
         fix: String,
     },
-    /// The value is read from a header, and copies of one event may differ in their headers.
+    /// The value is read from a header, which can differ between duplicates.
     #[error(
-        "{template:?} uses {name:?}, which is read from a header and may differ between copies of one event: take it from the payload"
+        "{template:?} uses {name:?}, which is read from a header and may differ between duplicates of one \
+         event: take it from the payload"
     )]
     Header {
         /// The whole template.
@@ -84,7 +85,7 @@ pub enum InvalidKey {
     },
 }
 
-/// Why a message gives no usable key. Payload content is never part of the text.
+/// Why a business key cannot be built from a message. The text never includes payload content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyRefusal {
     /// A value is null, absent or empty.
@@ -95,7 +96,7 @@ pub enum KeyRefusal {
         /// What was found instead of a value.
         found: &'static str,
     },
-    /// A value contains the text that ends its place in the key.
+    /// A value contains the separator that follows it in the template.
     #[error(
         "{name} contains {separator:?}, which follows it in the key, so two different values could give one key: choose another separator in the key"
     )]
@@ -105,23 +106,18 @@ pub enum KeyRefusal {
         /// The text after the placeholder.
         separator: String,
     },
-    /// The key does not fit its column; it is never cut.
-    #[error(
-        "the key has {characters} characters, more than the {limit} that fit: use shorter fields in the key"
-    )]
+    /// The key is too long for its column. Keys are never truncated.
+    #[error("the key has {characters} characters, but the limit is {limit}: use shorter fields in the key")]
     TooLong {
         /// The rendered key's length in characters.
         characters: usize,
-        /// How many fit.
+        /// The maximum length in characters.
         limit: usize,
     },
 }
 
 impl KeyTemplate {
     /// Parses a template.
-    ///
-    /// # Errors
-    /// Unpaired braces, no placeholder at all, or two placeholders with nothing between them.
     pub fn parse(template: &str) -> Result<Self, InvalidKey> {
         let brace = || InvalidKey::Brace { template: template.into() };
         let mut parts = Vec::new();
@@ -140,10 +136,10 @@ impl KeyTemplate {
         if !rest.is_empty() {
             parts.push(Part::Literal(rest.into()));
         }
-        let stray = parts.iter().any(|part| match part {
+        let unpaired = parts.iter().any(|part| match part {
             Part::Literal(text) | Part::Placeholder(text) => text.contains(['{', '}']),
         });
-        if stray {
+        if unpaired {
             return Err(brace());
         }
         if !parts.iter().any(|part| matches!(part, Part::Placeholder(_))) {
@@ -152,12 +148,12 @@ impl KeyTemplate {
         Ok(Self { text: template.into(), parts })
     }
 
-    /// The template as written.
+    /// Returns the template as written.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// The names of the placeholders, in their order.
+    /// Returns the placeholder names in order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
             Part::Placeholder(name) => Some(name.as_str()),
@@ -165,8 +161,8 @@ impl KeyTemplate {
         })
     }
 
-    /// The key of these texts, one for each of [`KeyTemplate::names`]. Nothing is refused, so it serves to compare what is stored,
-    /// never to write a marker.
+    /// Fills in one text for each of [`KeyTemplate::names`], without validation. Use it only to compare
+    /// stored keys, never to write a marker.
     pub fn fill<'t>(&self, mut texts: impl Iterator<Item = &'t str>) -> String {
         let parts = self.parts.iter().map(|part| match part {
             Part::Literal(literal) => literal.as_str(),
@@ -175,15 +171,11 @@ impl KeyTemplate {
         parts.collect()
     }
 
-    /// True when a placeholder has this name.
     pub(super) fn uses(&self, name: &str) -> bool {
         self.names().any(|used| used == name)
     }
 
-    /// Checks every placeholder against the bindings.
-    ///
-    /// # Errors
-    /// A placeholder is unknown, optional, structured, or read from a header.
+    /// Checks that every placeholder names a required, non-JSON binding that is read from the payload.
     pub fn check(&self, bindings: &Bindings) -> Result<(), InvalidKey> {
         let template = || self.text.clone();
         for part in &self.parts {
@@ -206,11 +198,7 @@ impl KeyTemplate {
         Ok(())
     }
 
-    /// Forms the key of a message.
-    ///
-    /// # Errors
-    /// A value is null, absent, empty or structured, makes the key ambiguous, or the key is longer than
-    /// `characters_max`.
+    /// Builds the business key from a message's values.
     pub fn render(&self, fields: &Fields, characters_max: usize) -> Result<String, KeyRefusal> {
         let mut key = String::new();
         for (index, part) in self.parts.iter().enumerate() {
@@ -237,8 +225,8 @@ impl KeyTemplate {
         Ok(key)
     }
 
-    /// The text that ends the placeholder at `index`, when another placeholder follows it. The last placeholder
-    /// ends where the key's fixed tail begins, whatever it contains.
+    /// Returns the separator between the placeholder at `index` and the next one. The last placeholder needs
+    /// none, because the template's fixed suffix shows where its value ends.
     fn separator_after(&self, index: usize) -> Option<&str> {
         match (self.parts.get(index + 1), self.parts.get(index + 2)) {
             (Some(Part::Literal(separator)), Some(_)) => Some(separator),
@@ -294,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_says_nothing_gives_no_key() {
+    fn null_empty_and_structured_values_give_no_key() {
         for (value, found) in [
             (Value::Null, "absent or null"),
             (text(""), "empty"),
@@ -316,7 +304,7 @@ mod tests {
         assert!(matches!(render("1:2", "3"), Err(KeyRefusal::Ambiguous { .. })));
     }
 
-    /// Where the last value ends is known from the end of the key.
+    /// The fixed suffix shows where the last value ends.
     #[test]
     fn the_last_value_may_contain_what_follows_it() {
         for (template, value, key) in [

@@ -1,4 +1,4 @@
-mod strangers;
+mod interop;
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -13,7 +13,7 @@ use crate::guard::{Progress, Step};
 use crate::ports::{Advance, CommitError, Mark, StoreError};
 use crate::value::ValueType;
 
-/// The points story's consumer: key `order:{order_id}:paid`, compares user and amount.
+/// A consumer that awards points, with the key `order:{order_id}:paid`.
 fn points_award(comparison: DeclaredComparison) -> DeclaredConsumer {
     let award = "UPDATE points_account SET points = points + :amount WHERE user_id = :user_id";
     running(&[(award, ExpectRows::Exactly(1)), (NOTE, ExpectRows::Any)], comparison)
@@ -21,7 +21,6 @@ fn points_award(comparison: DeclaredComparison) -> DeclaredConsumer {
 
 const NOTE: &str = "INSERT INTO note (event_id) VALUES (:event_id)";
 
-/// The same consumer with other statements.
 fn running(statements: &[(&str, ExpectRows)], comparison: DeclaredComparison) -> DeclaredConsumer {
     let bindings = Bindings::new(BTreeMap::from([
         bound("order_id", "/orderId", ValueType::Integer),
@@ -63,7 +62,7 @@ fn message(id: &str, body: &str) -> Message {
 
 const PAID: &str = r#"{"orderId":42,"userId":7,"amount":100}"#;
 
-/// An inbox transaction that answers with prepared row counts and remembers what it ran.
+/// A fake transaction that returns preset row counts and records its statements.
 struct Recorded {
     rows: Vec<u64>,
     ran: Vec<(String, Vec<Value>)>,
@@ -71,11 +70,11 @@ struct Recorded {
 
 impl InboxTransaction for Recorded {
     async fn lock_progress(&mut self, _: &str, _: &[&str]) -> Result<Vec<Option<Progress>>, StoreError> {
-        panic!("a declared change asks no guard")
+        panic!("a declared change must not read guard progress")
     }
 
     async fn save_progress(&mut self, _: &str, _: &[Advance<'_>]) -> Result<(), StoreError> {
-        panic!("a declared change moves no guard")
+        panic!("a declared change must not write guard progress")
     }
 
     async fn mark(&mut self, _: &Operation) -> Result<Mark, StoreError> {
@@ -96,11 +95,10 @@ impl InboxTransaction for Recorded {
     }
 }
 
-/// Runs a future of which every step is ready.
 fn ready<T>(future: impl Future<Output = T>) -> T {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => output,
-        Poll::Pending => panic!("the future waits for something"),
+        Poll::Pending => panic!("the future is not ready"),
     }
 }
 
@@ -113,7 +111,7 @@ fn apply(rows: &[u64]) -> (Result<(), HandlerError>, Recorded) {
 }
 
 #[test]
-fn a_message_becomes_the_operation_it_asks_for() {
+fn a_message_is_parsed_into_an_operation() {
     let mut message = message("e-1", PAID);
     message.headers = vec![(AGGREGATE_VERSION_HEADER.into(), "3".into())];
 
@@ -126,7 +124,7 @@ fn a_message_becomes_the_operation_it_asks_for() {
     assert_eq!(operation.comparison.text(), "user_id=7, amount=100");
 }
 
-/// Urigo/accounter-fullstack#4350: redelivery adds headers, re-wrapping a new id; it is the same operation.
+/// A redelivery adds headers, and a re-sent event has a new id (Urigo/accounter-fullstack#4350).
 #[test]
 fn a_new_envelope_around_the_same_fact_is_the_same_operation() {
     for comparison in [columns(&["user_id", "amount"]), fingerprint_of_both()] {
@@ -143,7 +141,6 @@ fn a_new_envelope_around_the_same_fact_is_the_same_operation() {
     }
 }
 
-/// Identity that is read from the envelope is refused at start, not discovered in production.
 #[test]
 fn headers_and_event_ids_cannot_be_identity() {
     let trace = Binding {
@@ -161,7 +158,7 @@ fn headers_and_event_ids_cannot_be_identity() {
     assert!(KeyTemplate::parse("{event_type}:{event_id}").unwrap().check(&bindings).is_ok());
 }
 
-/// hirethunk/verbs#53: MySQL's JSON type gives back other text than was written.
+/// MySQL's JSON type normalizes the text that was written (hirethunk/verbs#53).
 #[test]
 fn key_order_spacing_and_repeated_keys_never_make_a_conflict() {
     let consumer = points_award(fingerprint_of_both());
@@ -174,7 +171,7 @@ fn key_order_spacing_and_repeated_keys_never_make_a_conflict() {
     assert_eq!(first.comparison, second.comparison);
 }
 
-/// serde-rs/json#1170, #604: two different numbers must never become the same float.
+/// Different numbers must not be rounded to the same float (serde-rs/json#1170, #604).
 #[test]
 fn different_numbers_are_a_conflict_however_close_they_are() {
     for (left, right) in [
@@ -209,7 +206,7 @@ fn fields_outside_the_comparison_do_not_matter_and_fields_inside_do() {
     assert_eq!(operation(PAID).key, changed.key);
 }
 
-/// The digest is stored in people's databases: another spelling of it would make every repeat a conflict.
+/// Digests are stored in users' databases, so a change of format would turn every duplicate into a conflict.
 #[test]
 fn the_fingerprint_is_the_sha_256_of_the_canonical_object() {
     let digest = fingerprint(vec![("b", Value::Text("x".into())), ("a", Value::Decimal("1.5".into()))]);
@@ -222,7 +219,7 @@ fn the_fingerprint_is_the_sha_256_of_the_canonical_object() {
 fn messages_that_cannot_become_an_operation_are_refused_with_the_field() {
     let consumer = points_award(columns(&["user_id", "amount"]));
     for (body, reason) in [
-        ("", "the payload is not valid JSON at byte 0: it is empty"),
+        ("", "the payload is not valid JSON at byte 0: the text is empty"),
         ("{}", "amount is missing: payload field /amount is absent or null"),
         (
             r#"{"orderId":"42","userId":7,"amount":1}"#,
@@ -287,7 +284,7 @@ fn a_wrong_row_count_refuses_the_operation_and_stops_before_the_next_statement()
     }
 }
 
-/// Applies three operations in one transaction; what that came to, and which event each statement ran for.
+/// Applies three operations in one transaction. Returns the result and the event id of each statement run.
 fn apply_three(statements: usize, rows: &[u64]) -> (Result<(), EachFailed>, Vec<String>) {
     let consumer = running(&vec![(NOTE, ExpectRows::Exactly(1)); statements], columns(&["user_id"]));
     let messages = ["e-1", "e-2", "e-3"].map(|id| message(id, PAID));
@@ -325,7 +322,7 @@ fn of_several_operations_the_one_at_fault_is_named() {
 }
 
 #[test]
-fn a_store_failure_is_the_store_s_and_not_the_message_s() {
+fn a_store_failure_is_not_attributed_to_the_message() {
     let (result, _) = apply(&[1]);
 
     assert!(matches!(result, Err(HandlerError::Store(StoreError::Unavailable(_)))));
@@ -347,7 +344,7 @@ fn a_consumer_whose_parts_do_not_fit_reports_all_of_them() {
 }
 
 #[test]
-fn comparisons_that_say_nothing_or_say_it_twice_are_refused() {
+fn empty_fingerprints_and_repeated_columns_are_rejected() {
     let bindings = Bindings::new(BTreeMap::from([bound("a", "/a", ValueType::Integer)])).unwrap();
 
     assert_eq!(
@@ -358,9 +355,9 @@ fn comparisons_that_say_nothing_or_say_it_twice_are_refused() {
     assert_eq!(columns(&[]).check(&bindings), Ok(()));
 }
 
-/// A field that is added to the comparison later must not turn history into conflicts.
+/// Adding a field to the comparison must not turn existing markers into conflicts.
 #[test]
-fn earlier_versions_compare_what_they_compared_with_this_message_s_values() {
+fn an_operation_includes_the_earlier_comparisons() {
     let earlier = |version, comparison| EarlierDeclared { version, comparison };
     let consumer = points_award(columns(&["user_id", "amount"]))
         .with_history(3, vec![earlier(1, columns(&["user_id"])), earlier(2, fingerprint_of_both())])
@@ -381,15 +378,14 @@ fn earlier_versions_compare_what_they_compared_with_this_message_s_values() {
     assert!(consumer.uses_fingerprint());
 }
 
-/// Commands and checks of the schema read a consumer back.
 #[test]
-fn a_consumer_tells_what_it_was_made_of() {
+fn accessors_return_the_declared_parts() {
     let consumer = points_award(columns(&["user_id"]));
 
     assert_eq!(consumer.name(), "points-award");
     assert_eq!(consumer.key().as_str(), "order:{order_id}:paid");
     assert_eq!(consumer.bindings().get("amount").map(|bound| bound.value_type), Some(ValueType::Decimal));
-    assert_eq!(consumer.bindings().get("event_id"), None, "nobody binds what is built in");
+    assert_eq!(consumer.bindings().get("event_id"), None, "built-in names have no binding");
     assert_eq!(*consumer.comparison(), columns(&["user_id"]));
     assert_eq!((consumer.comparison_version(), consumer.earlier().len()), (1, 0));
     assert!(!consumer.uses_fingerprint());
@@ -400,7 +396,7 @@ fn a_consumer_tells_what_it_was_made_of() {
 }
 
 #[test]
-fn versions_that_cannot_be_told_apart_are_refused() {
+fn invalid_comparison_histories_are_rejected() {
     let earlier = |version, comparison| EarlierDeclared { version, comparison };
     let history = |current, entries: Vec<EarlierDeclared>| {
         points_award(columns(&[])).with_history(current, entries).map(drop)

@@ -1,4 +1,4 @@
-//! Answers as business results: what is kept of them, and the event that tells the application.
+//! A provider's answer: the parts that are stored, and the follow-up event that notifies the application.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use crate::event::{Aggregate, Event, EventId, NewEvent};
 use crate::json::Json;
 use crate::route::DestinationName;
 
-/// What a provider made of a request.
+/// Whether a provider processed a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It has decided, be it "card declined": the event is SENT.
+    /// The provider processed the request, even if the result is "card declined". The event becomes SENT.
     Confirmed,
-    /// It does not take the request: the event is DEAD.
+    /// The provider rejected the request. The event becomes DEAD.
     Rejected,
 }
 
@@ -24,14 +24,14 @@ pub enum Verdict {
 pub enum LearntBy {
     /// The provider answered the request.
     Answer,
-    /// A look-up found the effect.
+    /// A lookup found the effect.
     Lookup,
-    /// Somebody asked the provider.
+    /// An operator asked the provider and entered the result.
     Person,
 }
 
 impl Verdict {
-    /// Its word in tables and events.
+    /// Returns the value used in tables and follow-up events.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Confirmed => "confirmed",
@@ -41,7 +41,7 @@ impl Verdict {
 }
 
 impl LearntBy {
-    /// Its word in tables.
+    /// Returns the value used in tables.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Answer => "answer",
@@ -51,29 +51,29 @@ impl LearntBy {
     }
 }
 
-/// What a provider said about an effect.
+/// A provider's answer to a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// What it comes to.
+    /// Whether the provider processed the request.
     pub verdict: Verdict,
-    /// How it became known.
+    /// How the answer became known.
     pub learnt_by: LearntBy,
     /// The HTTP status.
     pub status: Option<u16>,
-    /// The provider's name for the effect.
+    /// The provider's id for the effect, such as a payment id.
     pub reference: Option<String>,
-    /// The provider's name for the request, which its support asks for.
+    /// The provider's id for the request, needed for support tickets.
     pub request_id: Option<String>,
-    /// As much of the body as is kept.
+    /// The response body, possibly truncated.
     pub body: Bytes,
-    /// There was more.
+    /// Whether the body was truncated.
     pub body_cut: bool,
-    /// The type of the event that tells the application.
+    /// The type of the follow-up event, if one is configured.
     pub follow_up: Option<String>,
 }
 
 impl Answer {
-    /// An answer of which nothing else is known.
+    /// Creates an answer without any response details.
     pub const fn bare(verdict: Verdict, learnt_by: LearntBy) -> Self {
         Self {
             verdict,
@@ -87,31 +87,31 @@ impl Answer {
         }
     }
 
-    /// The name of an effect that was done.
+    /// Returns the provider's reference if the effect was confirmed.
     pub fn done_as(&self) -> Option<&str> {
         self.reference.as_deref().filter(|_| self.verdict == Verdict::Confirmed)
     }
 }
 
-/// An effect with its answer, on its way to the settle that records both.
+/// A finished call and its answer. The store records it in the transaction that updates the outbox row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ending {
-    /// The request.
+    /// The event that was sent.
     pub event: Arc<Event>,
-    /// Where it went.
+    /// The provider.
     pub destination: DestinationName,
-    /// The key that it went under.
+    /// The idempotency key that was used.
     pub key: String,
-    /// What came back.
+    /// The provider's answer.
     pub answer: Answer,
-    /// It speaks for all copies: no doubt is left.
+    /// Whether the answer also covers all earlier calls, so that none remains in doubt.
     pub conclusive: bool,
-    /// Nobody minds a second effect.
+    /// Whether a duplicate call does no harm.
     pub harmless: bool,
 }
 
 impl Ending {
-    /// The event that tells the application, under a UUID that is the same whoever makes it.
+    /// Builds the follow-up event. Its id is deterministic, so every relay builds the same event.
     pub fn follow_up(&self) -> Option<NewEvent> {
         let Self { event, answer, key, .. } = self;
         let text = |text: Option<&str>| text.map_or(Json::Null, |text| Json::Text(text.into())).canonical();
@@ -143,7 +143,8 @@ impl Ending {
     }
 }
 
-/// No body is to keep its result from being recorded: MariaDB's JSON ends at 32 levels, MySQL's numbers at 1e308.
+/// A body must never prevent storing the result: MariaDB limits JSON to 32 levels, and MySQL numbers to
+/// 1e308.
 fn fits_any_column(value: &Json, depth: usize) -> bool {
     const DEPTH_MAX: usize = 28;
     const DIGITS_MAX: usize = 300;
@@ -156,8 +157,8 @@ fn fits_any_column(value: &Json, depth: usize) -> bool {
     }
 }
 
-/// The key of an event's effect: its id when that is a UUID, else a UUID made of it. Some providers take no other characters, and
-/// some look at 36 only.
+/// Returns an event's idempotency key: its id if that is a UUID, else a UUID derived from the id. Some
+/// providers accept only UUIDs, and some read only 36 characters.
 pub fn key_of(id: &EventId) -> String {
     let id = id.as_str();
     let is_uuid = id.split('-').map(str::len).eq([8, 4, 4, 4, 12])

@@ -1,4 +1,4 @@
-//! Tells the request that a record was written for from another request that reuses its event id.
+//! Detects when a different request reuses the event id of a recorded call.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use crate::event::{Aggregate, Event};
 use crate::outcome::Outcome;
 use crate::route::DestinationName;
 
-/// How often an event is tried again while it waits for `consign migrate`.
+/// Retry interval for an event that waits for `consign migrate`.
 const MIGRATION_POLL: Duration = Duration::from_secs(10);
 
-/// What a store compares with the records that it has under an event's id.
+/// Identifies a request, for comparison with the records stored under its event id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Fingerprint {
@@ -19,13 +19,13 @@ pub struct Fingerprint {
     pub digest: String,
     /// When the event's row was created, in microseconds since the Unix epoch.
     pub created_at_micros: Option<i64>,
-    /// A duplicate call does no harm, so the request may replace the records of another one.
+    /// Whether a duplicate call does no harm, so that this request may replace the records of another.
     pub harmless: bool,
 }
 
 impl Fingerprint {
-    /// Digests are stored, so their input must never change. Headers, routing and dates are left out: relays, operators and
-    /// `ON UPDATE` clauses change them while the request stays the same.
+    /// Digests are stored, so their input must never change. Headers, routing and timestamps are left out:
+    /// relays, operators and `ON UPDATE` clauses change them while the request stays the same.
     pub fn new(event: &Event, harmless: bool) -> Self {
         let Aggregate { kind, id, version } = &event.aggregate;
         let version = version.map(|version| version.to_string());
@@ -53,17 +53,18 @@ fn hex_digit(nibble: u8) -> char {
     char::from(b"0123456789abcdef"[usize::from(nibble)])
 }
 
-/// Why the records under an event's id allow neither a call nor a result. Nothing was sent.
+/// The event id already has records of a different request. Nothing was sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum IdConflict {
-    /// A request with other content was confirmed.
+    /// A request with different content was confirmed.
     #[error("the event id was used before, for a request with other content that {0} confirmed")]
     Confirmed(DestinationName),
-    /// A request with other content is in doubt.
+    /// A request with different content is in doubt.
     #[error("the event id was used before, for a request with other content that {0} may have carried out")]
     InDoubt(DestinationName),
-    /// The result is of an earlier row, and either it has no digest or the table assigned the id to both rows.
+    /// The stored result belongs to an earlier row. Either it has no digest, or the table generated the id
+    /// twice.
     #[error("the event id was used before, for an earlier row whose request {0} confirmed")]
     EarlierRow(DestinationName),
     /// The tables are keyed by the id alone, and this other outbox has a record under it.

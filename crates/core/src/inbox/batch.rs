@@ -1,37 +1,35 @@
-//! Several operations in as few transactions as their content allows.
+//! Applies a batch in as few transactions as possible, and splits it when an operation fails.
 //!
 //! ```text
-//! distinct keys ─► unit ─► all applied
-//!                    ├ a key is taken ─► one read of all markers ─► repeats and conflicts leave, the rest again
-//!                    ├ this one failed ─► those before it, this one alone, those after it
-//!                    └ some one failed ─► halves
+//! distinct keys ─► transaction ─► all applied
+//!                    ├ a key exists ─► read all markers ─► remove duplicates and conflicts, retry the rest
+//!                    ├ a known operation failed ─► split: before it, itself, after it
+//!                    └ an unknown operation failed ─► split in halves
 //! ```
 //!
-//! The order of the operations is kept throughout, copies of one key excepted, which wait for the first of them: what
-//! each comes to is what it would have come to in a transaction of its own, one after another.
+//! Operations keep their order, except that a duplicate waits for the first operation with its key.
 
 use std::collections::{HashMap, VecDeque};
 
-use crate::inbox::unit::{self, Halt, blame};
+use crate::inbox::transaction::{self, Halt, classify};
 use crate::inbox::{Failure, Handler, ProcessError, Processed, Work};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::{Safeguard, stands};
 
-/// How often a unit of work that lost a lock race is run again before its deliveries are handed back.
+/// Maximum attempts for a transaction that fails on lock contention.
 const CONTENDED_TRIES: u32 = 5;
 
 type Outcome = Result<Processed, Failure>;
 
-/// Operations with distinct keys, by their places in the whole list.
+/// Indexes of operations with distinct keys that run in one transaction.
 struct Group {
     members: Vec<usize>,
-    /// Read the markers first.
-    look: bool,
-    /// How often it was run and rolled back.
+    /// Whether to read the markers first.
+    read_markers: bool,
+    /// Number of rollbacks so far.
     tries: u32,
 }
 
-/// Processes every operation; the results are in order.
 pub(super) async fn run<S, H>(store: &S, work: &[Work<'_, H>], look_first: bool) -> Vec<Outcome>
 where
     S: InboxStore,
@@ -41,15 +39,16 @@ where
     let mut queue = rounds(work, look_first);
     while let Some(group) = queue.pop_front() {
         if let Err(error) = batch.advance(group, &mut queue).await {
-            // The store is away: what was not run yet would only wait for the same answer.
+            // The database failed, and the remaining groups would fail in the same way.
             batch.fail_the_rest(&error);
             break;
         }
     }
-    batch.results.into_iter().map(|result| result.expect("every operation came to a result")).collect()
+    batch.results.into_iter().map(|result| result.expect("every operation has a result")).collect()
 }
 
-/// Copies of one key follow each other: the first decides, and the next find its marker.
+/// Puts operations with the same key into successive groups, so that the later ones find the first one's
+/// marker.
 fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
     let mut rounds: VecDeque<Group> = VecDeque::new();
     let mut seen: HashMap<&str, usize> = HashMap::new();
@@ -59,18 +58,18 @@ fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
             round = 0;
         }
         if round == rounds.len() {
-            rounds.push_back(Group { members: Vec::new(), look: look_first || round > 0, tries: 0 });
+            rounds.push_back(Group { members: Vec::new(), read_markers: look_first || round > 0, tries: 0 });
         }
         rounds[round].members.push(index);
     }
     rounds
 }
 
-/// Puts a group back in pieces that begin at the given places, in order.
+/// Splits a group at the given indexes, and puts the pieces at the front of the queue in order.
 fn split(mut group: Group, places: &[usize], queue: &mut VecDeque<Group>) {
     for &place in places.iter().rev() {
         let members = group.members.split_off(place);
-        queue.push_front(Group { members, look: group.look, tries: 0 });
+        queue.push_front(Group { members, read_markers: group.read_markers, tries: 0 });
     }
     queue.push_front(Group { tries: 0, ..group });
 }
@@ -86,10 +85,10 @@ where
     S: InboxStore,
     H: Handler<S::Transaction>,
 {
-    /// Takes a group one step further. An error concerns the store, and so every group that waits.
+    /// Attempts one group. An error is a database failure that affects all remaining groups.
     async fn advance(&mut self, mut group: Group, queue: &mut VecDeque<Group>) -> Result<(), ProcessError> {
-        if group.look {
-            let halt = self.look(&mut group).await;
+        if group.read_markers {
+            let halt = self.read_markers(&mut group).await;
             if let Err(halt) = halt {
                 return self.halted(halt, group, queue);
             }
@@ -97,8 +96,8 @@ where
         if group.members.is_empty() {
             return Ok(());
         }
-        let unit: Vec<Work<'_, H>> = group.members.iter().map(|&index| self.work[index]).collect();
-        match unit::apply(self.store, &unit).await {
+        let work: Vec<Work<'_, H>> = group.members.iter().map(|&index| self.work[index]).collect();
+        match transaction::apply(self.store, &work).await {
             Ok(()) => {
                 for &index in &group.members {
                     self.results[index] = Some(Ok(Processed::Applied));
@@ -109,11 +108,12 @@ where
         }
     }
 
-    /// Reads the markers; operations that have one are finished.
-    async fn look(&mut self, group: &mut Group) -> Result<(), Halt> {
+    /// Reads the markers, and removes duplicates and conflicts from the group.
+    async fn read_markers(&mut self, group: &mut Group) -> Result<(), Halt> {
         let operations: Vec<_> = group.members.iter().map(|&index| self.work[index].operation).collect();
         let markers = self.store.markers(&operations).await;
-        let markers = markers.map_err(|error| unit::located(operations.len(), None, blame(error)))?;
+        let markers =
+            markers.map_err(|error| transaction::located(operations.len(), None, classify(error)))?;
         let mut rest = Vec::with_capacity(group.members.len());
         for (&index, marker) in group.members.iter().zip(markers) {
             let Some(marker) = marker else {
@@ -127,9 +127,9 @@ where
                 Ok(false) => match self.store.record_conflict(operation, message, &marker).await {
                     Ok(()) => Ok(Processed::Conflict),
                     Err(_) if !stands(Safeguard::ConflictRecordCommitted) => Ok(Processed::Conflict),
-                    Err(error) => Err(blame(error)),
+                    Err(error) => Err(classify(error)),
                 },
-                // Nothing is wrong with the message: it waits until the config knows the version.
+                // The message is valid. It waits until the config includes that comparison version.
                 Err(unknown) => Err(ProcessError::Store(StoreError::Schema(unknown.to_string()))),
             };
             self.results[index] = Some(result.map_err(Failure::from));
@@ -147,12 +147,16 @@ where
         group.tries += 1;
         match halt {
             Halt::Taken if group.tries < CONTENDED_TRIES => {
-                group.look = true;
+                group.read_markers = true;
                 queue.push_front(group);
             }
-            // Whoever held the key rolled back each time in between.
+            // The key existed on every attempt, but no marker was found afterwards: its writer kept rolling
+            // back.
             Halt::Taken => {
-                let contended = StoreError::Contended("the marker vanished".into());
+                let contended = StoreError::Contended(
+                    "another transaction repeatedly inserted this deduplication record and rolled back"
+                        .into(),
+                );
                 self.fail(&group.members, &ProcessError::Store(contended));
             }
             Halt::At(at, result) if group.members.len() == 1 => {

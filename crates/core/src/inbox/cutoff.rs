@@ -6,16 +6,17 @@ use std::time::Duration;
 use crate::delivery::Message;
 use crate::value::Timestamp;
 
-/// Why a delivery from before the cut-off is not applied. Commands recognize such dead deliveries by this text.
+/// The dead-letter reason for a delivery older than the cut-off. Commands match this text, so do not change
+/// it.
 pub const REASON: &str = "the event is older than the cut-off of a marker purge, so it may have been applied before: \
      run `consign dead discard` if it was, or `consign dead requeue --force` to apply it";
 
 /// When an operator released the message, in microseconds since the Unix epoch.
 const RELEASED: &str = "consign-released-micros";
 
-/// True when the message may be a duplicate whose marker was purged. `cutoff` is the time since the Unix epoch.
-///
-/// A message without a time never is. A released message counts as new from its release on.
+/// Returns true if the message may be a duplicate whose marker was purged. `cutoff` counts from the Unix
+/// epoch. Returns false for a message without a timestamp, and for one that an operator released after the
+/// cut-off.
 pub fn precedes(message: &Message, cutoff: Duration) -> bool {
     let released = || {
         let (_, micros) = message.headers.iter().find(|(name, _)| name == RELEASED)?;
@@ -24,17 +25,17 @@ pub fn precedes(message: &Message, cutoff: Duration) -> bool {
     event_time(message).is_some_and(|time| time < cutoff) && released().is_none_or(|time| time < cutoff)
 }
 
-/// Notes in the message that an operator decided at `now`, since the Unix epoch, to apply it. The note is a header because
-/// headers stay with the message through later retries.
+/// Marks the message as released by an operator at `now` (since the Unix epoch). A header survives later
+/// retries.
 pub fn release(message: &mut Message, now: Duration) {
     message.headers.retain(|(name, _)| name != RELEASED);
     message.headers.push((RELEASED.into(), now.as_micros().to_string()));
 }
 
-/// When the event was created, since the Unix epoch, by its CloudEvents attribute `time`. The epoch itself and earlier times
-/// are what producers write for "not set".
+/// Returns the CloudEvents `time` attribute, since the Unix epoch. The epoch and earlier times mean "not
+/// set".
 pub fn event_time(message: &Message) -> Option<Duration> {
-    // As the bindings for AMQP (in two ways), RocketMQ and Kafka, and HTTP spell the attribute.
+    // The attribute's names in the bindings for AMQP (two forms), RocketMQ and Kafka, and HTTP.
     const NAMES: [&str; 4] = ["cloudEvents:time", "cloudEvents_time", "ce_time", "ce-time"];
     let is_time = |name: &str| NAMES.iter().any(|known| name.eq_ignore_ascii_case(known));
     let (_, time) = message.headers.iter().find(|(name, _)| is_time(name))?;

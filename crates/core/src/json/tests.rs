@@ -1,6 +1,4 @@
-//! Reading JSON, and its one spelling.
-
-mod strangers;
+mod encodings;
 
 use super::*;
 
@@ -25,7 +23,7 @@ fn key_order_spacing_and_number_spelling_never_change_the_canonical_form() {
     assert_eq!(canonical("\"\\u00e9\\n\""), "\"é\\u000a\"");
 }
 
-/// serde-rs/json#1170: integers beyond 2^64 must not collapse into the same float.
+/// Integers beyond 2^64 must not be rounded to the same float (serde-rs/json#1170).
 #[test]
 fn big_integers_and_long_fractions_keep_every_digit() {
     assert_ne!(canonical("18446744073709551616"), canonical("18446744073709551617"));
@@ -35,7 +33,7 @@ fn big_integers_and_long_fractions_keep_every_digit() {
     assert_eq!(canonical("1e4000"), "1e4000");
 }
 
-/// hirethunk/verbs#53: of a repeated key MySQL's JSON type keeps the last value; so do we.
+/// This matches MySQL's JSON type (hirethunk/verbs#53).
 #[test]
 fn the_last_of_repeated_keys_wins() {
     assert_eq!(canonical(r#"{"a":2,"a":3}"#), r#"{"a":3}"#);
@@ -100,7 +98,7 @@ fn escapes_are_read_and_only_what_must_be_is_escaped_again() {
 }
 
 #[test]
-fn white_space_may_stand_around_everything() {
+fn white_space_is_allowed_between_all_tokens() {
     let spaced = " \t\r\n{ \"a\" : [ 1 , 2 ] , \"b\" : { } , \"c\" : [ ] , \"d\" : true } \n";
 
     assert_eq!(canonical(spaced), r#"{"a":[1,2],"b":{},"c":[],"d":true}"#);
@@ -122,11 +120,11 @@ fn hostile_nesting_is_refused_instead_of_exhausting_the_stack() {
 #[test]
 fn malformed_text_is_refused_with_its_place() {
     for (text, at, problem) in [
-        ("", 0, "it is empty"),
+        ("", 0, "the text is empty"),
         (" ", 1, "end of text"),
         ("x", 0, "unexpected character"),
         ("nul", 0, "unknown literal"),
-        ("[NaN]", 1, "NaN and Infinity are no JSON: let the producer send null"),
+        ("[NaN]", 1, "NaN and Infinity are not valid JSON: make the producer send null"),
         ("01", 1, "text after the value"),
         ("1 2", 2, "text after the value"),
         ("-", 1, "expected a digit"),
@@ -179,7 +177,7 @@ fn a_pointer_reaches_into_objects_and_arrays() {
 }
 
 #[test]
-fn the_way_of_a_pointer_ends_where_nothing_can_be_inside() {
+fn obstacle_finds_the_value_that_blocks_a_pointer() {
     let json = Json::parse(br#"{"text":"{\"id\":1}","list":[{"id":1},7],"none":null}"#).unwrap();
     let obstacle = |pointer| json.obstacle(pointer).map(|(place, value)| (place, value.kind()));
 

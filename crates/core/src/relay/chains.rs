@@ -1,13 +1,14 @@
-//! Chains: the claimed events of one aggregate go one after the other, the next one only after the previous is SENT.
+//! Ordered mode: the claimed events of an aggregate form a chain, and each is published after the previous is
+//! SENT.
 //!
 //! ```text
-//! claimed A1 A2 A3 B1 ──► A1, B1 take off; A2, A3 follow
-//! A1 settled SENT     ──► A2 takes off
-//! A2 goes back        ──► A3 goes back too, for as long
+//! claimed A1 A2 A3 B1 ──► A1 and B1 are published; A2 and A3 wait
+//! A1 is SENT          ──► A2 is published
+//! A2 must be retried  ──► A3 is released with the same delay
 //! ```
 //!
-//! Only rows of this relay's own claims are in a chain. That no earlier event of the aggregate is unfinished elsewhere
-//! is the store's claim to make.
+//! Chains hold only this relay's rows. The store's claim guarantees that no earlier event is unfinished
+//! elsewhere.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -21,29 +22,28 @@ use crate::time::{Draw, Monotonic};
 use super::Relay;
 use super::settings::{DeadHead, Order};
 
-/// How long the followers of a DEAD event wait before they are looked at again.
+/// Delay for the events behind a DEAD event.
 const BLOCKED_DELAY: Duration = Duration::from_secs(30);
-/// How long followers wait when another relay took over the head of their chain.
+/// Delay for the events behind one that another relay took over.
 const LOST_DELAY: Duration = Duration::from_secs(1);
 const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
 const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
 
 type AggregateKey = (Option<String>, String);
 
-/// The claim at the head of a chain. Its event may have been claimed before, and the answer about that earlier claim may
-/// come late: it says nothing about this one.
+/// The first claim of a chain. The token distinguishes it from an earlier claim of the same event that
+/// settles late.
 #[derive(Debug)]
 struct Head {
     aggregate: AggregateKey,
     token: u128,
 }
 
-/// The chains of every aggregate whose events the relay holds.
 #[derive(Debug)]
 pub(super) struct Chains {
     order: Order,
     followers: BTreeMap<AggregateKey, VecDeque<Claim>>,
-    /// The event of each aggregate that is on its way.
+    /// The event of each aggregate that is being published or settled.
     heads: BTreeMap<EventId, Head>,
     rows: usize,
     weight: usize,
@@ -54,17 +54,16 @@ impl Chains {
         Self { order, followers: BTreeMap::new(), heads: BTreeMap::new(), rows: 0, weight: 0 }
     }
 
-    /// How many rows wait for another one.
+    /// Returns the number of rows that wait behind a head.
     pub(super) fn rows(&self) -> usize {
         self.rows
     }
 
-    /// Their weight.
     pub(super) fn weight(&self) -> usize {
         self.weight
     }
 
-    /// Takes a claim to where it belongs; gives it back when nothing is before it.
+    /// Adds a claim to its aggregate's chain. Returns the claim if it can be published now.
     pub(super) fn enlist(&mut self, claim: Claim) -> Option<Claim> {
         if self.order == Order::Competing || !stands(Safeguard::Chain) {
             return Some(claim);
@@ -88,7 +87,7 @@ impl Chains {
         self.heads.insert(claim.event.id.clone(), Head { aggregate, token });
     }
 
-    /// The chain that the claim of `settlement` is the head of; it has none from here on.
+    /// Removes the head that `settlement` belongs to, and returns its aggregate.
     fn leave(&mut self, settlement: &Settlement) -> Option<AggregateKey> {
         let token = settlement.token().bits();
         let head = self.heads.get(settlement.id())?;
@@ -98,7 +97,7 @@ impl Chains {
         self.heads.remove(settlement.id()).map(|head| head.aggregate)
     }
 
-    /// The next event of the aggregate whose event is finished, now on its way.
+    /// Makes the next event of the finished event's aggregate the head, and returns it.
     fn next(&mut self, finished: &Settlement) -> Option<Claim> {
         let key = self.leave(finished)?;
         let Some(claim) = self.followers.get_mut(&key).and_then(VecDeque::pop_front) else {
@@ -111,7 +110,7 @@ impl Chains {
         Some(claim)
     }
 
-    /// What goes back together with `settlement`: when it does not finish its event, all that follow.
+    /// Releases the rest of the chain if `settlement` retries or blocks its head.
     pub(super) fn ending(&mut self, settlement: &Settlement) -> Vec<Settlement> {
         let (delay, why) = match (settlement.to(), self.order) {
             (Transition::Sent(_), _)
@@ -131,7 +130,6 @@ impl Chains {
         self.cut(settlement, delay, why)
     }
 
-    /// Ends the chain behind the event of `settlement`.
     fn cut(&mut self, settlement: &Settlement, delay: Duration, why: &str) -> Vec<Settlement> {
         let key = self.leave(settlement);
         let followers = key.and_then(|key| self.followers.remove(&key)).unwrap_or_default();
@@ -140,28 +138,28 @@ impl Chains {
         followers.into_iter().map(|claim| claim.release(delay, why)).collect()
     }
 
-    /// Gives back everything that waits; what is on its way stays.
+    /// Releases all waiting rows and keeps the heads.
     pub(super) fn release_followers(&mut self) -> Vec<Settlement> {
         (self.rows, self.weight) = (0, 0);
         let all = self.followers.values_mut().flat_map(|followers| followers.drain(..));
         all.map(|claim| claim.release(Duration::ZERO, "")).collect()
     }
 
-    /// Forgets everything, as when its leases are left to end by themselves.
+    /// Drops all chains. Their leases expire, and a sweep recovers the rows.
     pub(super) fn clear(&mut self) {
         *self = Self::new(self.order);
     }
 }
 
 impl<D: Draw> Relay<D> {
-    /// An event is finished in the store: the next one of its aggregate takes off.
+    /// Publishes the next event of an aggregate after the previous one was settled.
     pub(super) fn follow(&mut self, now: Monotonic, finished: &Settlement) {
         if let Some(claim) = self.chains.next(finished) {
             self.accept(now, claim);
         }
     }
 
-    /// The row is out of this relay's hands: what follows it must not overtake it.
+    /// Releases the rows behind an event that this relay lost, so that they cannot overtake it.
     pub(super) fn cut_chain(&mut self, now: Monotonic, lost: &Settlement) {
         for settlement in self.chains.cut(lost, LOST_DELAY, BEHIND) {
             self.push_settlement(now, settlement);

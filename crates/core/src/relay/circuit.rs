@@ -1,29 +1,28 @@
-//! Whether a destination is worth asking: readiness as its adapter reports it, and a breaker over outcomes.
+//! The circuit breaker of a destination. It combines the adapter's readiness with recent publish outcomes.
 
 use std::time::Duration;
 
 use crate::safeguard::{Safeguard, stands};
 use crate::time::{Draw, Monotonic};
 
-/// So many failures in a row open the breaker.
+/// The circuit opens after this many consecutive failures.
 const FAILURES_TO_OPEN: u32 = 5;
-/// The first pause of an open breaker.
+/// How long the circuit first stays open.
 const PAUSE_BASE: Duration = Duration::from_secs(1);
-/// No pause is longer, unless the destination asks for it.
+/// Maximum time that the circuit stays open, unless the destination requests more.
 const PAUSE_CAP: Duration = Duration::from_secs(30);
-/// Rows given back because of the destination wait no longer than this, so that they are due when it comes back.
+/// Maximum delay of a row that an open circuit releases, so that rows are due when the destination recovers.
 const ROW_WAIT_CAP: Duration = Duration::from_secs(5);
-/// A breaker whose pause ended this long ago is no longer reported as open.
+/// A circuit that has been due for a probe this long is no longer reported as open.
 const UNPROBED_MAX: Duration = Duration::from_mins(1);
-/// What a destination may ask for at most.
+/// Maximum `Retry-After` that the relay honours.
 const RETRY_AFTER_CAP: Duration = Duration::from_hours(1);
 
-/// How long the relay leaves a destination alone that asked for a pause of `asked`.
 pub(super) fn granted(asked: Duration) -> Duration {
     asked.min(RETRY_AFTER_CAP)
 }
 
-/// The breaker of one destination. Local to a relay: jitter, not coordination, keeps relays out of step.
+/// Each relay has its own circuit. Jitter keeps relays from probing at the same time.
 #[derive(Debug)]
 pub(super) struct Circuit {
     state: State,
@@ -38,7 +37,7 @@ enum State {
     Closed,
     Open {
         until: Monotonic,
-        /// The destination asked for the pause: rows respect it too.
+        /// The destination requested this delay, so released rows wait for all of it.
         asked: bool,
     },
     Probing,
@@ -47,11 +46,11 @@ enum State {
 /// What may be published now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
-    /// As much as the window takes.
+    /// As many events as the window allows.
     Full,
-    /// One event, to see whether the destination is back.
+    /// One event, to test whether the destination has recovered.
     Probe,
-    /// Nothing; rows are given back for the span.
+    /// Nothing. Rows are released with this delay.
     Wait(Duration),
 }
 
@@ -81,7 +80,7 @@ impl Circuit {
         }
     }
 
-    /// When an open breaker lets a probe through, if waiting is all it takes.
+    /// Returns when the next probe is due, if the circuit is open and the destination is connected.
     pub(super) fn probe_at(&self) -> Option<Monotonic> {
         match (self.unavailable_since, self.state) {
             (None, State::Open { until, .. }) => Some(until),
@@ -93,20 +92,19 @@ impl Circuit {
         self.state = State::Probing;
     }
 
-    /// Makes the next pause as short as the first.
     pub(super) fn restart_backoff(&mut self) {
         self.openings = 0;
     }
 
-    /// A probe ended without a word about the destination: another one may go at once.
+    /// Allows another probe at once, after a probe that revealed nothing about the destination.
     pub(super) fn probe_withdrawn(&mut self, now: Monotonic) {
         if self.state == State::Probing {
             self.state = State::Open { until: now, asked: false };
         }
     }
 
-    /// The destination answered about a message: it is healthy, whatever it said. A pause that it asked for stands: the answer
-    /// is to a publish from before.
+    /// Records a response, positive or negative, which shows that the destination is up. A `Retry-After`
+    /// stays in force, because the response belongs to an earlier publish.
     pub(super) fn answered(&mut self, now: Monotonic) {
         self.last_answer = Some(now);
         self.failures = 0;
@@ -116,7 +114,7 @@ impl Circuit {
         }
     }
 
-    /// A failure that the destination must answer for. True when this opened the breaker.
+    /// Records a failure of the destination. Returns true if it opened the circuit.
     pub(super) fn failed(
         &mut self,
         now: Monotonic,
@@ -150,8 +148,8 @@ impl Circuit {
         self.unavailable_since.get_or_insert(now);
     }
 
-    /// The adapter is connected and unblocked: what was learnt before says little, so a probe goes out at once. A pause
-    /// that the destination asked for stands: a new connection is no answer to that.
+    /// Records that the adapter is connected and unblocked, and allows a probe at once. A `Retry-After` stays
+    /// in force.
     pub(super) fn accepting(&mut self, now: Monotonic) {
         self.unavailable_since = None;
         match self.state {
@@ -162,13 +160,12 @@ impl Circuit {
         }
     }
 
-    /// True while nothing speaks against the destination.
     pub(super) fn healthy(&self) -> bool {
         self.unavailable_since.is_none() && self.state == State::Closed
     }
 
-    /// True from the failure that opens the breaker until the destination answers again, or until no event has come to
-    /// probe it for a while: other relays may have sent them all.
+    /// Returns true until the destination responds again, or until no event has probed it for a while (other
+    /// relays may have sent them all).
     pub(super) fn is_open(&self, now: Monotonic) -> bool {
         match self.state {
             State::Closed => false,
@@ -177,17 +174,15 @@ impl Circuit {
         }
     }
 
-    /// True while not even a probe may be sent: the destination is unavailable or has asked for a pause.
+    /// Returns true while the destination is unavailable or its `Retry-After` has not elapsed.
     pub(super) fn forbids_probes(&self, now: Monotonic) -> bool {
         self.is_unavailable() || matches!(self.state, State::Open { until, asked: true } if now < until)
     }
 
-    /// True while the adapter reports the destination as away or blocked.
     pub(super) fn is_unavailable(&self) -> bool {
         self.unavailable_since.is_some()
     }
 
-    /// True when the destination answered about some message after `moment`.
     pub(super) fn answered_since(&self, moment: Monotonic) -> bool {
         self.last_answer.is_some_and(|answer| answer > moment)
     }
@@ -204,28 +199,30 @@ mod tests {
         Duration::from_millis(millis)
     }
 
-    /// The circuit of a destination that accepts.
     fn closed() -> Circuit {
         let mut circuit = Circuit::new(NOW);
         circuit.accepting(NOW);
         circuit
     }
 
-    /// Fails until the breaker opens; how long its pause is.
+    /// Fails until the circuit opens, and returns how long it stays open.
     fn pause(circuit: &mut Circuit, retry_after: Option<Duration>, fraction: f64) -> Duration {
         let mut failures = 0..FAILURES_TO_OPEN;
-        assert!(failures.any(|_| circuit.failed(NOW, retry_after, &mut Fixed(fraction))), "it opens");
-        circuit.probe_at().expect("it is open").since(NOW)
+        assert!(
+            failures.any(|_| circuit.failed(NOW, retry_after, &mut Fixed(fraction))),
+            "the circuit opens"
+        );
+        circuit.probe_at().expect("the circuit is open").since(NOW)
     }
 
     #[test]
-    fn the_first_pause_is_half_a_second_to_a_second() {
+    fn the_circuit_first_opens_for_half_a_second_to_a_second() {
         assert_eq!(pause(&mut closed(), None, 0.0), millis(500));
         assert_eq!(pause(&mut closed(), None, 0.5), millis(750));
     }
 
     #[test]
-    fn a_pause_doubles_with_every_failed_probe_until_something_is_answered() {
+    fn the_open_time_doubles_with_every_failed_probe_until_a_response() {
         let mut circuit = closed();
 
         let pauses: Vec<Duration> = (0..8)
@@ -242,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_destination_lengthens_its_pause_up_to_an_hour_and_never_shortens_it() {
+    fn retry_after_extends_the_open_time_up_to_an_hour_and_never_shortens_it() {
         let hour = Duration::from_hours(1);
 
         assert_eq!(pause(&mut closed(), Some(millis(40_000)), 0.0), millis(40_000));
@@ -251,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_that_the_destination_asked_for_outlives_its_connection() {
+    fn retry_after_survives_a_reconnect() {
         for (asked, probe) in [(None, 0), (Some(millis(40_000)), 40_000)] {
             let mut circuit = closed();
             pause(&mut circuit, asked, 1.0);
@@ -264,11 +261,11 @@ mod tests {
     }
 
     #[test]
-    fn an_open_breaker_sends_rows_away_for_seconds_unless_the_destination_asked_for_more() {
+    fn an_open_circuit_delays_rows_for_seconds_unless_retry_after_is_longer() {
         for (asked, wait) in [(None, 5_000), (Some(millis(9_000)), 9_000)] {
             let mut circuit = Circuit { openings: 4, ..closed() };
             pause(&mut circuit, asked, 1.0);
-            // The pause itself is 16 seconds.
+            // The circuit stays open for 16 seconds.
             let moment = NOW.plus(millis(7_000));
 
             assert_eq!(circuit.admission(moment), Admission::Wait(millis(wait)), "{asked:?}");
@@ -277,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_waits_as_long_as_its_destination_has_been_away_between_one_and_five_seconds() {
+    fn the_row_delay_grows_with_the_outage_from_one_to_five_seconds() {
         let mut circuit = closed();
         circuit.unavailable(NOW);
         circuit.unavailable(NOW.plus(millis(2_000)));
@@ -286,18 +283,18 @@ mod tests {
             assert_eq!(circuit.admission(NOW.plus(millis(after))), Admission::Wait(millis(wait)));
         }
         assert!(circuit.is_unavailable());
-        assert_eq!(circuit.probe_at(), None, "waiting is not all it takes");
+        assert_eq!(circuit.probe_at(), None, "an unavailable destination is not probed");
     }
 
     #[test]
-    fn a_probe_that_says_nothing_makes_room_for_another_and_closes_nothing() {
+    fn an_inconclusive_probe_allows_another_and_keeps_the_circuit_open() {
         let mut circuit = closed();
         circuit.probe_withdrawn(NOW);
         assert_eq!(circuit.admission(NOW), Admission::Full);
 
         pause(&mut circuit, None, 0.0);
         circuit.probe_withdrawn(NOW);
-        assert_eq!(circuit.admission(NOW), Admission::Wait(millis(500)), "none was under way");
+        assert_eq!(circuit.admission(NOW), Admission::Wait(millis(500)), "no probe was in flight");
         circuit.probing();
         assert_eq!(circuit.admission(NOW), Admission::Wait(millis(1_000)));
         circuit.probe_withdrawn(NOW);
@@ -308,12 +305,12 @@ mod tests {
     fn a_destination_is_healthy_while_it_accepts_and_its_breaker_is_closed() {
         let mut open = closed();
         pause(&mut open, None, 0.0);
-        let mut away = closed();
-        away.unavailable(NOW);
+        let mut unavailable = closed();
+        unavailable.unavailable(NOW);
 
         assert!(closed().healthy() && !closed().is_unavailable());
         assert!(!open.healthy() && !open.is_unavailable());
-        assert!(!away.healthy());
+        assert!(!unavailable.healthy());
     }
 
     #[test]
@@ -335,7 +332,7 @@ mod tests {
         circuit.answered(NOW);
 
         assert!(circuit.answered_since(NOW.minus(millis(1))));
-        assert!(!circuit.answered_since(NOW), "at the same moment nobody knows");
+        assert!(!circuit.answered_since(NOW), "a simultaneous response does not count");
         assert!(!circuit.answered_since(NOW.plus(millis(1))));
     }
 }

@@ -1,4 +1,4 @@
-//! Claims: when to ask for rows, for how many, and where each one waits.
+//! Decides when to claim and how many rows, and queues each claimed row for its destination.
 
 use std::time::Duration;
 
@@ -10,49 +10,51 @@ use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
 use super::circuit::Admission;
-use super::outlet::Outlet;
+use super::destination::DestinationState;
 use super::settings::{DeadHead, Order};
 use super::{Command, Phase, Relay, Report};
 
-/// How long a row without a route waits at most.
+/// Maximum delay of a row that has no route.
 const NO_ROUTE_DELAY: Duration = Duration::from_secs(30);
-/// How long a row waits that cannot be read, like all others.
+/// Delay of an unreadable row when the table or its mapping may be the cause.
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
+/// `consign status` matches the text before the colon, so do not change it.
+const ONE_SUSPECT: &str = "one suspect at a time: another suspected poison message is published first";
 
 impl<D: Draw> Relay<D> {
-    pub(super) fn has_room(&self) -> bool {
-        let weight: usize =
-            self.outlets.values().map(Outlet::held_weight).sum::<usize>() + self.chains.weight();
+    pub(super) fn has_capacity(&self) -> bool {
+        let weight: usize = self.destinations.values().map(DestinationState::held_weight).sum::<usize>()
+            + self.chains.weight();
         let batch_rows = self.settings.batch_rows as usize;
         let draining = self.phase != Phase::Running && stands(Safeguard::NoClaimInDrain);
         let claiming = self.claiming && stands(Safeguard::OneClaim);
-        // What cannot be settled must not be added to.
+        // Do not claim more rows while results cannot be recorded.
         let unsettled = self.settle_backoff.failing() && stands(Safeguard::NoClaimWhileUnsettled);
         !draining
             && !claiming
             && !unsettled
             && self.alone.is_none()
-            && self.alone_flight.is_none()
+            && self.alone_publish.is_none()
             && (self.held() + batch_rows <= self.settings.held_max() || !stands(Safeguard::RoomBeforeClaim))
             && weight + self.settings.batch_bytes <= self.settings.held_bytes.max(self.settings.batch_bytes)
     }
 
-    /// How many rows to claim at `now`: none while every destination is unavailable; one for the probe of the only
-    /// destination. Where there are several, the rows of one that is away may lie before the one that the probe needs.
+    /// Returns how many rows to claim now, if any. Probing the only destination needs one row. With several
+    /// destinations it needs a full batch, because rows for an unavailable one may come first.
     pub(super) fn claim_size(&self, now: Monotonic) -> Option<u32> {
-        if !self.has_room() {
+        if !self.has_capacity() {
             return None;
         }
-        // Rows for a destination in quarantine would only wait.
-        let open = self.outlets.iter().filter(|(_, outlet)| !outlet.quarantining());
+        // Rows for a quarantined destination could not be published yet.
+        let open = self.destinations.iter().filter(|(_, destination)| !destination.quarantining());
         // A provider's best probe may lie behind any number of failing rows, so claims go on while its circuit is open.
-        let mut admissions = open.map(|(name, outlet)| match outlet.circuit.admission(now) {
-            _ if self.is_provider(name) && !outlet.circuit.forbids_probes(now) => Admission::Full,
+        let mut admissions = open.map(|(name, destination)| match destination.circuit.admission(now) {
+            _ if self.is_provider(name) && !destination.circuit.forbids_probes(now) => Admission::Full,
             admission => admission,
         });
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
-        let shared = self.outlets.len() > 1;
-        if admissions.any(|admission| admission == Admission::Full) || self.outlets.is_empty() {
+        let shared = self.destinations.len() > 1;
+        if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
             Some(self.settings.batch_rows)
         } else {
             probe.then_some(if shared { self.settings.batch_rows } else { 1 })
@@ -75,20 +77,20 @@ impl<D: Draw> Relay<D> {
         self.claim_backoff.succeeded();
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
-        // What was put off made room for what lies behind it.
+        // Postponed rows count as progress, because they uncover the rows behind them.
         let moved = rows + claimed.deferred;
         self.poll = if moved == 0 {
             (self.poll * 2).clamp(self.settings.poll_min, self.settings.poll_max)
         } else {
             self.settings.poll_min
         };
-        // A store that has more but gave nothing is asked again after the pause: its rows are locked by others.
+        // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
         self.claim_due = if claimed.more && moved > 0 { now } else { now.plus(self.poll) };
         for settlement in claimed.malformed {
-            let settlement = self.spare(now, settlement);
+            let settlement = self.postpone_if_systemic(now, settlement);
             self.push_settlement(now, settlement);
         }
-        // Every row of a chain is known before its first one takes off: when that one goes back at once, all do.
+        // Build the chains before publishing, so that releasing a head also releases all of its followers.
         let free: Vec<Claim> =
             claimed.claims.into_iter().filter_map(|claim| self.chains.enlist(claim)).collect();
         for claim in free {
@@ -96,9 +98,10 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    /// A row that cannot be read goes DEAD, unless none can: then it waits until somebody has looked at the table. Where events
-    /// go on without a DEAD one they have done so already, and it must not come after them.
-    fn spare(&mut self, now: Monotonic, settlement: Settlement) -> Settlement {
+    /// Releases an unreadable row instead of marking it DEAD if all rows are unreadable. With
+    /// `DeadHead::Skip` the row always becomes DEAD, because later events of its aggregate have already been
+    /// published.
+    fn postpone_if_systemic(&mut self, now: Monotonic, settlement: Settlement) -> Settlement {
         let skips = self.settings.order == Order::PerAggregate { dead: DeadHead::Skip };
         let why = match settlement.to() {
             Transition::Dead { reason }
@@ -111,16 +114,15 @@ impl<D: Draw> Relay<D> {
             | Transition::Retry { .. }
             | Transition::Release { .. } => return settlement,
         };
-        if self.notices.is_news(now, None, "") {
+        if self.log_limiter.should_log(now, None, "") {
             self.report(Report::Unreadable(settlement.id().clone(), why.clone()));
         }
-        let delay = self.stray(now, UNREADABLE_DELAY);
+        let delay = self.stagger(now, UNREADABLE_DELAY);
         settlement.instead(Transition::Release { delay, why })
     }
 
-    /// Rows that wait equally long come back spread out.
-    fn stray(&mut self, now: Monotonic, delay: Duration) -> Duration {
-        self.strays.entry(delay).or_default().next(now, delay)
+    fn stagger(&mut self, now: Monotonic, delay: Duration) -> Duration {
+        self.postponed.entry(delay).or_default().next(now, delay)
     }
 
     pub(super) fn accept(&mut self, now: Monotonic, claim: Claim) {
@@ -129,31 +131,31 @@ impl<D: Draw> Relay<D> {
         }
         match self.routes.resolve(claim.event()) {
             Err(error) => {
-                if self.notices.is_news(now, None, &claim.event().event_type) {
+                if self.log_limiter.should_log(now, None, &claim.event().event_type) {
                     self.report(Report::NoRoute(claim.event().id.clone(), error.to_string()));
                     self.handover.request(now, &error);
                 }
-                let delay = self.stray(now, unrouted_delay(claim.age));
+                let delay = self.stagger(now, unrouted_delay(claim.age));
                 self.push_settlement(now, claim.release(delay, error.to_string()));
             }
             Ok(route) if !claim.suspect || !stands(Safeguard::SuspectAlone) => self.queue(now, claim, route),
             Ok(route) if self.alone.is_none() => self.alone = Some((claim, route)),
-            Ok(_) => self.push_settlement(now, claim.release(Duration::ZERO, "one suspect at a time")),
+            Ok(_) => self.push_settlement(now, claim.release(Duration::ZERO, ONE_SUSPECT)),
         }
     }
 
-    /// One destination that is slow must not fill the relay's hands while others could go on: what it cannot take for
-    /// long goes back.
+    /// Queues a row. With several destinations, a slow one's surplus is released so that it cannot starve the
+    /// others.
     fn queue(&mut self, now: Monotonic, claim: Claim, route: Route) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
-        let shared = self.outlets.len() > 1;
+        let shared = self.destinations.len() > 1;
         let (rows, bytes) = (self.settings.batch_rows as usize, self.settings.batch_bytes);
-        let outlet = self.outlet(&route.destination);
-        if shared && outlet.crowded(rows, bytes) {
-            let delay = outlet.return_delay(now, SURPLUS_DELAY);
+        let destination = self.destination(&route.destination);
+        if shared && destination.crowded(rows, bytes) {
+            let delay = destination.return_delay(now, SURPLUS_DELAY);
             self.push_settlement(now, claim.release(delay, "the destination is slow"));
         } else {
-            outlet.queue(claim, route);
+            destination.queue(claim, route);
         }
     }
 
@@ -163,7 +165,7 @@ impl<D: Draw> Relay<D> {
         self.report(Report::Store("claim", error));
     }
 
-    /// A missed wake-up costs latency, and one during a store failure changes nothing.
+    /// Claims at once, unless the database is failing. A missed wake-up only adds latency.
     pub(super) fn wake(&mut self, now: Monotonic) {
         self.poll = self.settings.poll_min;
         if !self.claim_backoff.failing() {
@@ -172,8 +174,8 @@ impl<D: Draw> Relay<D> {
     }
 }
 
-/// Short while the event is young, so that a relay with its route gets it soon after a handover. It grows with the event's age, so that
-/// events for which no relay has a route cost little.
+/// The delay is short for a young event, so that a relay with its route gets it soon after a handover. It
+/// grows with age, so that events that no relay can route cost little.
 fn unrouted_delay(age: Duration) -> Duration {
     Duration::from_secs(1 << (age.as_secs() / 4).max(1).ilog2()).min(NO_ROUTE_DELAY)
 }

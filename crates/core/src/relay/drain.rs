@@ -1,4 +1,5 @@
-//! The drain: no new claims, what is in flight is waited for until a deadline, the rest goes back.
+//! Graceful shutdown: stops claiming, waits for in-flight publishes until a deadline, and releases all other
+//! rows.
 
 use std::time::Duration;
 
@@ -20,11 +21,11 @@ impl<D: Draw> Relay<D> {
             return;
         }
         let mut released = Vec::new();
-        for outlet in self.outlets.values_mut() {
-            while let Some((claim, _)) = outlet.dequeue() {
+        for destination in self.destinations.values_mut() {
+            while let Some((claim, _)) = destination.dequeue() {
                 released.push(claim.release(Duration::ZERO, ""));
             }
-            let suspects = outlet.suspects.drain(..).map(|(pending, _)| {
+            let suspects = destination.suspects.drain(..).map(|(pending, _)| {
                 pending.settle(Transition::Release { delay: Duration::ZERO, why: String::new() })
             });
             released.extend(suspects);
@@ -36,18 +37,21 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    /// Past the drain's deadline nothing more is waited for: what is in flight is unknown and goes back.
-    pub(super) fn give_up_drain(&mut self, now: Monotonic) {
+    /// After the drain's deadline, treats every in-flight publish as unknown and releases its row.
+    pub(super) fn abandon_drain(&mut self, now: Monotonic) {
         if !matches!(self.phase, Phase::Draining { until } if now >= until) {
             return;
         }
         self.phase = Phase::Abandoning;
-        // One last try for what the store refused so far, without waiting for its turn.
+        // Retry failed settles once more, without waiting for their backoff.
         self.settle_due = self.settle_due.map(|_| now);
-        let ids: Vec<PublishId> =
-            self.outlets.values().flat_map(|outlet| outlet.flights.keys().copied()).collect();
+        let ids: Vec<PublishId> = self
+            .destinations
+            .values()
+            .flat_map(|destination| destination.in_flight.keys().copied())
+            .collect();
         for id in ids {
-            self.landed(now, id, Outcome::Unknown(UnknownReason::Abandoned));
+            self.completed(now, id, Outcome::Unknown(UnknownReason::Abandoned));
         }
     }
 }

@@ -14,38 +14,37 @@ use crate::time::Monotonic;
 /// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to be tried
 /// during four outages in a row, and never between them.
 const STRIKES_TO_PROVE: u32 = 3;
-/// Failed events that are remembered for one provider. Further ones get no strikes until there is room.
+/// Maximum number of failed events tracked per provider. Further events get no strikes until there is space.
 const FAILED_MAX: usize = 10_000;
-/// How long a recovery is remembered, and a failed event when there is no room.
+/// How long a recovery is kept. Failed events of this age are evicted when the table is full.
 const MEMORY: Duration = Duration::from_hours(1);
 
-/// What one relay has seen of the calls to one provider.
+/// The recent results of this relay's calls to one provider.
 #[derive(Debug, Default)]
 pub(super) struct Evidence {
     failed: BTreeMap<EventId, Failed>,
     /// When the latest successful call started. Its answer may arrive after an outage has begun, so the end proves less.
     success_started: Option<Monotonic>,
-    /// When the latest failed first try of an event started.
+    /// When the latest failed first attempt of any event started.
     first_failure_started: Option<Monotonic>,
-    /// The most strikes after which an event has succeeded lately, and when it did.
+    /// The highest strike count after which an event recently succeeded, and when that happened.
     recovery: Option<(u32, Monotonic)>,
     /// The provider has sent `Retry-After` for a single event while it accepted others.
     delays_single_events: bool,
-    /// An event was sent again after a call in doubt, so such a call does not end its event at this provider.
-    repeats_after_doubt: bool,
+    /// An event was retried after an in-doubt call, so such calls do not dead-letter events at this provider.
+    retries_in_doubt_calls: bool,
 }
 
-/// An event whose last try failed.
+/// An event whose last attempt failed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Failed {
-    /// When the try ended.
+    /// When the attempt ended.
     pub(super) at: Monotonic,
     pub(super) strikes: u32,
     in_doubt: bool,
     attempt: u32,
 }
 
-/// One failed call.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FailedCall<'a> {
     pub(super) event: &'a EventId,
@@ -59,13 +58,13 @@ pub(super) struct FailedCall<'a> {
 }
 
 impl Evidence {
-    /// The event's last failure. Fewer attempts than at that failure mean that an operator has requeued the event.
+    /// Returns the event's last failure, unless a lower attempt count shows that an operator has requeued it.
     pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<Failed> {
         self.failed.get(event).copied().filter(|failed| failed.attempt <= attempt)
     }
 
-    /// Whether a try that starts now tests the event rather than the provider: another event has succeeded since this one
-    /// failed, and no event has failed its first try since that success.
+    /// Returns true if a failure now would be a strike: another event has succeeded since this one failed,
+    /// and no event has failed its first attempt since that success.
     pub(super) fn provider_works_for_others(&self, event: &EventId, attempt: u32) -> bool {
         self.last_failure(event, attempt).is_some_and(|failed| {
             self.success_started >= Some(failed.at).max(self.first_failure_started)
@@ -87,7 +86,7 @@ impl Evidence {
             let failed = Failed { at: now, strikes, in_doubt: call.in_doubt, attempt: call.attempt };
             self.failed.insert(call.event.clone(), failed);
         }
-        self.repeats_after_doubt |= call.in_doubt && before.is_some_and(|failed| failed.in_doubt);
+        self.retries_in_doubt_calls |= call.in_doubt && before.is_some_and(|failed| failed.in_doubt);
         let recovered = self.recovered_after(now);
         self.delays_single_events |= call.strike && call.asks_to_wait && recovered.is_none();
         // A recovery shows that this provider also fails for healthy events, as under a rate limit or while it flaps. The
@@ -96,7 +95,6 @@ impl Evidence {
         strikes >= needed || (strikes > 0 && !stands(Safeguard::RepeatedStrikes))
     }
 
-    /// Records a successful call that began at `started`.
     pub(super) fn succeeded(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {
         self.success_started = self.success_started.max(Some(started));
         if let Some(Failed { strikes, .. }) = self.failed.remove(event) {
@@ -107,7 +105,7 @@ impl Evidence {
         }
     }
 
-    /// Drops an event that became a dead letter.
+    /// Stops tracking a dead-lettered event.
     pub(super) fn forget(&mut self, event: &EventId) {
         self.failed.remove(event);
     }
@@ -116,15 +114,15 @@ impl Evidence {
         self.delays_single_events
     }
 
-    pub(super) fn repeats_after_doubt(&self) -> bool {
-        self.repeats_after_doubt
+    pub(super) fn retries_in_doubt_calls(&self) -> bool {
+        self.retries_in_doubt_calls
     }
 
     pub(super) fn has_success_since(&self, moment: Monotonic) -> bool {
         self.success_started >= Some(moment)
     }
 
-    /// The most strikes after which an event has succeeded lately; `None` if no failed event has.
+    /// Returns the highest strike count after which an event recently succeeded.
     pub(super) fn recovered_after(&self, now: Monotonic) -> Option<u32> {
         self.recovery.filter(|(_, at)| now.since(*at) < MEMORY).map(|(strikes, _)| strikes)
     }

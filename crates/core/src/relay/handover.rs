@@ -1,15 +1,15 @@
 //! Hands an outbox over to the relays that have a route for its events.
 //!
-//! During a rolling deployment, relays with old and new routes share an outbox. A relay with the old routes would hold up a new event
-//! type for as long as it has the partitions, owns the outbox, or wins the claims. Relays therefore exchange two kinds of expiring
-//! entries through the table of shared failures:
+//! During a rolling deployment, relays with old and new routes share an outbox. An old relay would block a
+//! new event type for as long as it holds the partitions, is the leader, or wins the claims. Relays therefore
+//! exchange expiring entries through the table of systemic failures:
 //!
 //! 1. A relay that claims an event without a route writes a *request* for that event type or destination.
 //! 2. Each healthy relay that has the route answers with an *offer*, and renews it every second.
 //! 3. A relay stands by, and claims nothing, while there is an offer for a route that it lacks.
 //!
-//! When several routes are offered, they take turns, and only the current one counts. The relay that offers the current route
-//! does not stand by, so relays that each lack a route of the other alternate and never all stop.
+//! Several offered routes take turns, so relays that each lack a route of the other alternate and never all
+//! stop.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,9 +33,9 @@ const REQUEST_LIFE: Duration = Duration::from_mins(10);
 const OFFER_LIFE: Duration = Duration::from_secs(5);
 /// How often entries are exchanged while there is a request.
 const EXCHANGE_EVERY: Duration = Duration::from_secs(1);
-/// How long one offered route counts before the next one does. Moving partitions or ownership takes up to two seconds of it.
+/// Length of one offered route's turn. Moving partitions or leadership takes up to two seconds of it.
 const TURN: Duration = Duration::from_secs(5);
-/// Limit of the requests that wait to be written, since a producer can make up any number of event types.
+/// Maximum number of unwritten requests, since a producer can use any number of event types.
 const UNWRITTEN_MAX: usize = 100;
 
 /// One relay's part in the handover. Routes are named `event type T` or `destination D`.
@@ -51,7 +51,6 @@ pub(super) struct Handover {
 }
 
 impl Handover {
-    /// Asks the other relays for a route that this one lacks.
     pub(super) fn request(&mut self, now: Monotonic, missing: &NoRoute) {
         let route = match missing {
             NoRoute::NoRule { event_type } => format!("{EVENT_TYPE}{event_type}"),
@@ -63,22 +62,20 @@ impl Handover {
         }
     }
 
-    /// When the next exchange is needed; `None` leaves it to the relay's usual interval.
+    /// Returns when the next exchange is needed; `None` means at the relay's usual interval.
     pub(super) const fn exchange_at(&self) -> Option<Monotonic> {
         self.exchange_at
     }
 
-    /// The route for which this relay stands by, and until when at the latest.
     pub(super) const fn standby(&self) -> Option<&(String, Monotonic)> {
         self.standby.as_ref()
     }
 
-    /// Ends the standby when its offer has expired.
     pub(super) fn expire(&mut self, now: Monotonic) {
         self.standby.take_if(|(_, until)| *until <= now);
     }
 
-    /// The entries to write in the exchange that begins. Only a `healthy` relay offers its routes.
+    /// Returns the entries to write in the next exchange. Only a `healthy` relay offers its routes.
     fn entries(&mut self, routes: &RouteTable, healthy: bool) -> Vec<SystemicFailureNote> {
         self.exchange_at = None;
         self.unwritten.values_mut().for_each(|carried| *carried = true);
@@ -87,7 +84,7 @@ impl Handover {
         requests.chain(offered.map(|route| entry(OFFER, route, OFFER_LIFE))).collect()
     }
 
-    /// Takes the entries of all relays from the answer to an exchange, and decides whether to stand by.
+    /// Reads the entries of all relays, and decides whether this relay stands by.
     pub(super) fn read(&mut self, now: Monotonic, routes: &RouteTable, entries: &[SystemicFailure]) {
         self.unwritten.retain(|_, carried| !*carried);
         let requested: Vec<String> =
@@ -122,8 +119,8 @@ fn entry(kind: &str, route: &str, life: Duration) -> SystemicFailureNote {
     }
 }
 
-/// The unexpired entries of one kind, by route. An entry with more than its `life` left was written before the database's clock was
-/// set back, and does not count.
+/// Returns the unexpired entries of one kind. An entry with more than `life` left predates a backward jump of
+/// the database's clock, and is ignored.
 fn live<'e>(
     entries: &'e [SystemicFailure],
     kind: &'static str,
@@ -135,7 +132,6 @@ fn live<'e>(
     })
 }
 
-/// Whether the table has the named route.
 fn has(routes: &RouteTable, route: &str) -> bool {
     let configured = |name: &DestinationName| routes.destinations().contains(name);
     match (route.strip_prefix(EVENT_TYPE), route.strip_prefix(DESTINATION)) {
@@ -149,19 +145,22 @@ fn has(routes: &RouteTable, route: &str) -> bool {
 }
 
 impl<D: Draw> Relay<D> {
-    /// The route (`event type T` or `destination D`) for which this relay leaves the outbox to another relay that has it. While
-    /// there is one the engine claims nothing, and the driver must pass that on: [`crate::ports::OutboxStore::stand_by`].
+    /// Returns the route (`event type T` or `destination D`) for which this relay yields to another relay.
+    /// The engine then claims nothing, and the caller must call [`crate::ports::OutboxStore::stand_by`].
     pub fn standing_by_for(&self) -> Option<&str> {
         self.handover.standby().map(|(route, _)| route.as_str())
     }
 
-    /// This relay's requests and offers. Others stop for an offer, so a relay with any fault makes none: its new config may be the
-    /// broken one.
+    /// Returns this relay's requests and offers. An offer stops other relays, so a relay with any failure
+    /// makes none: its new config may be the broken one.
     pub(super) fn handover_entries(&mut self, now: Monotonic) -> Vec<SystemicFailureNote> {
-        let healthy = self.outlets.values().all(|outlet| outlet.circuit.admission(now) == Admission::Full)
+        let healthy = self
+            .destinations
+            .values()
+            .all(|destination| destination.circuit.admission(now) == Admission::Full)
             && !self.claim_backoff.failing()
             && !self.settle_backoff.failing()
-            && !self.ways.any_pause();
+            && !self.route_circuits.any_open();
         self.handover.entries(&self.routes, healthy)
     }
 }

@@ -5,21 +5,22 @@ use std::time::Duration;
 
 use crate::effect::Ending;
 use crate::outcome::{Outcome, UnknownReason, is_answer};
-use crate::retry::UnroutablePolicy;
+use crate::retry::{UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, stands};
 use crate::settle::Transition;
 use crate::time::{Draw, Monotonic};
 
 use super::circuit::granted;
+use super::destination::InFlight;
 use super::evidence::FailedCall;
-use super::outlet::Flight;
 use super::provider_queue::Group;
 use super::{Relay, Report};
 
-/// An event that has used up its retry policy is tried this soon after a strike, until there are enough strikes.
+/// Delay after a strike for an event that has exhausted its retry policy but needs more strikes.
 const NEXT_PROOF: Duration = Duration::from_secs(1);
-/// The backlog's circuit opens again and again beside working traffic; it is logged only this long after a success.
+/// The backlog's circuit often opens while new events succeed, so it is logged only this long after a
+/// success.
 const LOGGED_WITHOUT_SUCCESS: Duration = Duration::from_mins(1);
 
 /// A failure that either the event or the provider may have caused.
@@ -37,28 +38,28 @@ enum Kind {
     Refused,
     Unknown,
     Unroutable,
-    /// The provider is still working on an earlier copy. That is no sign of an outage.
+    /// The provider is still processing an earlier call. This does not indicate an outage.
     Busy,
     /// The answer is recorded if the event becomes a dead letter.
     Rejected(Arc<Ending>),
 }
 
-/// Whether a decline ends its event without evidence from other events. The provider has read this request and decided:
-/// 402 at once, and the others when the answer is repeated. A status about the form of a request, such as 415, may be
-/// the same for all events because of the config.
+/// Returns true if a rejection dead-letters its event without evidence from other events: 402 at once, and
+/// 400, 409, 413 and 422 on a retry. Other statuses, such as 415, may affect all events because of the
+/// config.
 pub(super) fn is_final(ending: &Ending, attempt: u32) -> bool {
     let repeated = attempt > 1;
     matches!((ending.answer.status, repeated), (Some(402), _) | (Some(400 | 409 | 413 | 422), true))
         && stands(Safeguard::DeclineIsFinal)
 }
 
-/// Whether a decline is final at the latest when it is repeated.
+/// Returns true if the rejection would be final on a retry.
 pub(super) fn is_explicit(ending: &Ending) -> bool {
     is_final(ending, u32::MAX)
 }
 
 impl Failure {
-    /// `None` for an outcome that is judged in the same way for every destination.
+    /// Returns `None` for an outcome that `judge.rs` handles for all destinations.
     pub(super) fn of(outcome: &Outcome) -> Option<Self> {
         let (why, kind, retry_after) = match outcome {
             Outcome::Refused { reason, retry_after } => {
@@ -68,14 +69,14 @@ impl Failure {
             Outcome::Unknown(UnknownReason::Inconclusive(answer)) => {
                 (format!("unknown: {answer}"), Kind::Unknown, None)
             }
-            Outcome::Unknown(doubt @ UnknownReason::Answered { retry_after, .. }) => {
-                (format!("unknown: {doubt}"), Kind::Unknown, *retry_after)
+            Outcome::Unknown(unknown @ UnknownReason::Answered { retry_after, .. }) => {
+                (format!("unknown: {unknown}"), Kind::Unknown, *retry_after)
             }
             Outcome::Unknown(UnknownReason::ConfirmTimedOut) => {
                 ("unknown: the provider did not answer before the deadline".into(), Kind::Unknown, None)
             }
-            Outcome::Unknown(doubt @ UnknownReason::ConnectionLost(_)) => {
-                (format!("unknown: {doubt}"), Kind::Unknown, None)
+            Outcome::Unknown(unknown @ UnknownReason::ConnectionLost(_)) => {
+                (format!("unknown: {unknown}"), Kind::Unknown, None)
             }
             Outcome::Doubtful { reason, again: again @ Some(_) } if is_answer(reason) => {
                 (reason.clone(), Kind::Busy, *again)
@@ -94,23 +95,25 @@ impl Failure {
 }
 
 impl<D: Draw> Relay<D> {
-    pub(super) fn call_failed(&mut self, now: Monotonic, flight: Flight, failure: Failure) {
-        let (name, pending) = (&flight.route.destination, &flight.pending);
+    pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, failure: Failure) {
+        let (name, pending) = (&publish.route.destination, &publish.pending);
         let (event, attempt) = (&pending.event, pending.attempt);
         let policy = self.policy(event, name);
         let (sent, busy) = (!matches!(failure.kind, Kind::Unsent), matches!(failure.kind, Kind::Busy));
-        let outlet = self.outlet(name);
-        let strike =
-            sent && flight.call.tests_event && outlet.circuit.healthy() && stands(Safeguard::StrikeCounts);
+        let destination = self.destination(name);
+        let strike = sent
+            && publish.call.tests_event
+            && destination.circuit.healthy()
+            && stands(Safeguard::StrikeCounts);
         let asks_to_wait = failure.retry_after.is_some() && !busy;
-        let (started, in_doubt) = (flight.started, matches!(failure.kind, Kind::Unknown));
+        let (started, in_doubt) = (publish.started, matches!(failure.kind, Kind::Unknown));
         let call = FailedCall { event: &event.id, attempt, started, strike, in_doubt, asks_to_wait };
-        let proven = outlet.provider.evidence.failed(now, call) && sent;
-        let tolerable = flight.call.group == Group::Backlog && sent && !asks_to_wait;
-        if !(strike || proven || busy || (tolerable && outlet.provider.tolerates(now, in_doubt))) {
-            self.count_against_provider(now, &flight, &failure);
+        let proven = destination.provider.evidence.failed(now, call) && sent;
+        let tolerable = publish.call.group == Group::Backlog && sent && !asks_to_wait;
+        if !(strike || proven || busy || (tolerable && destination.provider.tolerates(now, in_doubt))) {
+            self.count_against_provider(now, &publish, &failure);
         }
-        self.note_failure(now, &flight, &failure, strike);
+        self.note_failure(now, &publish, &failure, strike);
 
         let Failure { why, kind, retry_after } = failure;
         let at_once = match kind {
@@ -125,68 +128,68 @@ impl<D: Draw> Relay<D> {
         let wait = |delay: Duration| delay.max(asked.unwrap_or_default());
         let to = match (strike, at_once || policy.exhausted(attempt, pending.age)) {
             (true, true) if proven => {
-                self.outlet(name).provider.evidence.forget(&event.id);
-                let reason = if at_once { why } else { format!("given up after {attempt} attempts: {why}") };
+                self.destination(name).provider.evidence.forget(&event.id);
+                let reason = if at_once { why } else { exhausted_reason(attempt, &why) };
                 Transition::Dead { reason }
             }
             (true, true) => Transition::Release { delay: wait(backoff.min(NEXT_PROOF)), why },
             (true, false) => Transition::Retry { delay: wait(backoff), why },
             (false, _) if busy => {
-                Transition::Release { delay: wait(backoff.min(super::judge::DOUBT_LOOK)), why }
+                Transition::Release { delay: wait(backoff.min(super::judge::IN_DOUBT_POLL)), why }
             }
             (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },
         };
-        let settlement = flight.pending.settle(to);
+        let settlement = publish.pending.settle(to);
         let settlement =
             if let Kind::Rejected(ending) = kind { settlement.declined(ending) } else { settlement };
         self.push_settlement(now, settlement);
     }
 
-    /// Records a failure in the provider's circuits.
-    fn count_against_provider(&mut self, now: Monotonic, flight: &Flight, failure: &Failure) {
-        let name = &flight.route.destination;
-        let outlet = self.outlets.get_mut(name).expect("routes lead to configured destinations only");
-        let (state, was_closed) = (&mut outlet.provider, outlet.circuit.healthy());
+    fn count_against_provider(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure) {
+        let name = &publish.route.destination;
+        let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
+        let (state, was_closed) = (&mut destination.provider, destination.circuit.healthy());
         let pause = failure.retry_after.filter(|_| !(was_closed && state.evidence.delays_single_events()));
-        // A refused first try leaves nothing in doubt, so the search for a healthy event in the backlog need not slow down.
+        // A rejected first attempt leaves nothing in doubt, so the search for a healthy event need not slow
+        // down.
         let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
-        let searching = refused && flight.call.probe && flight.call.group == Group::Backlog;
+        let searching = refused && publish.call.probe && publish.call.group == Group::Backlog;
         if searching {
             state.backlog_circuit.restart_backoff();
         }
         let backlog_opened = state.backlog_circuit.failed(now, pause, &mut self.draw) && !searching;
-        // A call from before the circuit opened must not pass for its probe.
-        let of_new = flight.call.group == Group::New && (was_closed || flight.call.probe);
-        let opened = (of_new || pause.is_some()) && outlet.circuit.failed(now, pause, &mut self.draw);
+        // A call that started before the circuit opened does not count as its probe.
+        let of_new = publish.call.group == Group::New && (was_closed || publish.call.probe);
+        let opened = (of_new || pause.is_some()) && destination.circuit.failed(now, pause, &mut self.draw);
         if opened && was_closed {
             state.backlog_until = Some(now);
             // The first event that arrives from now on is the probe, unless the provider asked for a pause.
-            outlet.circuit.accepting(now);
+            destination.circuit.accepting(now);
         }
         let worked = state.evidence.has_success_since(now.minus(LOGGED_WITHOUT_SUCCESS));
-        outlet.note_cause(&failure.why);
+        destination.note_cause(&failure.why);
         if opened || (backlog_opened && !worked) {
             self.report(Report::CircuitOpened(name.clone(), failure.why.clone()));
         }
     }
 
     /// Updates the totals, and logs an event that is unroutable or fails while others succeed.
-    fn note_failure(&mut self, now: Monotonic, flight: &Flight, failure: &Failure, strike: bool) {
+    fn note_failure(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure, strike: bool) {
         match failure.kind {
             Kind::Unsent | Kind::Refused => self.totals.refused += 1,
             Kind::Unknown => self.totals.unknown += 1,
             Kind::Unroutable => self.totals.unroutable += 1,
             Kind::Busy | Kind::Rejected(_) => {}
         }
-        let (name, event) = (&flight.route.destination, &flight.pending.event);
+        let (name, event) = (&publish.route.destination, &publish.pending.event);
         let unroutable = matches!(failure.kind, Kind::Unroutable);
-        if (strike || unroutable) && self.notices.is_news(now, Some(name), &event.event_type) {
+        if (strike || unroutable) && self.log_limiter.should_log(now, Some(name), &event.event_type) {
             let report = if strike { Report::Accused } else { Report::Unroutable };
             self.report(report(event.id.clone(), name.clone(), failure.why.clone()));
         }
     }
 
-    /// Whether the destination is an HTTP provider. Only providers have limits of their own.
+    /// Returns true for an HTTP provider. Only providers have their own limits.
     pub(super) fn is_provider(&self, name: &DestinationName) -> bool {
         self.routes.limits(name).is_some()
     }

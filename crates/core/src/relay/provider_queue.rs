@@ -1,7 +1,9 @@
-//! Chooses the next event for an HTTP provider, so that failing events do not hold up the others (`docs/internals/decisions/0014`).
+//! Chooses the next event for an HTTP provider, so that failing events do not block others
+//! (`docs/internals/decisions/0014`).
 //!
-//! A provider has two circuit breakers. The outlet's own admits *new* events. A second one admits the *backlog* and the
-//! *retries*, so their failures never delay a new event. Any answer that shows a working provider closes both.
+//! A provider has two circuit breakers. The destination's own admits *new* events. A second one admits the
+//! *backlog* and the *retries*, so their failures never delay a new event. Any answer that shows a working
+//! provider closes both.
 
 use std::cmp::Reverse;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -9,17 +11,17 @@ use std::time::Duration;
 
 use crate::event::EventId;
 use crate::lease::Claim;
-use crate::ports::Lane;
+use crate::ports::PublishMode;
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, stands};
 use crate::time::{Draw, Monotonic};
 
 use super::Relay;
 use super::circuit::{Admission, Circuit};
+use super::destination::DestinationState;
 use super::evidence::Evidence;
-use super::outlet::Outlet;
 
-/// How long a row waits that could not be the probe, or that is surplus behind hanging calls.
+/// Delay of a row that was not chosen as the probe, or that is queued behind hanging calls.
 const SHORT_WAIT: Duration = Duration::from_secs(1);
 /// A call that has no answer after this long may be hanging.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
@@ -29,7 +31,7 @@ const RETURN_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Failures in the backlog that do not count towards its circuit after each sign that the provider works.
 const TOLERATED_FAILURES: u32 = 100;
 
-/// What is known about an event before its call.
+/// An event's priority class, based on its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Group {
     /// Not tried yet, and not part of the backlog. Every event for a broker is in this group.
@@ -37,7 +39,7 @@ pub(super) enum Group {
     New,
     /// Not tried yet, and already waiting when the circuit opened: it may be part of a batch of failing events.
     Backlog,
-    /// It has failed before.
+    /// The event has failed before.
     Retry,
 }
 
@@ -45,7 +47,7 @@ pub(super) enum Group {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Call {
     pub(super) group: Group,
-    /// It probes the circuit of its group.
+    /// Whether the call probes its group's circuit.
     pub(super) probe: bool,
     /// See [`Evidence::provider_works_for_others`].
     pub(super) tests_event: bool,
@@ -59,7 +61,7 @@ enum Rank {
     Untried(i128, usize, String),
 }
 
-/// The part of an outlet that only a provider uses.
+/// The destination state that only HTTP providers use.
 #[derive(Debug)]
 pub(super) struct ProviderState {
     pub(super) evidence: Evidence,
@@ -67,11 +69,11 @@ pub(super) struct ProviderState {
     pub(super) backlog_circuit: Circuit,
     /// Events created before this moment are the backlog.
     pub(super) backlog_until: Option<Monotonic>,
-    /// Probes with the backlog since the provider last worked.
+    /// Number of backlog probes since the provider last worked.
     probes: u32,
-    /// What is left of [`TOLERATED_FAILURES`].
+    /// The remainder of [`TOLERATED_FAILURES`].
     tolerated: u32,
-    /// The best row for the next such probe among those that were released, and how long to wait for it. A claim brings
+    /// The released row that would be the best next probe, and until when to wait for it. A claim returns
     /// only one batch, and the best row may be many batches behind.
     awaited: Option<(EventId, Rank, Monotonic)>,
 }
@@ -95,11 +97,11 @@ impl ProviderState {
         (self.probes, self.tolerated, self.awaited) = (0, TOLERATED_FAILURES, None);
     }
 
-    /// Whether a failed first try in the backlog leaves its circuit alone, so that healthy events among many failing ones
-    /// are found quickly. A call in doubt is tolerated only where it does not make its event a dead letter, and
-    /// nothing is after a recovery: the provider may be limiting its rate.
+    /// Returns true if a failed first attempt in the backlog should not count towards its circuit, so that
+    /// healthy events are found quickly. Never after a recent recovery, which suggests rate limiting, and
+    /// never for an in-doubt call that would dead-letter its event.
     pub(super) fn tolerates(&mut self, now: Monotonic, in_doubt: bool) -> bool {
-        let harmless = (!in_doubt || self.evidence.repeats_after_doubt())
+        let harmless = (!in_doubt || self.evidence.retries_in_doubt_calls())
             && self.evidence.recovered_after(now).is_none();
         let tolerates = harmless && self.tolerated > 0 && self.backlog_circuit.healthy();
         self.tolerated -= u32::from(tolerates);
@@ -153,7 +155,7 @@ impl ProviderState {
         })
     }
 
-    /// Notes a row that is released for `delay` while the backlog's circuit is open.
+    /// Tracks a row that is released for `delay` if it is the best candidate for the next probe.
     fn expect_back(&mut self, now: Monotonic, claim: &Claim, lease: Duration, delay: Duration) {
         if !self.awaits_better(now, claim, lease) {
             let until = now.plus((delay + RETURN_MARGIN).min(RETURN_WAIT_MAX));
@@ -162,12 +164,13 @@ impl ProviderState {
     }
 }
 
-/// When the event was created, in nanoseconds on the relay's clock; negative if that was before the clock started.
+/// Returns the creation time in nanoseconds on the relay's clock; negative if it precedes the clock's origin.
 fn created(claim: &Claim, lease: Duration) -> i128 {
     nanos(claim.lease.ends.since_origin()) - nanos(lease) - nanos(claim.age)
 }
 
-/// Sorts younger events last. Events of one statement have the same date, and their ids often count up.
+/// Sorts younger events last. Events inserted by one statement share a timestamp, but their ids often count
+/// up.
 fn insertion_order(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
     let (id, stored) = (claim.event.id.as_str(), claim.event.created_at_micros);
     (stored.map_or_else(|| created(claim, lease), i128::from), id.len(), id)
@@ -177,8 +180,7 @@ fn nanos(span: Duration) -> i128 {
     i128::try_from(span.as_nanos()).unwrap_or(i128::MAX)
 }
 
-impl Outlet {
-    /// What the circuits allow for an event of this group.
+impl DestinationState {
     pub(super) fn admission(&self, now: Monotonic, group: Group) -> Admission {
         if group == Group::New || self.circuit.forbids_probes(now) {
             self.circuit.admission(now)
@@ -187,21 +189,22 @@ impl Outlet {
         }
     }
 
-    /// The position of the waiting row that is called next.
+    /// Returns the position of the queued row to send next.
     fn next_call(&self, now: Monotonic, window: usize, lease: Duration) -> Option<usize> {
-        if self.flights.len() >= window || self.quarantining() {
+        if self.in_flight.len() >= window || self.quarantining() {
             return None;
         }
         let state = &self.provider;
         let rows = || self.waiting.iter().map(|(claim, _)| claim).enumerate();
         let of = |group| rows().filter(move |(_, claim)| state.group(claim, lease) == group);
         let youngest = |group| of(group).max_by_key(|(_, claim)| insertion_order(claim, lease));
-        let flying = |group| self.flights.values().filter(|flight| flight.call.group == group).count();
-        let older_flying = self.flights.len() - flying(Group::New);
+        let count_in_flight =
+            |group| self.in_flight.values().filter(|publish| publish.call.group == group).count();
+        let older_count = self.in_flight.len() - count_in_flight(Group::New);
         let older = self.admission(now, Group::Backlog);
-        // New events go first, but a steady stream of them leaves one slot to the others.
+        // New events go first, but leave one slot to the backlog and the retries.
         let front = rows().next().filter(|(_, claim)| state.group(claim, lease) != Group::New);
-        if front.is_some() && older_flying == 0 && window > 1 && older == Admission::Full {
+        if front.is_some() && older_count == 0 && window > 1 && older == Admission::Full {
             return Some(0);
         }
         let new = match self.admission(now, Group::New) {
@@ -210,12 +213,15 @@ impl Outlet {
             Admission::Probe => rows().next(),
             Admission::Wait(_) => None,
         };
-        // The others may hang until their deadline, so they leave one slot to new events.
+        // Backlog and retry calls may hang until their deadline, so they leave one slot to new events.
         let chosen = new.or_else(|| match older {
-            _ if older_flying >= window.saturating_sub(1).max(1) => None,
+            _ if older_count >= window.saturating_sub(1).max(1) => None,
             Admission::Full => {
                 let retry = of(Group::Retry).next();
-                retry.filter(|_| flying(Group::Retry) == 0).or_else(|| youngest(Group::Backlog)).or(retry)
+                retry
+                    .filter(|_| count_in_flight(Group::Retry) == 0)
+                    .or_else(|| youngest(Group::Backlog))
+                    .or(retry)
             }
             Admission::Probe => of(Group::Retry)
                 .chain(of(Group::Backlog))
@@ -232,21 +238,21 @@ impl<D: Draw> Relay<D> {
     pub(super) fn pump_calls(&mut self, now: Monotonic, name: &DestinationName, window: usize) {
         let (lease, window_bytes) = (self.settings.lease, self.settings.window_bytes);
         loop {
-            let outlet = self.outlet(name);
-            let Some(position) = outlet.next_call(now, window, lease) else { break };
-            let weight = outlet.flying_weight + outlet.waiting[position].0.weight();
-            if !outlet.flights.is_empty() && weight > window_bytes {
+            let destination = self.destination(name);
+            let Some(position) = destination.next_call(now, window, lease) else { break };
+            let weight = destination.in_flight_weight + destination.waiting[position].0.weight();
+            if !destination.in_flight.is_empty() && weight > window_bytes {
                 break;
             }
-            let Some((claim, route)) = outlet.dequeue_at(position) else { break };
-            self.start(now, claim, route, Lane::Window);
+            let Some((claim, route)) = destination.dequeue_at(position) else { break };
+            self.start(now, claim, route, PublishMode::Window);
         }
         // Rows are not called in the order of their claims, so one may be passed over until its lease is nearly used up.
-        while self.outlets[name]
+        while self.destinations[name]
             .waiting
             .front()
             .is_some_and(|(claim, _)| self.would_be_cut_short(now, claim, name))
-            && let Some((claim, _)) = self.outlet(name).dequeue()
+            && let Some((claim, _)) = self.destination(name).dequeue()
         {
             self.push_settlement(now, claim.release(Duration::ZERO, ""));
         }
@@ -256,41 +262,44 @@ impl<D: Draw> Relay<D> {
     /// Releases the rows behind an open circuit or hanging calls, so that claims go on and find the new events.
     fn release_blocked(&mut self, now: Monotonic, name: &DestinationName) {
         let (lease, batch_rows) = (self.settings.lease, self.settings.batch_rows as usize);
-        // Half of the rows at which new ones would no longer be claimed, or be turned away as one of several destinations.
+        // Keep half of the row count at which the relay would stop claiming or start releasing new rows.
         let kept =
-            if self.outlets.len() > 1 { batch_rows } else { self.settings.held_max() - batch_rows } / 2;
-        let outlet = self.outlet(name);
-        let mut older_flights = outlet.flights.values().filter(|flight| flight.call.group != Group::New);
-        let stalled = older_flights.any(|flight| now.since(flight.started) >= STALLED_AFTER);
-        let mut surplus = if stalled { outlet.waiting.len().saturating_sub(kept) } else { 0 };
-        if surplus == 0 && outlet.circuit.healthy() && outlet.provider.backlog_circuit.healthy() {
+            if self.destinations.len() > 1 { batch_rows } else { self.settings.held_max() - batch_rows } / 2;
+        let destination = self.destination(name);
+        let mut older_calls =
+            destination.in_flight.values().filter(|publish| publish.call.group != Group::New);
+        let stalled = older_calls.any(|publish| now.since(publish.started) >= STALLED_AFTER);
+        let mut surplus = if stalled { destination.waiting.len().saturating_sub(kept) } else { 0 };
+        if surplus == 0 && destination.circuit.healthy() && destination.provider.backlog_circuit.healthy() {
             return;
         }
         // The youngest row of the backlog gets the next free slot, so it is never surplus.
-        let rows = outlet.waiting.iter().map(|(claim, _)| claim);
-        let backlog = rows.filter(|claim| outlet.provider.group(claim, lease) == Group::Backlog);
+        let rows = destination.waiting.iter().map(|(claim, _)| claim);
+        let backlog = rows.filter(|claim| destination.provider.group(claim, lease) == Group::Backlog);
         let next =
             backlog.max_by_key(|claim| insertion_order(claim, lease)).map(|claim| claim.event.id.clone());
         let mut released = Vec::new();
-        for _ in 0..outlet.waiting.len() {
-            let Some((claim, route)) = outlet.dequeue() else { break };
-            let group = outlet.provider.group(&claim, lease);
-            match (outlet.admission(now, group), group) {
-                (Admission::Wait(delay), Group::New) => released.push(outlet.turn_away(now, claim, delay)),
+        for _ in 0..destination.waiting.len() {
+            let Some((claim, route)) = destination.dequeue() else { break };
+            let group = destination.provider.group(&claim, lease);
+            match (destination.admission(now, group), group) {
+                (Admission::Wait(delay), Group::New) => {
+                    released.push(destination.release_unsent(now, claim, delay));
+                }
                 (Admission::Wait(delay), Group::Backlog | Group::Retry) => {
-                    outlet.provider.expect_back(now, &claim, lease, delay);
-                    released.push(outlet.turn_away(now, claim, delay));
+                    destination.provider.expect_back(now, &claim, lease, delay);
+                    released.push(destination.release_unsent(now, claim, delay));
                 }
                 (Admission::Probe, Group::Backlog | Group::Retry) => {
-                    released.push(outlet.turn_away(now, claim, SHORT_WAIT));
+                    released.push(destination.release_unsent(now, claim, SHORT_WAIT));
                 }
                 (Admission::Full, Group::Backlog | Group::Retry)
                     if surplus > 0 && next.as_ref() != Some(&claim.event.id) =>
                 {
                     surplus -= 1;
-                    released.push(claim.release(outlet.return_delay(now, SHORT_WAIT), ""));
+                    released.push(claim.release(destination.return_delay(now, SHORT_WAIT), ""));
                 }
-                (Admission::Full | Admission::Probe, _) => outlet.queue(claim, route),
+                (Admission::Full | Admission::Probe, _) => destination.queue(claim, route),
             }
         }
         for settlement in released {

@@ -1,26 +1,26 @@
-//! Publishing: what waits takes off as windows and circuits allow, and never with too little of its lease left.
+//! Starts publishes as far as windows, circuit breakers and the remaining lease time allow.
 
 use std::time::Duration;
 
 use crate::lease::{Claim, Pending, Publish, PublishId, PublishLimits};
-use crate::ports::{Lane, Readiness};
+use crate::ports::{PublishMode, Readiness};
 use crate::route::{DestinationName, Route};
 use crate::safeguard::{Safeguard, stands};
 use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
 use super::circuit::Admission;
-use super::outlet::unsent_because;
+use super::destination::unsent_because;
 use super::provider_queue::{Call, Group};
-use super::way::ROW_WAIT;
+use super::route_circuit::ROW_WAIT;
 use super::{Command, Relay, Report};
 
-/// Why a row is released unpublished while its route is paused. The error that paused the route follows.
-const PAUSED: &str = "its route is paused because events of many aggregates fail there";
+/// The `last_error` prefix of a row that is released because its route's circuit is open.
+const ROUTE_OPEN: &str = "the route's circuit breaker is open because events of many aggregates failed";
 
 impl<D: Draw> Relay<D> {
     pub(super) fn pump(&mut self, now: Monotonic) {
-        let names: Vec<DestinationName> = self.outlets.keys().cloned().collect();
+        let names: Vec<DestinationName> = self.destinations.keys().cloned().collect();
         for name in &names {
             self.pump_suspects(now, name);
             match self.routes.limits(name) {
@@ -31,27 +31,33 @@ impl<D: Draw> Relay<D> {
         self.pump_alone(now);
     }
 
-    /// Suspects go one at a time, each alone on the quarantine lane, as far as the circuit allows.
+    /// Retries suspected poison messages one at a time, each on a dedicated channel.
     fn pump_suspects(&mut self, now: Monotonic, name: &DestinationName) {
         loop {
-            let outlet = self.outlet(name);
-            if outlet.quarantining() && stands(Safeguard::QuarantineOneByOne) {
+            let destination = self.destination(name);
+            if destination.quarantining() && stands(Safeguard::QuarantineOneByOne) {
                 return;
             }
-            let Some((pending, route)) = outlet.suspects.pop_front() else { return };
-            match outlet.circuit.admission(now) {
+            let Some((pending, route)) = destination.suspects.pop_front() else { return };
+            match destination.circuit.admission(now) {
                 Admission::Wait(delay) => {
-                    let delay = outlet.return_delay(now, delay);
-                    let why = outlet.unavailable_reason.clone();
+                    let delay = destination.return_delay(now, delay);
+                    let why = destination.unavailable_reason.clone();
                     self.push_settlement(now, pending.settle(Transition::Release { delay, why }));
                     continue;
                 }
-                Admission::Probe => outlet.circuit.probing(),
+                Admission::Probe => destination.circuit.probing(),
                 Admission::Full => {}
             }
             match pending.publish(now, self.publish_limits(name), route.clone()) {
                 Ok((publish, pending)) => {
-                    self.take_off(now, publish, pending, route, (Lane::Quarantine, Call::default()));
+                    self.begin_publish(
+                        now,
+                        publish,
+                        pending,
+                        route,
+                        (PublishMode::Quarantine, Call::default()),
+                    );
                 }
                 Err(settlement) => self.withdraw(now, name, settlement),
             }
@@ -62,32 +68,34 @@ impl<D: Draw> Relay<D> {
         loop {
             let window = self.settings.window;
             let window_bytes = self.settings.window_bytes;
-            let outlet = self.outlet(name);
-            let Some((claim, _)) = outlet.waiting.front() else { return };
-            let crowded = outlet.flights.len() >= window && stands(Safeguard::Window);
-            let heavy = !outlet.flights.is_empty() && outlet.flying_weight + claim.weight() > window_bytes;
+            let destination = self.destination(name);
+            let Some((claim, _)) = destination.waiting.front() else { return };
+            let crowded = destination.in_flight.len() >= window && stands(Safeguard::Window);
+            let heavy = !destination.in_flight.is_empty()
+                && destination.in_flight_weight + claim.weight() > window_bytes;
             let full = crowded || (heavy && stands(Safeguard::WindowBytes));
-            let admission = outlet.circuit.admission(now);
+            let admission = destination.circuit.admission(now);
             if matches!(admission, Admission::Wait(_)) && !stands(Safeguard::AwayGoesBack) {
                 return;
             }
-            // A suspect that shared even the connection with others could be blamed for what they did.
-            let held_back = outlet.quarantining() && !matches!(admission, Admission::Wait(_));
+            // Hold back other publishes, or a failure that they cause could be attributed to the suspected
+            // message.
+            let held_back = destination.quarantining() && !matches!(admission, Admission::Wait(_));
             if held_back || (full && admission == Admission::Full) {
                 return;
             }
-            let Some((claim, route)) = outlet.dequeue() else { return };
-            self.start(now, claim, route, Lane::Window);
+            let Some((claim, route)) = destination.dequeue() else { return };
+            self.start(now, claim, route, PublishMode::Window);
         }
     }
 
-    /// A twice-swept row goes once nothing else is held, not even an unsettled row.
+    /// Publishes a row whose lease expired twice, once the relay holds no other row.
     fn pump_alone(&mut self, now: Monotonic) {
         if self.held() != 1 {
             return;
         }
         let Some((claim, route)) = self.alone.take() else { return };
-        self.alone_flight = self.start(now, claim, route, Lane::Quarantine);
+        self.alone_publish = self.start(now, claim, route, PublishMode::Quarantine);
     }
 
     pub(super) fn start(
@@ -95,23 +103,26 @@ impl<D: Draw> Relay<D> {
         now: Monotonic,
         claim: Claim,
         route: Route,
-        lane: Lane,
+        mode: PublishMode,
     ) -> Option<PublishId> {
-        let (is_provider, outlet) = (self.is_provider(&route.destination), &self.outlets[&route.destination]);
-        let group = if is_provider { outlet.provider.group(&claim, self.settings.lease) } else { Group::New };
-        let admission = outlet.admission(now, group);
-        let tests_event = outlet.provider.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
+        let (is_provider, destination) =
+            (self.is_provider(&route.destination), &self.destinations[&route.destination]);
+        let group =
+            if is_provider { destination.provider.group(&claim, self.settings.lease) } else { Group::New };
+        let admission = destination.admission(now, group);
+        let tests_event =
+            destination.provider.evidence.provider_works_for_others(&claim.event.id, claim.attempt);
         let call = Call { group, probe: is_provider && admission == Admission::Probe, tests_event };
         match admission {
             Admission::Wait(delay) => {
-                let settlement = self.outlet(&route.destination).turn_away(now, claim, delay);
+                let settlement = self.destination(&route.destination).release_unsent(now, claim, delay);
                 self.push_settlement(now, settlement);
                 return None;
             }
             Admission::Probe | Admission::Full if !self.is_free(now, &claim, &route.destination) => {
-                let delay = self.turn_delay(now, &route.destination);
-                let cause = self.ways.pause_cause(&self.routes, &route.destination, claim.event());
-                let why = unsent_because(PAUSED, cause);
+                let delay = self.open_route_delay(now, &route.destination);
+                let cause = self.route_circuits.open_cause(&self.routes, &route.destination, claim.event());
+                let why = unsent_because(ROUTE_OPEN, cause);
                 self.push_settlement(now, claim.release(delay, why));
                 return None;
             }
@@ -125,11 +136,11 @@ impl<D: Draw> Relay<D> {
         match started {
             Ok((publish, pending)) => {
                 if admission == Admission::Probe {
-                    let outlet = self.outlet(&route.destination);
-                    outlet.circuit_of(group).probing();
-                    outlet.provider.probing(now, group);
+                    let destination = self.destination(&route.destination);
+                    destination.circuit_of(group).probing();
+                    destination.provider.probing(now, group);
                 }
-                Some(self.take_off(now, publish, pending, route, (lane, call)))
+                Some(self.begin_publish(now, publish, pending, route, (mode, call)))
             }
             Err(settlement) => {
                 self.push_settlement(now, settlement);
@@ -146,8 +157,8 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    /// A request that is cut short is a doubt for nothing. In the first fifth of its lease a row always goes, or a tight
-    /// lease would let none.
+    /// Returns true if the lease would shorten an HTTP call's timeout, which risks a needless in-doubt call.
+    /// A row may always start in the first fifth of its lease; otherwise a short lease would allow no calls.
     pub(super) fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
         let margin = self.settings.publish.margin;
         self.routes.limits(name).is_some_and(|own| {
@@ -156,51 +167,52 @@ impl<D: Draw> Relay<D> {
         })
     }
 
-    /// Whether the event's way is open, or the event is the one that tries it.
+    /// Returns true if the route's circuit is closed, or if this event is its probe.
     fn is_free(&mut self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
         let limits = self.publish_limits(name);
-        let patience = limits.deadline + limits.margin;
-        self.ways.is_free(now, &self.routes, name, claim.event(), patience)
+        let probe_timeout = limits.deadline + limits.margin;
+        self.route_circuits.is_free(now, &self.routes, name, claim.event(), probe_timeout)
     }
 
-    /// How long a row waits for its way to be tried again. It is drawn, so that each gets its turn to try.
-    pub(super) fn turn_delay(&mut self, now: Monotonic, name: &DestinationName) -> Duration {
+    /// Returns the delay of a row whose route's circuit is open. It is random, so that rows take turns as the
+    /// probe.
+    pub(super) fn open_route_delay(&mut self, now: Monotonic, name: &DestinationName) -> Duration {
         let delay = ROW_WAIT.mul_f64(0.5 + self.draw.fraction());
-        self.outlet(name).return_delay(now, delay)
+        self.destination(name).return_delay(now, delay)
     }
 
-    /// A row whose lease is nearly over goes back; if it was to be the probe, another row may be.
+    /// Releases a row whose lease is nearly over. If the row was the probe, another row may probe instead.
     fn withdraw(&mut self, now: Monotonic, name: &DestinationName, settlement: Settlement) {
-        self.outlet(name).circuit.probe_withdrawn(now);
+        self.destination(name).circuit.probe_withdrawn(now);
         self.push_settlement(now, settlement);
     }
 
-    fn take_off(
+    fn begin_publish(
         &mut self,
         now: Monotonic,
         publish: Publish,
         pending: Pending,
         route: Route,
-        (lane, call): (Lane, Call),
+        (mode, call): (PublishMode, Call),
     ) -> PublishId {
         self.next_id += 1;
         let id = PublishId(self.next_id);
-        self.outlet(&route.destination).take_off(id, pending, route, (lane, call), now);
+        self.destination(&route.destination).begin_publish(id, pending, route, (mode, call), now);
         self.totals.published += 1;
-        self.commands.push_back(Command::Publish(id, lane, publish));
+        self.commands.push_back(Command::Publish(id, mode, publish));
         id
     }
 
     pub(super) fn readiness(&mut self, now: Monotonic, name: DestinationName, readiness: Readiness) {
-        let Some(outlet) = self.outlets.get_mut(&name) else { return };
+        let Some(destination) = self.destinations.get_mut(&name) else { return };
         match readiness {
             Readiness::Accepting => {
-                outlet.accepting(now);
+                destination.accepting(now);
                 self.report(Report::Available(name));
             }
             Readiness::Unavailable(reason) => {
-                outlet.circuit.unavailable(now);
-                outlet.note_cause(&reason);
+                destination.circuit.unavailable(now);
+                destination.note_cause(&reason);
                 self.report(Report::Unavailable(name, reason));
             }
         }

@@ -1,70 +1,70 @@
-//! What the relay tells operators.
+//! The relay's log messages and counters.
 
 use crate::event::EventId;
 use crate::ports::StoreError;
 use crate::route::DestinationName;
 
-/// Something that operators should know about.
+/// An occurrence to log for operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// A row has nowhere to go; it waits. Told once a minute for each event type.
+    /// A row has no route and waits. Reported once a minute for each event type.
     NoRoute(EventId, String),
-    /// A message was unroutable. Told once a minute for each destination and event type; the totals count all.
+    /// A message was unroutable. Reported once a minute for each destination and event type.
     Unroutable(EventId, DestinationName, String),
-    /// A row went DEAD.
+    /// A row was marked DEAD.
     Dead(EventId, String),
     /// A destination did not accept an event, and the event may be the cause. It is retried, and becomes a dead letter if it
     /// keeps failing while others succeed. Reported once a minute for each destination and event type.
     Accused(EventId, DestinationName, String),
-    /// Events of many aggregates fail alike on the way that is named: all of them wait while one at a time tries it. Told once
-    /// a minute while it lasts.
+    /// The named route's circuit is open, because events of many aggregates failed on it. Reported once a
+    /// minute.
     Paused(String, String),
-    /// Events go that way again.
+    /// The named route's circuit closed.
     Resumed(String),
-    /// No row can be read, so this one waits. Told once a minute.
+    /// This row is unreadable, and waits because all rows are. Reported once a minute.
     Unreadable(EventId, String),
-    /// A destination failed too often and is left alone for a while.
+    /// A destination's circuit breaker opened.
     CircuitOpened(DestinationName, String),
     /// A destination became available.
     Available(DestinationName),
     /// A destination became unavailable.
     Unavailable(DestinationName, String),
-    /// A settle found that its row belongs to somebody else.
+    /// A result was not recorded, because another relay holds the row's lease.
     Fenced(EventId),
-    /// Channel death: these messages are tried one at a time.
+    /// A channel closed, so its in-flight messages are retried one at a time.
     Quarantined(DestinationName, String),
-    /// The store refuses to give a row the status that is named, in whatever form; the others go on. Told once a minute for
-    /// each row, and of a hundred rows at most.
+    /// The database rejects the named status for this row. Reported once a minute per row, for up to 100
+    /// rows.
     Unsettled(EventId, &'static str, StoreError),
-    /// The store failed.
+    /// The named database operation failed.
     Store(&'static str, StoreError),
 }
 
-/// Totals since start, for metrics and logs. Audits query the database instead.
+/// Counters since the relay started, for metrics and logs. Audits query the database instead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     /// Rows claimed.
     pub claimed: u64,
     /// Publishes started.
     pub published: u64,
-    /// Rows settled SENT.
+    /// Rows marked SENT.
     pub sent: u64,
-    /// Rows settled back to NEW with the attempt counted.
+    /// Rows returned to NEW with the attempt counted.
     pub retried: u64,
-    /// Rows settled back to NEW with the attempt given back.
+    /// Rows returned to NEW without counting the attempt.
     pub released: u64,
-    /// Rows settled DEAD.
+    /// Rows marked DEAD.
     pub dead: u64,
-    /// Settlements that were fenced.
+    /// Results that were not recorded because another relay held the lease.
     pub fenced: u64,
-    /// Unroutable outcomes.
+    /// Publishes that were unroutable.
     pub unroutable: u64,
-    /// Unknown outcomes.
+    /// Publishes with an unknown outcome.
     pub unknown: u64,
-    /// Refused outcomes.
+    /// Publishes that failed because of the destination.
     pub refused: u64,
-    /// Rows swept.
+    /// Rows recovered after their lease expired.
     pub swept: u64,
-    /// Outcomes that came for an attempt no longer held.
+    /// Outcomes that arrived after the relay had abandoned their publish.
     pub late_outcomes: u64,
 }

@@ -1,71 +1,69 @@
-//! How the relay works: the numbers that its config may set.
-
 use std::time::Duration;
 
 use crate::lease::PublishLimits;
 use crate::retry::RetryPolicy;
 
-/// How the relay works. Every number has a key in the config.
+/// The settings of one relay. Each has a key in the config file.
 #[derive(Clone, Debug)]
 pub struct RelaySettings {
-    /// Rows per claim at most.
+    /// Maximum rows per claim.
     pub batch_rows: u32,
-    /// Payload bytes per claim at most, though always at least one row.
+    /// Maximum payload bytes per claim. A larger row is claimed alone.
     pub batch_bytes: usize,
-    /// Publishes in flight per destination at most.
+    /// Maximum in-flight publishes per destination.
     pub window: usize,
-    /// Payload bytes in flight per destination at most, though always at least one publish.
+    /// Maximum in-flight payload bytes per destination. A larger event is published alone.
     pub window_bytes: usize,
-    /// Rows held in all at most before claims stop, though always room for two batches: one that is published and
-    /// settled while the next one is claimed.
+    /// Maximum rows held in memory. At least two batches are allowed, so that claiming overlaps with
+    /// publishing.
     pub held_rows: usize,
-    /// Payload bytes held in all at most before claims stop.
+    /// Maximum payload bytes held in memory.
     pub held_bytes: usize,
     /// The length of a lease.
     pub lease: Duration,
-    /// How long a publish may take and what must be left of the lease after it.
+    /// The publish timeout, and the lease time reserved for recording the result.
     pub publish: PublishLimits,
-    /// The shortest pause between claims that found less than a full batch.
+    /// Poll interval after a claim that found less than a full batch.
     pub poll_min: Duration,
-    /// The longest pause between claims while idle.
+    /// Maximum poll interval while the outbox is idle.
     pub poll_max: Duration,
-    /// How long settlements wait for company.
+    /// How long results are collected before they are written as one batch.
     pub settle_linger: Duration,
-    /// How often expired leases are swept.
+    /// Interval between sweeps for expired leases.
     pub sweep_every: Duration,
-    /// Rows per sweep at most.
+    /// Maximum rows per sweep.
     pub sweep_rows: u32,
     /// How long a swept row waits before it may be claimed again.
     pub sweep_delay: Duration,
-    /// How long a drain waits for outcomes.
+    /// How long a shutdown waits for in-flight publishes.
     pub drain: Duration,
     /// When and how failed publishes are retried.
     pub retry: RetryPolicy,
-    /// Which order events are published in.
+    /// The ordering mode.
     pub order: Order,
 }
 
-/// Which order events are published in.
+/// The order in which events are published.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {
-    /// No order: events go out as fast as they can.
+    /// No ordering guarantee, for the highest throughput.
     #[default]
     Competing,
-    /// The events of one aggregate strictly one after the other: the next one is published only after the previous
-    /// one is SENT. The store must claim in this order too.
+    /// Each event is published only after the previous event of its aggregate is SENT. The store must claim
+    /// in this order too.
     PerAggregate {
-        /// What follows for the events behind one that went DEAD.
+        /// How a DEAD event affects the later events of its aggregate.
         dead: DeadHead,
     },
 }
 
-/// What a DEAD event means for the events of its aggregate behind it.
+/// How a DEAD event affects the later events of its aggregate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DeadHead {
-    /// They wait until somebody requeues or discards it.
+    /// Later events wait until an operator requeues or discards the DEAD event.
     #[default]
     Block,
-    /// They go on without it.
+    /// Later events are published without the DEAD event.
     Skip,
 }
 
@@ -94,13 +92,13 @@ impl Default for RelaySettings {
 }
 
 impl RelaySettings {
-    /// The most rows that a relay has in its hands.
+    /// Returns the maximum number of rows that the relay holds.
     pub fn held_max(&self) -> usize {
         self.held_rows.max(2 * self.batch_rows as usize)
     }
 
-    /// The defaults for events in the order of their aggregates. Others wait for a row that is swept, so it is claimed again at
-    /// once; and since rows wait for each other, more of them are held.
+    /// Returns the defaults for ordered mode. Swept rows are due at once, because later events wait for them,
+    /// and more rows are held, because many of them are waiting.
     pub fn ordered(dead: DeadHead) -> Self {
         Self {
             held_rows: 2000,

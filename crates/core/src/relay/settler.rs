@@ -1,19 +1,20 @@
-//! Settling: settlements wait a moment for company, go out one batch at a time, and are never forgotten.
+//! Collects publish results, writes them one batch at a time, and retries failed writes.
 
 use std::time::Duration;
 
 use crate::event::EventId;
 use crate::ports::StoreError;
+use crate::retry::exhausted_reason;
 use crate::safeguard::{Safeguard, stands};
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
 use crate::time::{Draw, Monotonic};
 
 use super::{Command, Phase, Relay, Report};
 
-/// A row that the store refuses to settle comes back after this long, or after the longest retry delay if that is shorter.
+/// Delay of a row whose status update the database rejects. The retry policy's cap applies if it is shorter.
 const UNSETTLEABLE_DELAY: Duration = Duration::from_mins(1);
 
-/// A series of refusals to mark an event SENT, with no success in between.
+/// A run of failures to mark events SENT, with no success in between.
 #[derive(Debug)]
 pub(super) struct Refusing {
     since: Monotonic,
@@ -49,7 +50,7 @@ impl<D: Draw> Relay<D> {
 
     fn fresh_batch(&mut self, due: bool) -> Option<SettleBatch> {
         let full = self.settlements.len() >= self.settings.batch_rows as usize;
-        // Followers in chains wait for a settle, not the other way round.
+        // Rows in chains are waiting for this settle, so do not wait for them.
         let idle = self.publishing() == self.chains.rows();
         if self.settlements.is_empty() || !(full || idle || due) {
             return None;
@@ -64,7 +65,7 @@ impl<D: Draw> Relay<D> {
     }
 
     pub(super) fn settled(&mut self, now: Monotonic, batch: &SettleBatch, answers: &[Settled]) {
-        assert_eq!(batch.settlements.len(), answers.len(), "a store answers every settlement");
+        assert_eq!(batch.settlements.len(), answers.len(), "the store must answer every settlement");
         self.settling = 0;
         self.settle_backoff.succeeded();
         for (settlement, answer) in batch.settlements.iter().zip(answers) {
@@ -104,14 +105,15 @@ impl<D: Draw> Relay<D> {
         batch.repeat |= matches!(error, StoreError::CommitUnknown(_)) && stands(Safeguard::RepeatIsKnown);
         let next_try = now.plus(self.settle_backoff.failed(&error, &mut self.draw));
         if self.phase == Phase::Abandoning {
-            // The leases end by themselves; any relay sweeps the rows. What has not been tried yet has its one try.
+            // Leave these rows to expire and be swept. Results that were not attempted yet still get one
+            // attempt.
             self.unsettled.clear();
             self.chains.clear();
         } else if matches!(error, StoreError::Data(_) | StoreError::Mismatch(_)) {
-            self.narrow(now, batch, &error);
+            self.bisect(now, batch, &error);
             self.settle_due = self.something_to_settle().then_some(now);
             if self.settle_due.is_none() {
-                // Claims would wait for a settle that never comes.
+                // Nothing is left to settle, so reset the backoff, or claims would stay blocked.
                 self.settle_backoff.succeeded();
             }
             return;
@@ -122,9 +124,9 @@ impl<D: Draw> Relay<D> {
         self.report(Report::Store("settle", error));
     }
 
-    /// The store works but refuses a row of the batch, and the others must not wait for it: each half is tried by itself, at
-    /// last the row alone, and then without its reason.
-    fn narrow(&mut self, now: Monotonic, batch: SettleBatch, error: &StoreError) {
+    /// Bisects a batch in which the database rejects some row, so that the other rows can be settled. A
+    /// single rejected row is retried without its error text.
+    fn bisect(&mut self, now: Monotonic, batch: SettleBatch, error: &StoreError) {
         let SettleBatch { mut settlements, repeat } = batch;
         let back = settlements.split_off(settlements.len().div_ceil(2));
         if back.is_empty()
@@ -143,26 +145,26 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    /// The store never gives this row its status, as when the column lacks the word. The row can go back to where its claim
-    /// found it, and comes again after a while in which somebody may have mended the table. An event that was sent is sent
-    /// again then, so its attempts count and have an end. A row that does not even go back is left to its lease.
+    /// Handles a row whose new status the database always rejects, for example because an ENUM lacks the
+    /// value. The row returns to NEW and is published again later, so its attempts count. If NEW is rejected
+    /// too, its lease expires.
     fn put_back(&mut self, now: Monotonic, refused: Settlement, error: &StoreError) {
         let (status, tries) = (refused.to().status(), refused.tries());
-        if self.refusals.is_news(now, None, refused.id().as_str()) {
+        if self.unsettled_log_limiter.should_log(now, None, refused.id().as_str()) {
             self.report(Report::Unsettled(refused.id().clone(), status, error.clone()));
         }
         let (attempts_max, age_min) = self.routes.least_before_dead(&self.settings.retry);
         let exhausted = tries.attempt >= attempts_max && tries.age >= age_min;
         let round = UNSETTLEABLE_DELAY.min(self.settings.retry.cap);
-        // A table that refuses every event is at fault itself, and no event is dead-lettered for that.
+        // If the table rejects every event, the table is the cause, and no event is dead-lettered.
         let refuses_all =
             matches!(refused.to(), Transition::Sent(_)) && self.refuses_all(now, refused.id(), round);
         let takes_others = self.sent_at >= Some(now.minus(tries.age)) && !refuses_all;
-        let why = format!("the status {status} was refused: {error}");
+        let why = format!("the database rejected the status {status}: {error}");
         let to = match refused.to() {
             Transition::Retry { .. } | Transition::Release { .. } => return self.cut_chain(now, &refused),
             Transition::Sent(_) if exhausted && takes_others => {
-                Transition::Dead { reason: format!("given up after {} attempts: {why}", tries.attempt) }
+                Transition::Dead { reason: exhausted_reason(tries.attempt, &why) }
             }
             Transition::Sent(_) | Transition::Dead { .. } => {
                 let delay = self.unsettleable.next(now, round);
@@ -175,7 +177,8 @@ impl<D: Draw> Relay<D> {
         self.push_settlement(now, refused.instead(to));
     }
 
-    /// Notes a refusal. True once the store has refused several events and accepted none for a whole `round` of retries.
+    /// Records a rejection. Returns true once several events were rejected and none accepted for a whole
+    /// `round`.
     fn refuses_all(&mut self, now: Monotonic, id: &EventId, round: Duration) -> bool {
         let series =
             self.refusing.get_or_insert_with(|| Refusing { since: now, first: id.clone(), several: false });

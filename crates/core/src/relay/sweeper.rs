@@ -1,4 +1,4 @@
-//! Sweeps: rows whose lease has ended go back, whoever held them.
+//! Schedules sweeps, which recover rows whose lease expired under any relay.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ impl<D: Draw> Relay<D> {
             return;
         }
         self.sweeping = true;
-        // A sweep knows no routes: no policy's rows are given up early.
+        // A sweep does not know each row's route, so it uses the most lenient of all retry policies.
         let (attempts_max, min_age_before_dead) = if stands(Safeguard::SweepCap) {
             self.routes.least_before_dead(&self.settings.retry)
         } else {
@@ -36,7 +36,8 @@ impl<D: Draw> Relay<D> {
         self.totals.swept += u64::from(rows);
         let full = rows >= self.settings.sweep_rows;
         self.sweep_due = if full { now } else { now.plus(self.settings.sweep_every) };
-        // What is due at once has waited for a whole lease already, and in ordered mode others with it.
+        // The recovered rows have already waited for a whole lease, and in ordered mode they block other
+        // rows.
         if swept.returned > 0 && self.settings.sweep_delay.is_zero() {
             self.wake(now);
         }

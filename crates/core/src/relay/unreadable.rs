@@ -1,4 +1,4 @@
-//! Rows that cannot be read. One of them is at fault itself; when all are, the table or its mapping is.
+//! Decides whether an unreadable row is itself broken, or whether the table or its column mapping is.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,31 +6,31 @@ use std::time::Duration;
 use crate::event::EventId;
 use crate::time::Monotonic;
 
-use super::way::ALIKE;
+use super::route_circuit::FAILURES_TO_OPEN;
 
-/// Longer ago than they come back.
+/// The history is reset after this long without an unreadable row. It exceeds the rows' retry delay.
 const MEMORY: Duration = Duration::from_mins(10);
 
-/// The rows that could not be read lately.
 #[derive(Debug, Default)]
 pub(super) struct Unreadable {
     first: Monotonic,
     last: Monotonic,
-    /// [`ALIKE`] at most. One that people requeue again and again is still one, and says nothing about the table.
+    /// Up to [`FAILURES_TO_OPEN`] distinct ids, so that a row that an operator keeps requeuing counts only once.
     rows: BTreeSet<EventId>,
 }
 
 impl Unreadable {
-    /// Whether one more may be given up: the first few, and any number when events were sent since the first of them.
+    /// Returns true if the row may be marked DEAD: it is among the first few, or events were sent since the
+    /// first.
     pub(super) fn is_at_fault(&mut self, row: &EventId, now: Monotonic, sent_at: Option<Monotonic>) -> bool {
         if self.rows.is_empty() || now.since(self.last) > MEMORY {
             (self.first, self.rows) = (now, BTreeSet::new());
         }
         self.last = now;
-        if self.rows.len() < ALIKE {
+        if self.rows.len() < FAILURES_TO_OPEN {
             self.rows.insert(row.clone());
         }
-        self.rows.len() < ALIKE || sent_at >= Some(self.first)
+        self.rows.len() < FAILURES_TO_OPEN || sent_at >= Some(self.first)
     }
 }
 
@@ -45,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_comes_again_and_again_is_one_row() {
+    fn a_repeatedly_requeued_row_counts_once() {
         let mut unreadable = Unreadable::default();
 
         assert!((0..100).all(|turn| unreadable.is_at_fault(&row(turn % 2), NOW, None)));
@@ -55,17 +55,17 @@ mod tests {
     fn a_few_rows_are_at_fault_and_all_of_them_once_others_are_sent() {
         let mut unreadable = Unreadable::default();
 
-        let given_up = (0..100)
+        let dead = (0..100)
             .filter(|&number| unreadable.is_at_fault(&row(number), NOW, Some(NOW.minus(MEMORY))))
             .count();
 
-        assert_eq!(given_up, ALIKE - 1);
+        assert_eq!(dead, FAILURES_TO_OPEN - 1);
         assert!(unreadable.is_at_fault(&row(100), NOW, Some(NOW)));
         let later = NOW.plus(MEMORY + MEMORY);
         assert!(
-            (1..ALIKE).all(|number| unreadable.is_at_fault(&row(number), later, Some(NOW))),
-            "counted anew"
+            (1..FAILURES_TO_OPEN).all(|number| unreadable.is_at_fault(&row(number), later, Some(NOW))),
+            "the count restarts after a quiet period"
         );
-        assert!(!unreadable.is_at_fault(&row(ALIKE), later, Some(NOW)));
+        assert!(!unreadable.is_at_fault(&row(FAILURES_TO_OPEN), later, Some(NOW)));
     }
 }

@@ -1,11 +1,11 @@
-//! Cuts SQL into pieces, so that parameters are told from text that only looks like them.
+//! Splits SQL into tokens, to find the `:name` parameters outside strings and comments.
 //!
-//! MySQL, SQLite and PostgreSQL quote and comment in slightly different ways. Text that they agree on is cut; text
-//! that they would read differently is refused, because guessing wrong moves a parameter into or out of a string.
+//! MySQL, SQLite and PostgreSQL quote and comment in slightly different ways. Text that they would parse
+//! differently is rejected, because a wrong guess moves a parameter into or out of a string.
 
 use super::InvalidStatement;
 
-/// A piece of a statement. The pieces in order make up the whole text.
+/// A token. The tokens of a statement cover its whole text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Piece<'a> {
     /// White space or a comment.
@@ -16,13 +16,11 @@ pub(super) enum Piece<'a> {
     Quoted(&'a str),
     /// A parameter; the name without its colon.
     Parameter(&'a str),
-    /// A semicolon.
     Semicolon,
     /// Anything else: operators, parentheses.
     Other(&'a str),
 }
 
-/// Cuts `sql` into pieces.
 pub(super) fn pieces(sql: &str) -> Result<Vec<Piece<'_>>, InvalidStatement> {
     let mut pieces = Vec::new();
     let mut rest = sql;
@@ -82,13 +80,13 @@ fn colon(rest: &str) -> Result<Piece<'_>, InvalidStatement> {
     Ok(Piece::Parameter(name))
 }
 
-/// A quoted text up to its closing quote; a doubled quote stands for itself.
+/// Returns the quoted text, including its quotes. A doubled quote is an escaped quote.
 fn quoted(rest: &str, quote: char) -> Result<&str, InvalidStatement> {
     let standard = closing(rest, quote, false);
     // In MySQL a backslash escapes the next character; in SQLite and standard SQL it is just a character.
     if quote != '`' && closing(rest, quote, true) != standard {
         return ambiguous(
-            "a backslash before a quote ends the text in some databases only: double the quote instead",
+            "only some databases treat a backslash before a quote as an escape: double the quote instead",
         );
     }
     standard.map(|end| &rest[..end]).ok_or(InvalidStatement::Unclosed {
@@ -100,7 +98,7 @@ fn quoted(rest: &str, quote: char) -> Result<&str, InvalidStatement> {
     })
 }
 
-/// The length of the quoted text that `rest` begins with; `None` when it does not end.
+/// Returns the length of the quoted text at the start of `rest`; `None` if it is not closed.
 fn closing(rest: &str, quote: char, backslash_escapes: bool) -> Option<usize> {
     let mut characters = rest.char_indices().skip(1).peekable();
     while let Some((at, character)) = characters.next() {
@@ -119,20 +117,20 @@ fn closing(rest: &str, quote: char, backslash_escapes: bool) -> Option<usize> {
 fn line_comment(rest: &str) -> Result<&str, InvalidStatement> {
     if !rest[2..].is_empty() && !rest[2..].starts_with(char::is_whitespace) {
         // MySQL reads `a--1` as a minus of a negative number, others as a comment.
-        return ambiguous("-- without a space is a comment in some databases only: put a space behind it");
+        return ambiguous("-- without a space is a comment in some databases only: put a space after it");
     }
     Ok(leading(rest, |character| character != '\n'))
 }
 
 fn block_comment(rest: &str) -> Result<&str, InvalidStatement> {
-    // The star that opens it does not close it.
+    // Skip the opening `/*`, so that `/*/` does not count as closed.
     let end = rest[2..].find("*/").ok_or(InvalidStatement::Unclosed { what: "comment" })? + 4;
     let comment = &rest[..end];
     if comment.starts_with("/*!") || comment.starts_with("/*M!") {
         return ambiguous("/*! … */ is executed by MySQL and a comment elsewhere: write the SQL without it");
     }
     if comment[2..].contains("/*") {
-        return ambiguous("a comment inside a comment ends at different places: remove the inner one");
+        return ambiguous("databases disagree on where a nested comment ends: remove the inner comment");
     }
     Ok(comment)
 }

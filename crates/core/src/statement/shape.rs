@@ -1,7 +1,5 @@
-//! Statements that an adapter may run once for many operations.
-//!
-//! A strict recognizer: it knows two forms, and whatever it does not know is no shape. Being refused costs time,
-//! never exactness.
+//! Recognizes statements that an adapter can execute once for a whole batch. Only the two forms below
+//! qualify. Any other statement runs once per operation, which is slower but equally correct.
 //!
 //! ```text
 //! INSERT INTO t (columns) VALUES (expressions)
@@ -10,48 +8,49 @@
 
 use super::scan::Piece;
 
-/// The form of a statement of which many runs can become one.
+/// The form of a statement whose executions can be merged into one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SetShape {
-    /// One row, whose text can be repeated.
+    /// A single-row INSERT, which can become a multi-row INSERT.
     Insert(InsertShape),
-    /// One row by a key, whose parameters can come from a table.
+    /// An UPDATE by key, which can be joined with a table of parameters.
     Update(UpdateShape),
 }
 
-/// `INSERT INTO t (columns) VALUES (expressions)`, and nothing behind it.
+/// `INSERT INTO t (columns) VALUES (expressions)` with no further clause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InsertShape {
     /// The table as written, without quotes.
     pub table: String,
-    /// The text up to and with `VALUES`.
+    /// The text up to and including `VALUES`.
     pub head: String,
     /// The row with its parentheses and a `?` for every parameter.
     pub row: String,
 }
 
-/// `UPDATE t SET … WHERE …`, in which one condition that all rows must meet is `key = :parameter`.
+/// `UPDATE t SET … WHERE …`, in which one of the conditions joined by AND is `key = :parameter`.
 ///
-/// No assignment reads a column that another one writes, so that their order does not matter. There is no subquery, and
-/// no function but those of time and of choosing among values. A parameter that is computed with or compared has a
-/// column or a whole number for its other operand, which decides about its type.
+/// No assignment reads a column that another one writes. There are no subqueries, and only a few functions
+/// are allowed. A parameter in an expression has a column or an integer as its other operand, which
+/// determines its type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateShape {
     /// The table as written, without quotes.
     pub table: String,
     /// The table as written.
     pub quoted_table: String,
-    /// The column of the condition, which no assignment writes.
+    /// The key column, which no assignment writes.
     pub key: String,
-    /// The placeholder of the condition.
+    /// Index of the key's placeholder.
     pub key_parameter: usize,
     /// The columns that are written.
     pub assigned: Vec<String>,
     /// What each placeholder is for.
     pub roles: Vec<Role>,
-    /// The columns in expressions that hold operands: unless they are exact numbers, the operands' types are in doubt.
+    /// Columns in expressions with parameters. The parameters' types are known only if these are exact
+    /// numbers.
     pub operands: Vec<String>,
-    /// Something is multiplied, so that fractions grow longer.
+    /// Whether the statement multiplies, which increases the scale of decimals.
     pub multiplies: bool,
     /// The text from `SET` on, cut at the placeholders: one part more than there are placeholders.
     pub parts: Vec<String>,
@@ -60,17 +59,17 @@ pub struct UpdateShape {
 /// What a placeholder is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It is computed with or compared.
+    /// An operand of a calculation or comparison.
     Operand,
-    /// It is all that is assigned to this column.
+    /// The whole value that is assigned to this column.
     Assigned(String),
 }
 
-/// Functions in an UPDATE: they depend on their arguments and the time alone, and give one of their arguments.
+/// Functions allowed in an UPDATE. Their results depend only on their arguments and the current time.
 const UPDATE_FUNCTIONS: [&str; 8] =
     ["ABS", "COALESCE", "CURRENT_TIMESTAMP", "GREATEST", "IFNULL", "LEAST", "NOW", "UTC_TIMESTAMP"];
 
-/// Functions in an INSERT: whatever they give, they give it to each row on its own.
+/// Functions allowed in an INSERT. They are evaluated separately for each row.
 const INSERT_FUNCTIONS: [&str; 26] = [
     "ABS",
     "CEIL",
@@ -100,12 +99,12 @@ const INSERT_FUNCTIONS: [&str; 26] = [
     "UTC_TIMESTAMP",
 ];
 
-/// Words that may stand in an expression without being the name of a column.
+/// Keywords allowed in an expression.
 const WORDS: [&str; 9] =
     ["AND", "CURRENT_DATE", "CURRENT_TIMESTAMP", "DEFAULT", "FALSE", "IS", "NOT", "NULL", "TRUE"];
 
-/// Words that begin something this recognizer does not follow.
-const REFUSED: [&str; 49] = [
+/// Keywords that make a statement ineligible.
+const INELIGIBLE: [&str; 49] = [
     "ALL",
     "ANY",
     "AS",
@@ -157,10 +156,9 @@ const REFUSED: [&str; 49] = [
     "XOR",
 ];
 
-/// Prefixed to the names an adapter makes up: a statement that uses such a name could be read in two ways.
+/// Prefix of the names that adapters generate. A statement that uses it is ineligible, to avoid collisions.
 const RESERVED_PREFIX: &str = "consign_";
 
-/// The form of a statement, given its pieces.
 pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<SetShape> {
     let mut tokens = Tokens::new(pieces)?;
     match tokens.word()?.to_ascii_uppercase().as_str() {
@@ -170,7 +168,7 @@ pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<SetShape> {
     }
 }
 
-/// A stretch of the pieces, which skips white space and comments.
+/// A cursor over a range of pieces that skips white space and comments.
 #[derive(Clone, Copy)]
 struct Tokens<'p, 'a> {
     pieces: &'p [Piece<'a>],
@@ -179,7 +177,8 @@ struct Tokens<'p, 'a> {
 }
 
 impl<'p, 'a> Tokens<'p, 'a> {
-    /// All pieces but a semicolon and white space at their end; `None` when a comment may be a hint.
+    /// Excludes trailing semicolons and white space. Returns `None` for a block comment, which may be an
+    /// optimizer hint.
     fn new(pieces: &'p [Piece<'a>]) -> Option<Self> {
         if pieces.iter().any(|piece| matches!(piece, Piece::Space(text) if text.starts_with("/*"))) {
             return None;
@@ -193,12 +192,11 @@ impl<'p, 'a> Tokens<'p, 'a> {
         &self.pieces[self.at..self.end]
     }
 
-    /// The pieces that mean something.
+    /// Returns the pieces without white space and comments.
     fn solid(&self) -> Vec<Piece<'a>> {
         self.stretch().iter().copied().filter(|piece| !matches!(piece, Piece::Space(_))).collect()
     }
 
-    /// The piece, when it is the only one.
     fn only(&self) -> Option<Piece<'a>> {
         match self.solid()[..] {
             [only] => Some(only),
@@ -232,14 +230,14 @@ impl<'p, 'a> Tokens<'p, 'a> {
         (self.next()? == Piece::Other(symbol)).then_some(())
     }
 
-    /// A name, without its quotes and as written.
+    /// Reads a name, and returns it both unquoted and as written.
     fn name(&mut self) -> Option<(&'a str, &'a str)> {
         let piece = self.next()?;
         let (Piece::Word(text) | Piece::Quoted(text)) = piece else { return None };
         Some((plain_name(piece)?, text))
     }
 
-    /// A table, with or without its schema; without quotes and as written.
+    /// Reads a table name with an optional schema, and returns it both unquoted and as written.
     fn table(&mut self) -> Option<(String, String)> {
         let (name, written) = self.name()?;
         if self.peek() != Some(Piece::Other(".")) {
@@ -250,20 +248,19 @@ impl<'p, 'a> Tokens<'p, 'a> {
         Some((format!("{name}.{local}"), format!("{written}.{local_written}")))
     }
 
-    /// A column, with or without its table.
+    /// Reads a column name, optionally qualified by `table`.
     fn column(&mut self, table: &str) -> Option<&'a str> {
         let (name, _) = self.name()?;
         if self.peek() != Some(Piece::Other(".")) {
             return Some(name);
         }
         self.expect(".")?;
-        // The table's own name, as a qualifier of its column.
         (name == table).then_some(())?;
         self.name().map(|(name, _)| name)
     }
 
-    /// Cuts off the tokens up to the first piece outside parentheses that `ends` them, and takes that one; tells
-    /// whether there was one. `None` when parentheses do not match.
+    /// Splits off the tokens before the first top-level piece that matches `ends`, and consumes that piece.
+    /// The flag is true if one was found. Returns `None` for unbalanced parentheses.
     fn until(&mut self, ends: impl Fn(Piece<'_>) -> bool) -> Option<(Self, bool)> {
         let mut depth = 0_u32;
         for at in self.at..self.end {
@@ -283,7 +280,7 @@ impl<'p, 'a> Tokens<'p, 'a> {
         (depth == 0).then_some((inside, false))
     }
 
-    /// The text, cut at the parameters; comments become a space.
+    /// Returns the text split at the parameters. Comments become a space.
     fn text(&self) -> Vec<String> {
         let mut parts = Vec::new();
         let mut part = String::new();
@@ -299,7 +296,6 @@ impl<'p, 'a> Tokens<'p, 'a> {
         parts
     }
 
-    /// How many parameters stand between the statement's `start` and these tokens.
     fn parameters_since(&self, start: usize) -> usize {
         parameters(&self.pieces[start..self.at])
     }
@@ -309,7 +305,7 @@ fn parameters(pieces: &[Piece<'_>]) -> usize {
     pieces.iter().filter(|piece| matches!(piece, Piece::Parameter(_))).count()
 }
 
-/// A column or table name that no word of SQL stands for.
+/// Returns the piece's text if it is a simple identifier, and neither a keyword nor reserved for adapters.
 fn plain_name(piece: Piece<'_>) -> Option<&str> {
     let (name, quoted) = match piece {
         Piece::Word(word) => (word, false),
@@ -321,7 +317,7 @@ fn plain_name(piece: Piece<'_>) -> Option<&str> {
     let plain = (first.is_ascii_alphabetic() || first == '_')
         && characters.all(|next| next.is_ascii_alphanumeric() || next == '_');
     let word = name.to_ascii_uppercase();
-    let known = !quoted && (WORDS.contains(&word.as_str()) || REFUSED.contains(&word.as_str()));
+    let known = !quoted && (WORDS.contains(&word.as_str()) || INELIGIBLE.contains(&word.as_str()));
     let reserved = name.to_ascii_lowercase().starts_with(RESERVED_PREFIX);
     (plain && !known && !reserved).then_some(name)
 }
@@ -355,7 +351,7 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     })
 }
 
-/// Checks that a row is made of names, texts, operators and known functions, so that each row is its own.
+/// Checks that a row has only names, literals, operators and allowed functions, so that rows are independent.
 fn each_row(solid: &[Piece<'_>]) -> Option<()> {
     for (at, piece) in solid.iter().enumerate() {
         match piece {
@@ -398,7 +394,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     let values = read_assignments(assignments, &mut shape, start)?;
     for (at, value) in values.iter().enumerate() {
         let mut others = shape.assigned.iter().enumerate().filter(|(other, _)| *other != at);
-        if others.any(|(_, column)| names(*value, column)) {
+        if others.any(|(_, column)| mentions(*value, column)) {
             return None;
         }
     }
@@ -406,7 +402,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     Some(shape)
 }
 
-/// Reads the assignments into the shape; gives their values.
+/// Adds the assignments to `shape`, and returns their right-hand sides.
 fn read_assignments<'p, 'a>(
     mut tokens: Tokens<'p, 'a>,
     shape: &mut UpdateShape,
@@ -433,7 +429,7 @@ fn read_assignments<'p, 'a>(
     }
 }
 
-/// Reads the conditions into the shape, all of which must hold; one of them must be the key's.
+/// Reads the conditions, which are joined by AND. One of them must be `key = :parameter`.
 fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, start: usize) -> Option<()> {
     loop {
         let (condition, more) = tokens.until(|piece| is_word(piece, "AND"))?;
@@ -454,15 +450,15 @@ fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, start: u
     }
 }
 
-/// Checks that the tokens are an expression of columns, whole numbers, texts, parameters, known operators and
-/// functions, and that each parameter has an operand of a known type beside it. Notes the columns beside parameters.
+/// Checks that an expression has only allowed elements, and that each parameter has an operand of a known
+/// type. Adds the columns of an expression with parameters to `operands`.
 fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> {
     let solid = tokens.solid();
-    is_operand_behind(*solid.last()?).then_some(())?;
+    ends_operand(*solid.last()?).then_some(())?;
     for (at, piece) in solid.iter().enumerate() {
         let before = at.checked_sub(1).map(|at| solid[at]);
         let after = solid.get(at + 1).copied();
-        let follows_operand = before.is_some_and(is_operand_behind);
+        let follows_operand = before.is_some_and(ends_operand);
         match piece {
             Piece::Word(word) if after == Some(Piece::Other("(")) => {
                 let known = UPDATE_FUNCTIONS.iter().chain(&["AND", "NOT"]);
@@ -471,12 +467,13 @@ fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> 
             Piece::Word(word) if is_known_word(word) => {}
             Piece::Word(_) => (is_number(*piece) || plain_name(*piece).is_some()).then_some(())?,
             Piece::Quoted(text) if text.starts_with('`') => plain_name(*piece).map(|_| ())?,
-            // Two texts next to each other are one text, and a word in front of one is its character set.
+            // Reject adjacent strings, which are concatenated, and character set introducers such as
+            // `_latin1'x'`.
             Piece::Quoted(_) => (!follows_operand).then_some(())?,
-            Piece::Parameter(_) => beside(&solid, at).then_some(())?,
-            // No sign, which would belong to what follows.
+            Piece::Parameter(_) => has_typed_operand(&solid, at).then_some(())?,
+            // Allow binary operators only, not signs.
             Piece::Other("-" | "+" | "*") => follows_operand.then_some(())?,
-            // Between a table and its column; a number with a fraction is another type.
+            // Allow `table.column` only. A fractional literal would have a different type.
             Piece::Other(".") => {
                 let name = |piece: Option<Piece<'_>>| piece.and_then(plain_name).is_some();
                 (name(before) && after.and_then(plain_name).is_some()).then_some(())?;
@@ -497,8 +494,8 @@ fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> 
     Some(())
 }
 
-/// True when an operator and then a column or a whole number stand on one side of the parameter.
-fn beside(solid: &[Piece<'_>], parameter: usize) -> bool {
+/// Returns true if the parameter is joined by an operator to a column or an integer.
+fn has_typed_operand(solid: &[Piece<'_>], parameter: usize) -> bool {
     let typed = |piece: Option<&Piece<'_>>| {
         piece.is_some_and(|piece| is_number(*piece) || plain_name(*piece).is_some())
     };
@@ -510,14 +507,14 @@ fn beside(solid: &[Piece<'_>], parameter: usize) -> bool {
     }
     let right = solid[parameter + 1..].iter();
     let operators = right.clone().take_while(|piece| operator(piece)).count();
-    // Not the name of a function.
+    // A name followed by `(` is a function, not a column.
     operators > 0
         && typed(right.clone().nth(operators))
         && right.clone().nth(operators + 1) != Some(&Piece::Other("("))
 }
 
-/// True for what an operator can follow.
-fn is_operand_behind(piece: Piece<'_>) -> bool {
+/// Returns true if a binary operator can follow this piece.
+fn ends_operand(piece: Piece<'_>) -> bool {
     match piece {
         Piece::Other(symbol) => symbol == ")",
         Piece::Word(word) => !["AND", "NOT", "IS"].iter().any(|known| word.eq_ignore_ascii_case(known)),
@@ -538,8 +535,7 @@ fn is_word(piece: Piece<'_>, wanted: &str) -> bool {
     matches!(piece, Piece::Word(word) if word.eq_ignore_ascii_case(wanted))
 }
 
-/// True when the column is named anywhere in the tokens.
-fn names(tokens: Tokens<'_, '_>, column: &str) -> bool {
+fn mentions(tokens: Tokens<'_, '_>, column: &str) -> bool {
     tokens.stretch().iter().any(|piece| match piece {
         Piece::Word(word) => word.eq_ignore_ascii_case(column),
         Piece::Quoted(text) => text.trim_matches('`').eq_ignore_ascii_case(column),

@@ -1,20 +1,16 @@
-//! Statements that insert a row or change the one that is there.
-//!
-//! MySQL counts an inserted row once and a changed or replaced one twice (C API guide, `mysql_affected_rows()`), SQLite
-//! counts either once. Where one row is meant, the count is made one; of several rows nobody can tell which were which.
+//! Recognizes upserts. MySQL counts an updated or replaced row twice (C API guide, `mysql_affected_rows()`),
+//! and SQLite once. The count can be corrected for a single-row upsert, but not for a multi-row upsert.
 
 use super::scan::Piece;
 
-/// How many rows such a statement is about.
+/// The number of rows that an upsert writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Upsert {
-    /// One.
     Row,
-    /// As many as are listed or selected.
+    /// A list of rows, or the result of a query.
     Rows,
 }
 
-/// What the statement is, when it is one of these.
 pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
     let mut depth = 0_u32;
     let mut outside = Vec::new();
@@ -51,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_row_is_told_from_several() {
+    fn single_row_and_multi_row_upserts_are_distinguished() {
         for (sql, upsert) in [
             (
                 "INSERT INTO t (a, b) VALUES (:a, f(1, 2)) ON DUPLICATE KEY UPDATE a = 1, b = VALUES(b)",

@@ -1,15 +1,13 @@
-//! The answer to a check-back.
+//! Answers the broker's check-backs.
 
 use crate::ports::StoreError;
 use crate::transaction::half::Question;
 use crate::transaction::marker::{Fence, Look, Marker, MarkerStore};
 use crate::transaction::{Commit, Rollback, Spans, UnknownReason, Verdict};
 
-/// Answers a check-back from the markers. It has no side effect but the rollback marker, so the same question may be asked
-/// any number of times, by several brokers' threads at once.
-///
-/// `Commit` is answered behind a committed marker alone, `Rollback` behind a rollback marker alone. Everything else, and
-/// every error, is `Unknown`: never a guess.
+/// Answers a check-back. `Commit` and `Rollback` require the corresponding marker; everything else, including
+/// any error, is `Unknown`. The only side effect is the rollback marker, so repeated and concurrent calls are
+/// safe.
 pub async fn check<S: MarkerStore>(store: &S, question: &Question, spans: &Spans) -> Verdict {
     if question.store.as_deref() != Some(store.name().as_str()) {
         return Verdict::Unknown(UnknownReason::Foreign);
@@ -21,8 +19,8 @@ pub async fn check<S: MarkerStore>(store: &S, question: &Question, spans: &Spans
     if let Some(marker) = marker {
         return decided(marker);
     }
-    if let Some(doubt) = doubt(question, now_micros, spans) {
-        return Verdict::Unknown(doubt);
+    if let Some(reason_not_to_fence) = reason_not_to_fence(question, now_micros, spans) {
+        return Verdict::Unknown(reason_not_to_fence);
     }
     match store.fence(&question.key, &question.topic).await {
         Ok(Fence::Inserted) => Verdict::Rollback(Rollback(())),
@@ -46,16 +44,16 @@ fn unknown(error: StoreError) -> Verdict {
     Verdict::Unknown(UnknownReason::Store(error))
 }
 
-/// Why a transaction without a marker must not be fenced.
-fn doubt(question: &Question, now_micros: i64, spans: &Spans) -> Option<UnknownReason> {
+/// Returns the reason, if any, why a transaction without a marker must not be fenced.
+fn reason_not_to_fence(question: &Question, now_micros: i64, spans: &Spans) -> Option<UnknownReason> {
     let Some(begun) = question.begun_at_micros else { return Some(UnknownReason::Undated) };
     let age = i128::from(now_micros) - i128::from(begun);
     let span = |span: std::time::Duration| i128::try_from(span.as_micros()).unwrap_or(i128::MAX);
     if age < span(spans.longest()) {
-        // Also when it seems to begin in the future: the store's clock went back.
+        // This includes a start time in the future, after the database's clock was set back.
         Some(UnknownReason::Young)
     } else if age >= span(spans.horizon()) {
-        // Its marker may have been there and be forgotten.
+        // The marker may have existed and been purged.
         Some(UnknownReason::Forgotten)
     } else {
         None

@@ -1,16 +1,16 @@
-//! The broker's side: half messages, and its questions about them.
+//! The broker interface for half messages and check-backs.
 
 use std::future::Future;
 
 use crate::transaction::message::{StoreName, TransactionKey, TransactionMessage};
 use crate::transaction::{End, Verdict};
 
-/// A message about to be held back by the broker.
+/// A message that the broker stores but hides from consumers until it is committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HalfMessage {
-    /// The message id of every copy.
+    /// The transaction's key, which is also the message id.
     pub key: TransactionKey,
-    /// Whose markers decide about it.
+    /// The store that holds the transaction's marker.
     pub store: StoreName,
     /// When its transaction began, by the store's clock, in microseconds since the Unix epoch.
     pub begun_at_micros: i64,
@@ -18,61 +18,61 @@ pub struct HalfMessage {
     pub message: TransactionMessage,
 }
 
-/// The broker does not hold a half message that can be relied on: the local transaction must not run.
+/// Sending the half message failed, so the local transaction must not run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HalfError {
-    /// Nothing left this process.
+    /// Nothing was sent.
     #[error("the half message was not sent: {0}")]
     NotSent(String),
-    /// The broker refused it, or took it with a reservation and was told to drop it.
-    #[error("the broker did not take the half message: {0}")]
+    /// The broker rejected the message, or stored it with reduced durability and was asked to discard it.
+    #[error("the broker did not accept the half message: {0}")]
     Refused(String),
-    /// Nobody knows. Should the broker have it, it will ask, and is told that nothing was committed.
-    #[error("the half message has no answer: {0}")]
+    /// The outcome is unknown. If the broker has the message, its check-back ends in a rollback.
+    #[error("the broker did not confirm the half message: {0}")]
     Unknown(String),
 }
 
-/// An end that could not even be sent. It would have proved nothing anyway: the broker asks.
+/// The commit or rollback could not be sent. The broker recovers through a check-back.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the end of the transaction could not be sent: {0}")]
+#[error("the transaction's commit or rollback could not be sent to the broker: {0}")]
 pub struct EndLost(pub String);
 
-/// What the broker wants to know.
+/// The content of a check-back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
     /// The message id.
     pub key: TransactionKey,
     /// The topic.
     pub topic: String,
-    /// The marker store the message names.
+    /// The marker store named in the message.
     pub store: Option<String>,
-    /// When the message says that its transaction began.
+    /// The transaction's start time according to the message, in microseconds since the Unix epoch.
     pub begun_at_micros: Option<i64>,
 }
 
-/// A question that waits for its answer.
+/// A check-back that has not been answered yet.
 pub trait Orphan: Send + Sized {
-    /// What is asked.
+    /// Returns the check-back's content.
     fn question(&self) -> Question;
 
-    /// Answers. An answer that gets lost is asked for again.
+    /// Sends the answer. If it is lost, the broker checks again.
     fn answer(self, verdict: Verdict) -> impl Future<Output = Result<(), EndLost>> + Send;
 }
 
-/// A broker that holds messages back until it is told how their transactions ended.
+/// A broker that supports transactional messages.
 pub trait HalfMessages: Send + Sync {
-    /// Where a half message is, to end it there.
+    /// A handle for committing or rolling back a half message.
     type Half: Send + 'static;
 
-    /// A question.
+    /// An unanswered check-back.
     type Orphan: Orphan;
 
-    /// Sends a half message. `Ok` only when the broker took it without reservation.
+    /// Sends a half message. Returns `Ok` only if the broker stored it with full durability.
     fn send_half(&self, half: &HalfMessage) -> impl Future<Output = Result<Self::Half, HalfError>> + Send;
 
-    /// Tells how the transaction ended. `Ok` proves nothing.
+    /// Sends the commit or rollback. `Ok` does not prove that the broker applied it.
     fn end(&self, half: Self::Half, end: End) -> impl Future<Output = Result<(), EndLost>> + Send;
 
-    /// The next question. `None` after the connection was closed for good.
+    /// Waits for the next check-back. Returns `None` after the connection was closed permanently.
     fn next_orphan(&self) -> impl Future<Output = Option<Self::Orphan>> + Send;
 }

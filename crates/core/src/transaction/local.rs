@@ -1,5 +1,5 @@
-//! The producer's way through one transaction. Each step consumes the one before, so that none can be left out or done
-//! twice.
+//! The producer's steps in one transaction. Each step consumes the previous one, so none can be skipped or
+//! repeated.
 
 use std::time::Duration;
 
@@ -8,11 +8,11 @@ use crate::time::Monotonic;
 use crate::transaction::message::TransactionKey;
 use crate::transaction::{Commit, End, Rollback};
 
-/// A half message, and how its transaction ended.
+/// A half message's handle, and the result to send for it.
 pub type Ended<H> = (H, End);
 
 /// The broker holds the half message; the local transaction has no marker yet.
-#[must_use = "a half message that nobody ends is asked about"]
+#[must_use = "without a commit or rollback, the half message waits for a check-back"]
 #[derive(Debug)]
 pub struct Prepared<H> {
     half: H,
@@ -21,8 +21,8 @@ pub struct Prepared<H> {
     longest: Duration,
 }
 
-/// The marker is inserted in the local transaction, which is open.
-#[must_use = "a half message that nobody ends is asked about"]
+/// The marker was inserted, and the local transaction is still open.
+#[must_use = "without a commit or rollback, the half message waits for a check-back"]
 #[derive(Debug)]
 pub struct Marked<H> {
     half: H,
@@ -32,40 +32,40 @@ pub struct Marked<H> {
 /// The local transaction can no longer commit with its message: roll it back.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MarkError {
-    /// A check-back found no marker after the longest local transaction and fenced the key.
-    #[error("transaction {key} was fenced: it took longer than the longest local transaction; roll back")]
+    /// The transaction exceeded its time limit, and a check-back inserted a rollback marker.
+    #[error(
+        "transaction {key} was fenced: it exceeded longest_local and the broker discarded its message; roll \
+         back"
+    )]
     Fenced {
-        /// The key.
+        /// The transaction's key.
         key: TransactionKey,
     },
-    /// The transaction has had its time: a check-back may be fencing it just now.
+    /// The transaction exceeded its time limit, so a check-back may fence it at any moment.
     #[error("transaction {key} is older than {longest:?}: roll back, or raise longest_local")]
     TooLate {
-        /// The key.
+        /// The transaction's key.
         key: TransactionKey,
-        /// The longest local transaction.
+        /// The time limit of a local transaction.
         longest: Duration,
     },
-    /// The store did not take the marker.
+    /// Inserting the marker failed.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
 impl<H> Prepared<H> {
-    /// The half message is sent; the transaction began at `since`, before it left.
+    /// Wraps a half message that was sent. `since` must be a time before it was sent.
     pub fn new(half: H, key: TransactionKey, since: Monotonic, longest: Duration) -> Self {
         Self { half, key, since, longest }
     }
 
-    /// The key.
+    /// Returns the transaction's key.
     pub fn key(&self) -> &TransactionKey {
         &self.key
     }
 
-    /// Whether a marker may still be inserted.
-    ///
-    /// # Errors
-    /// The transaction has had its time.
+    /// Checks that the time limit has not passed, so that the marker may still be inserted.
     pub fn in_time(&self, now: Monotonic) -> Result<(), MarkError> {
         if now.since(self.since) < self.longest {
             return Ok(());
@@ -73,11 +73,8 @@ impl<H> Prepared<H> {
         Err(MarkError::TooLate { key: self.key.clone(), longest: self.longest })
     }
 
-    /// The marker is inserted, or was not: a key that is taken was fenced, so that nothing can commit under it. Then nothing
-    /// is said to the broker, since the local transaction is still open; the broker asks, and the markers tell.
-    ///
-    /// # Errors
-    /// The local transaction must be rolled back.
+    /// Takes the result of inserting the marker. On error the caller must roll back. Nothing is sent to the
+    /// broker then, because the local transaction is still open; a check-back resolves the message.
     pub fn marked(self, mark: Result<Mark, StoreError>) -> Result<Marked<H>, MarkError> {
         match mark {
             Ok(Mark::Inserted) => Ok(Marked { half: self.half, key: self.key }),
@@ -86,20 +83,20 @@ impl<H> Prepared<H> {
         }
     }
 
-    /// The local transaction does not take place: nothing can commit under the key, which is given up here.
+    /// Abandons the transaction before its marker is inserted, and returns the rollback to send.
     pub fn abandoned(self) -> Ended<H> {
         (self.half, End::Rollback(Rollback(())))
     }
 }
 
 impl<H> Marked<H> {
-    /// The key.
+    /// Returns the transaction's key.
     pub fn key(&self) -> &TransactionKey {
         &self.key
     }
 
-    /// How the local transaction ended, by the answer to its COMMIT. Without an answer nothing is said: the broker asks, and
-    /// the marker tells.
+    /// Returns the result to send after COMMIT. Returns `None` if the outcome is unknown: a check-back
+    /// resolves it.
     pub fn ended(self, commit: &Result<(), CommitError>) -> Option<Ended<H>> {
         match commit {
             Ok(()) => Some((self.half, End::Commit(Commit(())))),
@@ -108,7 +105,7 @@ impl<H> Marked<H> {
         }
     }
 
-    /// The local transaction was rolled back.
+    /// Returns the rollback to send after the local transaction was rolled back.
     pub fn rolled_back(self) -> Ended<H> {
         (self.half, End::Rollback(Rollback(())))
     }

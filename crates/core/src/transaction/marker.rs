@@ -1,4 +1,4 @@
-//! Markers: what a store keeps of transactions.
+//! Transaction markers: the rows that record whether each local transaction committed.
 
 use std::future::Future;
 use std::time::Duration;
@@ -7,16 +7,16 @@ use crate::ports::StoreError;
 use crate::transaction::Spans;
 use crate::transaction::message::{StoreName, TransactionKey, TransactionMessage};
 
-/// What a committed marker says.
+/// The state of a transaction marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Marker {
     /// The local transaction committed.
     Committed,
-    /// It did not, and cannot any more.
+    /// The local transaction did not commit and never can.
     RolledBack,
 }
 
-/// A look at one key.
+/// The result of reading a marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Look {
     /// The marker, when one is committed.
@@ -25,24 +25,24 @@ pub struct Look {
     pub now_micros: i64,
 }
 
-/// What inserting a rollback marker came to.
+/// The result of inserting a rollback marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fence {
-    /// It is committed: no local transaction can commit under this key any more.
+    /// The rollback marker is committed, so no local transaction can commit with this key.
     Inserted,
-    /// The key is taken. By what, a look tells.
+    /// The key exists. Read the marker to learn its state.
     Taken,
 }
 
-/// What shows that consumers can get a message. The final commit does not.
+/// Evidence that consumers can receive a message. Sending the commit is not evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Evidence {
-    /// A copy was found in its topic.
+    /// The message was found in its topic.
     Stored,
 }
 
 impl Evidence {
-    /// The word in the table.
+    /// Returns the value stored in the table.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Stored => "STORED",
@@ -50,10 +50,10 @@ impl Evidence {
     }
 }
 
-/// A committed transaction whose message nobody has found in its topic yet.
+/// A committed transaction whose message has not been found in its topic yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unconfirmed {
-    /// The key.
+    /// The transaction's key.
     pub key: TransactionKey,
     /// The topic.
     pub topic: String,
@@ -61,94 +61,94 @@ pub struct Unconfirmed {
     pub message: Option<TransactionMessage>,
     /// SHA-256 of the payload.
     pub digest: String,
-    /// How often somebody looked for it, this time included.
+    /// Number of searches for the message, including this one.
     pub attempts: u32,
     /// How long ago its marker was inserted, by the store's clock.
     pub age: Duration,
 }
 
-/// How long a transaction is left alone after a look: twice as long each time. What is found at the first look costs one,
-/// and what is never found costs little.
+/// Exponential backoff between searches for an unconfirmed message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pause {
-    /// After the first look; longer than a broker needs to make a commit visible.
+    /// The delay after the first search. It must exceed the time that a broker needs to make a commit
+    /// visible.
     pub first: Duration,
-    /// After many looks.
+    /// The maximum delay.
     pub longest: Duration,
 }
 
 impl Pause {
-    /// The pause after so many looks, at least one.
+    /// Returns the delay after `looks` searches, counted from 1.
     pub fn after(self, looks: u32) -> Duration {
         let doubled = 2_u32.saturating_pow(looks.saturating_sub(1));
         self.first.saturating_mul(doubled).min(self.longest.max(self.first))
     }
 }
 
-/// What a step of forgetting deleted.
+/// The result of one purge step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Forgotten {
-    /// Markers of transactions that are over.
+    /// Number of deleted markers that were confirmed or rolled back.
     pub ended: u64,
-    /// Committed ones that were never confirmed.
+    /// Number of deleted markers that were committed but never confirmed.
     pub unconfirmed: u64,
-    /// There is more to forget.
+    /// Whether more markers are due for purging.
     pub more: bool,
 }
 
-/// What a table of markers holds.
+/// Statistics of a marker table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     /// Committed transactions whose message was not found in its topic yet.
     pub unconfirmed: u64,
-    /// The age of the oldest of them.
+    /// The age of the oldest unconfirmed transaction.
     pub oldest_unconfirmed: Option<Duration>,
 }
 
-/// A table of markers, seen by every instance that answers for it. The markers of local transactions are inserted in
-/// these transactions themselves, by each dialect's own `mark`.
+/// A marker table, shared by all instances that answer its check-backs. COMMITTED markers are not written
+/// through this trait, but inside the local transaction by each database's own `mark` function.
 pub trait MarkerStore: Send + Sync {
-    /// The store's name.
+    /// Returns the store's name.
     fn name(&self) -> &StoreName;
 
-    /// Reads the committed marker of a key and the store's time in one statement, outside any transaction and from no
-    /// replica: a snapshot that began earlier could not see what was committed since.
+    /// Reads a key's committed marker and the database's time in one statement. Must not use a transaction or
+    /// a replica, because an older snapshot could miss a commit.
     fn look(&self, key: &TransactionKey) -> impl Future<Output = Result<Look, StoreError>> + Send;
 
-    /// Inserts a rollback marker and commits it. The unique key decides, never a SELECT. While a local transaction holds
-    /// the key uncommitted this waits, and at last is [`StoreError::Contended`]. [`StoreError::CommitUnknown`] is no
-    /// [`Fence::Inserted`].
+    /// Inserts a rollback marker and commits; the unique key decides, never a SELECT. Waits while an open
+    /// transaction holds the key, and eventually returns [`StoreError::Contended`]. An unknown COMMIT outcome
+    /// is an error.
     fn fence(
         &self,
         key: &TransactionKey,
         topic: &str,
     ) -> impl Future<Output = Result<Fence, StoreError>> + Send;
 
-    /// The store's time, in microseconds since the Unix epoch.
+    /// Returns the database's time, in microseconds since the Unix epoch.
     fn now(&self) -> impl Future<Output = Result<i64, StoreError>> + Send;
 
-    /// Hands out at most `limit` unconfirmed transactions that are due, the oldest first, and puts each off by its `pause`,
-    /// so that instances side by side do not look for the same ones. A row that people broke is an error of its own, which
-    /// names its key; it keeps no other waiting.
+    /// Returns up to `limit` due unconfirmed transactions, oldest first, and postpones each by `pause` so
+    /// that other instances skip it. A corrupt row yields its own error, which names its key, and does not
+    /// block the others.
     fn unconfirmed(
         &self,
         limit: u32,
         pause: Pause,
     ) -> impl Future<Output = Result<Vec<Result<Unconfirmed, StoreError>>, StoreError>> + Send;
 
-    /// Notes evidence for the messages of these keys, and drops the copies that were kept, in one short transaction. Says how
-    /// many of the keys had an unconfirmed marker.
+    /// Stores the evidence and deletes the saved messages in one transaction. Returns the number of newly
+    /// confirmed keys.
     fn confirm(
         &self,
         keys: &[TransactionKey],
         evidence: Evidence,
     ) -> impl Future<Output = Result<u64, StoreError>> + Send;
 
-    /// Deletes at most `limit` markers of each kind that are old enough, in one short transaction. Never one that the
-    /// broker may still ask about.
+    /// Purges up to `limit` expired markers of each kind in one transaction, but none that the broker may
+    /// still check.
     fn forget(&self, spans: &Spans, limit: u32)
     -> impl Future<Output = Result<Forgotten, StoreError>> + Send;
 
-    /// Counts what the table holds.
+    /// Returns the table's statistics.
     fn standing(&self) -> impl Future<Output = Result<Standing, StoreError>> + Send;
 }

@@ -1,4 +1,4 @@
-//! What is sent under a transaction: the message, its key, and whose markers decide about it.
+//! A transactional message, its key, and the name of its marker store.
 
 use std::fmt;
 
@@ -12,17 +12,15 @@ pub const STORE_HEADER: &str = "consign-marker-store";
 /// The header that says when the transaction began: microseconds since the Unix epoch, by the store's clock.
 pub const BEGUN_HEADER: &str = "consign-begun-at";
 
-/// The key of one transaction: its marker's primary key, and the message id of every copy of its message.
-///
-/// It is drawn for each attempt. An event that is sent again after a rollback gets another one, since a rollback marker
-/// is there for good.
+/// A transaction's key: its marker's primary key and its message id. Every attempt gets a new key, because a
+/// rollback marker blocks the old key permanently.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransactionKey(Box<str>);
 
 impl TransactionKey {
-    /// Makes a key in the form RocketMQ's own tools read: version 1, eight bytes for the producer, seconds since the beginning
-    /// of 2021, a number; 34 hexadecimal digits. It is unique when `producer` is random and `number` counts: the seconds
-    /// are for tools alone, and let the keys of a producer ascend, so that markers are inserted beside each other.
+    /// Builds a key of 34 hexadecimal digits in the format that RocketMQ's tools read: version 1, the
+    /// producer, seconds since 2021, and a counter. A random `producer` and the counter make it unique. The
+    /// seconds make keys ascend, so that markers are inserted next to each other.
     pub fn draw(producer: [u8; 8], seconds: u32, number: u32) -> Self {
         use std::fmt::Write;
         let bytes = [1].into_iter().chain(producer).chain(seconds.to_be_bytes()).chain(number.to_be_bytes());
@@ -33,15 +31,12 @@ impl TransactionKey {
         Self(text.into())
     }
 
-    /// Takes a key as a broker or a store gives it.
-    ///
-    /// # Errors
-    /// The key is empty or longer than [`NAME_BYTES_MAX`] bytes.
+    /// Validates a key from a broker or store: it must have 1 to [`NAME_BYTES_MAX`] bytes.
     pub fn new(text: impl Into<Box<str>>) -> Result<Self, InvalidEvent> {
         Ok(Self(EventId::new(text)?.as_str().into()))
     }
 
-    /// The key as text.
+    /// Returns the key as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -59,22 +54,19 @@ impl fmt::Debug for TransactionKey {
     }
 }
 
-/// The name of a marker store: the same for everybody who sees the same table, and for nobody else.
+/// The name of a marker store. Instances must use the same name if and only if they share the marker table.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StoreName(Box<str>);
 
-/// A name no marker store can have.
+/// A marker store name is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("marker store name {0:?} does not do: use 1 to 64 of a-z, A-Z, 0-9, '-', '_', '.' and ':'")]
+#[error("marker store name {0:?} is invalid: use 1 to 64 of a-z, A-Z, 0-9, '-', '_', '.' and ':'")]
 pub struct InvalidStoreName(pub String);
 
 impl StoreName {
     const BYTES_MAX: usize = 64;
 
-    /// Takes a name.
-    ///
-    /// # Errors
-    /// It is empty, too long, or holds characters that not every property takes.
+    /// Validates a name: 1 to 64 characters that are safe in any message property.
     pub fn new(text: impl Into<Box<str>>) -> Result<Self, InvalidStoreName> {
         let text = text.into();
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
@@ -84,18 +76,18 @@ impl StoreName {
         Ok(Self(text))
     }
 
-    /// The name as text.
+    /// Returns the name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// A message on its way into a transaction.
+/// A message to send as part of a local transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionMessage {
     /// The topic consumers read.
     pub topic: String,
-    /// The event's id when it has one of its own; otherwise the transaction's key is its id.
+    /// The event's id; `None` uses the transaction's key.
     pub event_id: Option<EventId>,
     /// The event's type.
     pub event_type: String,
@@ -116,18 +108,18 @@ pub enum InvalidMessage {
     /// A field is too long.
     #[error("{field} has {bytes} bytes: shorten it to at most {NAME_BYTES_MAX}")]
     TooLong {
-        /// The field.
+        /// The field's name.
         field: &'static str,
         /// Its length in bytes.
         bytes: usize,
     },
-    /// A header has a name that consign uses itself, or one twice.
-    #[error("header {0:?} is taken: name it otherwise")]
+    /// A header name is reserved by consign or used twice.
+    #[error("header {0:?} is reserved or used twice: choose another name")]
     HeaderTaken(String),
 }
 
 impl TransactionMessage {
-    /// An event of `event_type` for `topic`.
+    /// Creates a message of `event_type` for `topic`.
     pub fn new(topic: impl Into<String>, event_type: impl Into<String>, payload: impl Into<Bytes>) -> Self {
         Self {
             topic: topic.into(),
@@ -139,31 +131,28 @@ impl TransactionMessage {
         }
     }
 
-    /// The same message under an event id.
+    /// Sets the event id.
     #[must_use]
     pub fn with_event_id(mut self, id: EventId) -> Self {
         self.event_id = Some(id);
         self
     }
 
-    /// The same message with a business key.
+    /// Sets the business key.
     #[must_use]
     pub fn with_business_key(mut self, key: impl Into<String>) -> Self {
         self.business_key = Some(key.into());
         self
     }
 
-    /// The same message with one more header.
+    /// Adds a header.
     #[must_use]
     pub fn with_header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.headers.push((name.into(), value.into()));
         self
     }
 
-    /// Checks what the marker table and every broker need.
-    ///
-    /// # Errors
-    /// Names the field.
+    /// Checks the limits of the marker table and the brokers.
     pub fn check(&self) -> Result<(), InvalidMessage> {
         if self.topic.is_empty() {
             return Err(InvalidMessage::Empty("topic"));
@@ -183,7 +172,7 @@ impl TransactionMessage {
         }
     }
 
-    /// SHA-256 of the payload, in hexadecimal digits: whether a copy is the same message.
+    /// Returns the payload's SHA-256 in hexadecimal, used to verify a recovered message.
     pub fn digest(&self) -> String {
         use std::fmt::Write;
         Sha256::digest(&self.payload).iter().fold(String::with_capacity(64), |mut text, byte| {
@@ -209,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_not_every_property_takes_are_refused() {
+    fn invalid_store_names_are_rejected() {
         assert!(StoreName::new("orders-db:3306/x").is_err());
         assert!(StoreName::new("").is_err());
         assert!(StoreName::new("a".repeat(65)).is_err());
@@ -235,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_of_consigns_own_and_one_twice_are_refused() {
+    fn reserved_and_repeated_headers_are_rejected() {
         let message = TransactionMessage::new("orders", "OrderPaid", "{}");
         let taken = |name: &str| Err(InvalidMessage::HeaderTaken(name.to_owned()));
 

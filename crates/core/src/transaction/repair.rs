@@ -1,9 +1,5 @@
-//! Committed transactions whose message is not in its topic: found by their markers, and sent again.
-//!
-//! ```text
-//! page of Unconfirmed ─look─► confirmed, all at once
-//!                         └─► Missing ─repair─► sent again · too old · lost
-//! ```
+//! Verifies that the messages of committed transactions reached their topics ([`look`]), and resends missing
+//! ones ([`repair`]).
 
 use std::future::Future;
 use std::time::Duration;
@@ -14,50 +10,48 @@ use crate::transaction::marker::{Evidence, MarkerStore, Unconfirmed};
 use crate::transaction::message::{TransactionKey, TransactionMessage};
 use crate::transaction::{Commit, End};
 
-/// The broker did not say what it holds.
+/// A message query at the broker failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the broker does not say what it holds: {0}")]
+#[error("cannot query the broker for messages: {0}")]
 pub struct LedgerError(pub String);
 
-/// What a broker holds, by message id.
+/// Queries a broker's stored messages by id.
 pub trait Ledger: Send + Sync {
-    /// Whether its topic holds each of these messages, which consumers get or got then: one answer each, in their order.
-    /// `false` only when every broker that may hold it has answered, and would find it.
+    /// Returns, in order, whether each message is in its topic. `false` requires a reliable answer from every
+    /// broker that could hold the message.
     fn holds(&self, sought: &[Unconfirmed]) -> impl Future<Output = Vec<Result<bool, LedgerError>>> + Send;
 
-    /// The message with this id among those the broker gave up asking about.
+    /// Searches the half messages for which the broker has stopped sending check-backs.
     fn given_up(
         &self,
         key: &TransactionKey,
     ) -> impl Future<Output = Result<Option<TransactionMessage>, LedgerError>> + Send;
 }
 
-/// What a look for some messages came to.
+/// The result of [`look`].
 #[derive(Debug, Default)]
 pub struct Looked {
-    /// How many were found in their topics.
+    /// Number of messages found in their topics.
     pub confirmed: u64,
-    /// Those that are not there.
+    /// Messages that are not in their topics.
     pub missing: Vec<Missing>,
-    /// Those nobody knows about now. They stay unconfirmed.
+    /// Messages whose query failed. They stay unconfirmed.
     pub unanswered: Vec<(Unconfirmed, LedgerError)>,
 }
 
-/// A committed transaction whose message is not in its topic, by the word of every broker that may hold it.
+/// A committed transaction whose message is in none of the brokers that could hold it.
 #[derive(Debug)]
 pub struct Missing(Unconfirmed);
 
 impl Missing {
-    /// The transaction.
+    /// Returns the transaction.
     pub fn transaction(&self) -> &Unconfirmed {
         &self.0
     }
 }
 
-/// Looks for the messages of committed transactions in their topics, and notes which are there, in one write.
-///
-/// # Errors
-/// The store did not take the evidence. Nothing is lost: the transactions stay unconfirmed.
+/// Searches the topics for the messages, and confirms those found in one write. On error they all stay
+/// unconfirmed.
 pub async fn look<S, L>(store: &S, ledger: &L, page: Vec<Unconfirmed>) -> Result<Looked, StoreError>
 where
     S: MarkerStore,
@@ -78,42 +72,38 @@ where
     Ok(looked)
 }
 
-/// What became of a missing message.
+/// The result of [`repair`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repaired {
-    /// It was sent again under the same id, as committed. That proves nothing yet: it is looked for again.
+    /// The message was resent with the same id. It stays unconfirmed until a later search finds it.
     SentAgain,
-    /// Its transaction is so old that the broker may have delivered and deleted it. It is not sent again.
+    /// The message was not resent, because the broker may already have delivered and deleted it.
     TooOld,
-    /// It is nowhere.
+    /// Neither the marker table nor the broker has the message.
     Lost,
 }
 
-/// Why a missing message stays missing, for now.
+/// Why a repair failed. The transaction stays unconfirmed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RepairError {
-    /// The broker did not say what it holds.
+    /// Querying the broker failed.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    /// The store did not say the time.
+    /// Reading the database's time failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The message was not taken.
+    /// Sending the half message failed.
     #[error(transparent)]
     Half(#[from] HalfError),
-    /// The commit of the message was not sent. The broker asks.
+    /// Sending the commit failed. A check-back will commit the message.
     #[error(transparent)]
     End(#[from] EndLost),
 }
 
-/// Sends a missing message again: a topic of transaction messages takes no others, so once more as a half message, and the
-/// commit after it. Whether that helped, the next look tells.
+/// Resends a missing message as a half message and a commit, because transaction topics accept no other kind.
 ///
-/// `within` is how long after the local transaction that may be done. It must be shorter than brokers keep messages: of an
-/// older one, "not there" no longer says that consumers never got it.
-///
-/// # Errors
-/// Something did not answer. Nothing is lost: the transaction stays unconfirmed.
+/// Only transactions younger than `within` are repaired. It must be shorter than the brokers' retention: an
+/// older message may be missing because it was delivered and then deleted.
 pub async fn repair<S, L, H>(
     store: &S,
     ledger: &L,

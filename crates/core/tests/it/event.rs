@@ -1,4 +1,4 @@
-//! Events: what every broker needs of one, and how ids and names are shown.
+//! Event validation, and the formatting of ids and errors.
 
 use consign_core::event::{Event, EventId, InvalidEvent, NewEvent};
 use consign_core::finding::{Finding, Severity};
@@ -23,7 +23,7 @@ fn an_event_that_no_broker_could_carry_is_refused_with_its_field_and_length() {
     assert_eq!(routed(&long).check(), too_long("route_key"));
 }
 
-/// A short string of AMQP counts bytes.
+/// AMQP limits short strings in bytes, not characters.
 #[test]
 fn lengths_are_counted_in_bytes() {
     assert_eq!(
@@ -34,7 +34,7 @@ fn lengths_are_counted_in_bytes() {
 }
 
 #[test]
-fn ids_and_names_are_shown_as_they_are_and_quoted_for_people_who_debug() {
+fn ids_and_names_are_displayed_plain_and_debugged_in_quotes() {
     let (id, destination) = (EventId::stored("e 1"), DestinationName::new("shop"));
 
     assert_eq!((id.to_string(), format!("{id:?}")), ("e 1".into(), "EventId(\"e 1\")".into()));
@@ -53,13 +53,13 @@ fn a_new_event_keeps_the_id_that_was_chosen() {
 }
 
 #[test]
-fn a_doubt_says_what_is_not_known() {
+fn each_unknown_outcome_has_a_description() {
     let why = || "reset by peer".to_owned();
     for (doubt, text) in [
         (UnknownReason::ConfirmTimedOut, "no confirm before the publish deadline"),
         (UnknownReason::ConnectionLost(why()), "connection lost: reset by peer"),
         (UnknownReason::ChannelClosed(why()), "channel closed: reset by peer"),
-        (UnknownReason::Inconclusive(why()), "the answer proves nothing: reset by peer"),
+        (UnknownReason::Inconclusive(why()), "inconclusive response: reset by peer"),
         (UnknownReason::Abandoned, "abandoned while waiting for the outcome"),
     ] {
         assert_eq!(doubt.to_string(), text);
@@ -67,7 +67,7 @@ fn a_doubt_says_what_is_not_known() {
 }
 
 #[test]
-fn only_what_is_not_fine_needs_a_fix() {
+fn only_warnings_and_errors_have_a_fix() {
     let fine = Finding::fine("code", "table", "there");
     let warning = Finding::warning("code", "table", "slow", "add an index");
     let error = Finding::error("code", "table", "gone", "migrate");

@@ -1,4 +1,4 @@
-//! Everything in the core that reads what others wrote.
+//! Fuzz tests for every parser in the core that reads untrusted input.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -20,7 +20,7 @@ const TYPES: [ValueType; 6] = [
     ValueType::Timestamp,
 ];
 
-/// A JSON text, spelt in one of many ways.
+/// Generates JSON text with random formatting.
 fn json(source: &mut Source, depth: usize) -> String {
     let space = *source.pick(&["", "", "", " ", "\n\t"]);
     let text = match source.below(if depth > 4 { 6 } else { 8 }) {
@@ -51,7 +51,7 @@ fn json(source: &mut Source, depth: usize) -> String {
     format!("{space}{text}{space}")
 }
 
-/// A JSON string, escaped as it pleases.
+/// Generates a JSON string with random escapes.
 fn string(source: &mut Source) -> String {
     let words = ["a", "b", "id", "~", "/", "~1", "~0", "", "orderId"];
     let mut text = String::from("\"");
@@ -64,7 +64,7 @@ fn string(source: &mut Source) -> String {
             character if character < ' ' || source.one_in(10) => {
                 let mut units = [0; 2];
                 for unit in character.encode_utf16(&mut units) {
-                    write!(text, "\\u{unit:04x}").expect("text takes everything");
+                    write!(text, "\\u{unit:04x}").expect("writing to a String cannot fail");
                 }
             }
             character => text.push(character),
@@ -73,7 +73,7 @@ fn string(source: &mut Source) -> String {
     text + "\""
 }
 
-/// Canonical text is a fixed point, and stands for the same value.
+/// Parsing canonical text yields the same value and the same text.
 #[test]
 fn canonical_json() {
     run("canonical_json", |source| {
@@ -81,12 +81,12 @@ fn canonical_json() {
         let value = Json::parse(text.as_bytes()).unwrap_or_else(|error| panic!("{text:?}: {error}"));
         let canonical = value.canonical();
         let again = Json::parse(canonical.as_bytes()).expect("canonical text is JSON");
-        assert_eq!(again, value, "{text:?} and {canonical:?} are one value");
+        assert_eq!(again, value, "{text:?} and {canonical:?} must be equal values");
         assert_eq!(again.canonical(), canonical);
     });
 }
 
-/// Broken text is refused, or was not broken: whatever is read can be written and read again.
+/// Corrupted text is either rejected or survives a round trip.
 #[test]
 fn broken_json() {
     run("broken_json", |source| {
@@ -102,7 +102,7 @@ fn broken_json() {
     });
 }
 
-/// A pointer that names a place finds what is there; no pointer finds anything twice removed.
+/// A valid pointer finds its value, and a non-canonical array index finds nothing.
 #[test]
 fn payload_selection() {
     run("payload_selection", |source| {
@@ -119,21 +119,21 @@ fn payload_selection() {
                 Json::Array(items) if !items.is_empty() && !source.one_in(4) => {
                     let index = source.index(items.len());
                     for wrong in [format!("{pointer}/+{index}"), format!("{pointer}/0{index}")] {
-                        assert_eq!(value.pointer(&wrong), None, "{wrong:?} is no index of RFC 6901");
+                        assert_eq!(value.pointer(&wrong), None, "{wrong:?} is not a valid RFC 6901 index");
                     }
-                    write!(pointer, "/{index}").expect("text takes everything");
+                    write!(pointer, "/{index}").expect("writing to a String cannot fail");
                     place = &items[index];
                 }
                 _ => break,
             }
         }
         assert_eq!(value.pointer(&pointer), Some(place), "{pointer:?}");
-        // Whatever else it is, it must come to an end.
+        // An arbitrary pointer must not panic or loop.
         let _ = value.pointer(&source.text(8, &["/", "~", "~0", "~1", "a", "0", "id"]));
     });
 }
 
-/// A value that was read is the same as the column that keeps it, and as itself.
+/// A parsed value equals its own stored form.
 #[test]
 fn bound_values() {
     run("bound_values", |source| {
@@ -146,7 +146,10 @@ fn bound_values() {
                 Value::Boolean(truth) => Some(if *truth { "1" } else { "0" }.to_owned()),
                 other => Some(other.text()),
             };
-            assert!(read.same_as_stored(stored.as_deref()), "{read:?} is not what {stored:?} stands for");
+            assert!(
+                read.same_as_stored(stored.as_deref()),
+                "{read:?} differs from its stored form {stored:?}"
+            );
         }
     });
 }
@@ -167,7 +170,7 @@ fn timestamp(source: &mut Source) -> String {
     String::from_utf8_lossy(&source.mutated(text.as_bytes())).into_owned()
 }
 
-/// A time that was read is shown so that it is read again as the same instant.
+/// A formatted timestamp parses back to the same instant.
 #[test]
 fn timestamps() {
     run("timestamps", |source| {
@@ -181,7 +184,7 @@ fn timestamps() {
     });
 }
 
-/// Two operations never share a key: what a key is made of can be told from the key.
+/// Different values never produce the same key.
 #[test]
 fn key_templates() {
     run("key_templates", |source| {
@@ -234,7 +237,7 @@ fn route_templates() {
         let name = DestinationName::new("main");
         let rule = Rule { event_type: "*".into(), destination: name.clone(), key: template, retry: None };
         let route =
-            RouteTable::new(vec![rule], vec![name]).resolve(&event).expect("the rule takes everything");
+            RouteTable::new(vec![rule], vec![name]).resolve(&event).expect("the rule matches every type");
         let mut wanted = String::new();
         let mut rest = text.as_str();
         while let Some((literal, tail)) = rest.split_once('{') {
@@ -290,7 +293,7 @@ fn statements() {
         assert!(statement.parameters().iter().all(|name| ["a", "b"].contains(&name.as_str())));
         let marks = statement.sql().matches('?').count();
         assert!(marks >= statement.parameters().len(), "{text:?} became {:?}", statement.sql());
-        // Reading its own output changes nothing more: no parameter was left in it.
+        // Parsing the output again finds no further parameters.
         if let Ok(again) = Statement::parse(statement.sql(), ["a", "b"], ExpectRows::Any) {
             assert_eq!(again.sql(), statement.sql());
             assert_eq!(again.parameters(), [""; 0], "{text:?} became {:?}", statement.sql());
@@ -298,7 +301,7 @@ fn statements() {
     });
 }
 
-/// A payload gives fields of the declared types or a refusal, which never quotes the payload.
+/// A payload yields values of the declared types, or an error that never quotes the payload.
 #[test]
 fn bindings() {
     const SECRET: &str = "s3cr3t-canary";

@@ -1,7 +1,7 @@
-//! One relay engine under a fake clock, with a store and destinations played by hand.
+//! Runs one relay engine on a fake clock. Each test supplies the responses of the store and the destinations.
 //!
-//! After every step the harness checks that the engine cannot make its driver spin: the next timer lies in the future,
-//! and when its moment comes, it gives a command or moves.
+//! After every step the harness checks that the engine cannot cause a busy loop: its next timer must be in
+//! the future, and must either produce a command or move when it fires.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU64;
@@ -11,7 +11,7 @@ use bytes::Bytes;
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::lease::{Claim, ClaimRequest, Publish, PublishId};
 use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
-use consign_core::ports::{Claimed, Lane, Readiness, StoreError};
+use consign_core::ports::{Claimed, PublishMode, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings, Report};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
@@ -32,7 +32,7 @@ pub struct Row {
     aggregate: Option<String>,
 }
 
-/// A row on its first attempt, for the destination of that name.
+/// Creates a row on its first attempt.
 pub fn row(id: impl Into<String>, destination: &str) -> Row {
     let destination = destination.into();
     Row {
@@ -46,7 +46,6 @@ pub fn row(id: impl Into<String>, destination: &str) -> Row {
     }
 }
 
-/// `count` rows for one destination, their ids numbered after `prefix`.
 pub fn rows(prefix: &str, count: usize, destination: &str) -> Vec<Row> {
     (0..count).map(|number| row(format!("{prefix}{number}"), destination)).collect()
 }
@@ -68,7 +67,7 @@ impl Row {
         Self { suspect: true, ..self }
     }
 
-    /// The row as one of this aggregate's.
+    /// Sets the row's aggregate.
     pub fn of(self, aggregate: &str) -> Self {
         Self { aggregate: Some(aggregate.into()), ..self }
     }
@@ -81,7 +80,7 @@ impl Row {
     }
 }
 
-/// An event whose type is the name of its destination, as the harness's routes expect.
+/// Creates an event. The harness routes it to the destination that its type names.
 pub fn event(id: &str, event_type: &str, payload_bytes: usize) -> Event {
     Event {
         id: EventId::stored(id),
@@ -138,15 +137,15 @@ pub fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// A publish the engine asked for and whose outcome is still open.
+/// A publish that has no outcome yet.
 #[derive(Debug)]
-pub struct Flight {
+pub struct InFlight {
     pub id: PublishId,
-    pub lane: Lane,
+    pub mode: PublishMode,
     pub publish: Publish,
 }
 
-impl Flight {
+impl InFlight {
     pub fn event(&self) -> &str {
         self.publish.event.id.as_str()
     }
@@ -155,21 +154,21 @@ impl Flight {
 pub struct Harness {
     pub relay: Relay<Seeded>,
     pub now: Monotonic,
-    /// Claims asked for and not answered.
+    /// Unanswered claims.
     pub claims: VecDeque<ClaimRequest>,
-    pub flights: Vec<Flight>,
-    /// Settles asked for and not answered.
+    pub in_flight: Vec<InFlight>,
+    /// Unanswered settles.
     pub settles: VecDeque<SettleBatch>,
-    /// Sweeps asked for and not answered.
+    /// Unanswered sweeps.
     pub sweeps: VecDeque<SweepRequest>,
-    /// Notes about trouble on their way to the other relays, which do not answer by themselves.
+    /// Unanswered exchanges of systemic failures.
     pub shares: VecDeque<Vec<SystemicFailureNote>>,
     pub reports: Vec<Report>,
     pub stops: usize,
 }
 
 impl Harness {
-    /// A relay over destinations that are not connected yet.
+    /// Creates a relay whose destinations are not connected yet.
     pub fn disconnected(settings: RelaySettings, destinations: &[&str]) -> Self {
         // Not at zero, so that leases that end in the past do not saturate.
         let now = Monotonic::new(seconds(1000));
@@ -177,7 +176,7 @@ impl Harness {
             relay: Relay::new(settings, routes(destinations), Seeded::new(7), now),
             now,
             claims: VecDeque::new(),
-            flights: Vec::new(),
+            in_flight: Vec::new(),
             settles: VecDeque::new(),
             sweeps: VecDeque::new(),
             shares: VecDeque::new(),
@@ -189,7 +188,7 @@ impl Harness {
         harness
     }
 
-    /// A relay whose destinations all accept.
+    /// Creates a relay whose destinations are all available.
     pub fn new(settings: RelaySettings, destinations: &[&str]) -> Self {
         let mut harness = Self::disconnected(settings, destinations);
         for name in destinations {
@@ -200,23 +199,23 @@ impl Harness {
         harness
     }
 
-    /// Answers the open question about trouble: there is nobody to ask.
+    /// Answers the pending exchange as a store that cannot share systemic failures.
     pub fn alone(&mut self) {
-        self.shares.pop_front().expect("the relay has asked");
+        self.shares.pop_front().expect("an exchange is pending");
         self.feed(Input::TroubleUnshared(StoreError::Schema("no such table".into())));
     }
 
-    /// Answers the open question about trouble, waiting for it if it comes later; gives what the relay told.
-    pub fn heard(&mut self, troubles: Vec<SystemicFailure>) -> Vec<SystemicFailureNote> {
+    /// Answers the next exchange with `failures`, and returns the notes that the relay sent.
+    pub fn exchange(&mut self, failures: Vec<SystemicFailure>) -> Vec<SystemicFailureNote> {
         while self.shares.is_empty() {
             self.pass_to_timer();
         }
-        let notes = self.shares.pop_front().expect("the relay asks");
-        self.feed(Input::Trouble(troubles));
+        let notes = self.shares.pop_front().expect("an exchange is pending");
+        self.feed(Input::Trouble(failures));
         notes
     }
 
-    /// One destination named `a`, and the settings people get without a config.
+    /// Creates a relay with default settings and one destination, `a`.
     pub fn with_defaults() -> Self {
         Self::new(RelaySettings::default(), &["a"])
     }
@@ -231,10 +230,10 @@ impl Harness {
         let mut commands = 0;
         while let Some(command) = self.relay.next_command() {
             commands += 1;
-            assert_eq!(self.stops, 0, "nothing follows Stopped, but {command:?} did");
+            assert_eq!(self.stops, 0, "unexpected {command:?} after Stopped");
             match command {
                 Command::Claim(request) => self.claims.push_back(request),
-                Command::Publish(id, lane, publish) => self.flights.push(Flight { id, lane, publish }),
+                Command::Publish(id, mode, publish) => self.in_flight.push(InFlight { id, mode, publish }),
                 Command::Settle(batch) => self.settles.push_back(batch),
                 Command::Sweep(request) => self.sweeps.push_back(request),
                 Command::ShareTrouble(notes) => self.shares.push_back(notes),
@@ -248,14 +247,14 @@ impl Harness {
         commands
     }
 
-    /// What was due at this moment has been done: a driver that sleeps until the next timer never spins.
+    /// Asserts that no timer is already due, which would cause a busy loop.
     fn assert_calm(&self) {
         if let Some(timer) = self.relay.next_timer() {
             assert!(timer > self.now, "timer {timer:?} is already due at {:?}", self.now);
         }
     }
 
-    /// Lets time pass, with a timer input at every moment the engine asks for.
+    /// Advances the clock, and fires every timer that becomes due.
     pub fn pass(&mut self, span: Duration) {
         let until = self.now.plus(span);
         while let Some(timer) = self.relay.next_timer().filter(|timer| *timer <= until) {
@@ -264,9 +263,8 @@ impl Harness {
         self.now = until;
     }
 
-    /// Lets time pass to the engine's next timer.
     pub fn pass_to_timer(&mut self) {
-        let timer = self.relay.next_timer().expect("the engine waits for a moment");
+        let timer = self.relay.next_timer().expect("the engine has a timer");
         self.tick(timer);
     }
 
@@ -275,7 +273,10 @@ impl Harness {
         self.relay.handle(self.now, Input::Timer);
         let commands = self.collect();
         let next = self.relay.next_timer();
-        assert!(commands > 0 || next != Some(timer), "the timer at {timer:?} does nothing for ever");
+        assert!(
+            commands > 0 || next != Some(timer),
+            "the timer at {timer:?} has no effect and does not move"
+        );
         self.assert_calm();
     }
 
@@ -288,12 +289,12 @@ impl Harness {
         self.feed(Input::Readiness(DestinationName::new(destination), readiness));
     }
 
-    /// Answers the open claim with `rows`, and that nothing more is due.
+    /// Answers the pending claim with `rows` and `more: false`.
     pub fn claimed(&mut self, rows: impl IntoIterator<Item = Row>) {
         self.answer_claim(rows, false);
     }
 
-    /// Answers the open claim with `rows`, and that more rows are due.
+    /// Answers the pending claim with `rows` and `more: true`.
     pub fn claimed_of_more(&mut self, rows: impl IntoIterator<Item = Row>) {
         self.answer_claim(rows, true);
     }
@@ -304,7 +305,7 @@ impl Harness {
         self.feed(Input::Claimed(Claimed { claims, more, ..Claimed::default() }));
     }
 
-    /// The open claim; waits for it if the engine asks for one later.
+    /// Returns the pending claim, and advances the clock until there is one.
     pub fn claim_request(&mut self) -> ClaimRequest {
         const TIMERS_MAX: usize = 100;
         for _ in 0..TIMERS_MAX {
@@ -313,7 +314,7 @@ impl Harness {
             }
             self.pass_to_timer();
         }
-        panic!("the engine claims nothing")
+        panic!("the engine issued no claim")
     }
 
     pub fn claim_failed(&mut self, error: StoreError) {
@@ -321,35 +322,34 @@ impl Harness {
         self.feed(Input::ClaimFailed(error));
     }
 
-    /// The ids of the events in flight, in the order they took off.
-    pub fn flying(&self) -> Vec<&str> {
-        self.flights.iter().map(Flight::event).collect()
+    /// Returns the ids of the in-flight events in publish order.
+    pub fn in_flight_ids(&self) -> Vec<&str> {
+        self.in_flight.iter().map(InFlight::event).collect()
     }
 
-    pub fn lane(&self, event: &str) -> Lane {
-        self.flights.iter().find(|flight| flight.event() == event).expect("the event is in flight").lane
+    pub fn mode(&self, event: &str) -> PublishMode {
+        self.in_flight.iter().find(|entry| entry.event() == event).expect("the event is in flight").mode
     }
 
-    /// Ends the flight of `event`.
-    pub fn land(&mut self, event: &str, outcome: Outcome) {
-        let flight = self.take_flight(event);
-        self.feed(Input::Outcome(flight.id, outcome));
+    pub fn complete(&mut self, event: &str, outcome: Outcome) {
+        let entry = self.take_in_flight(event);
+        self.feed(Input::Outcome(entry.id, outcome));
     }
 
-    /// Ends the window flight of `event`, which may be tried again on the quarantine lane at once.
-    pub fn land_on_window(&mut self, event: &str, outcome: Outcome) {
-        let on_window = |flight: &Flight| flight.event() == event && flight.lane == Lane::Window;
-        let position = self.flights.iter().position(on_window).expect("the event is in flight");
-        let flight = self.flights.remove(position);
-        self.feed(Input::Outcome(flight.id, outcome));
+    /// Completes the publish on the shared channel, even if the event is also in flight in quarantine.
+    pub fn complete_on_window(&mut self, event: &str, outcome: Outcome) {
+        let on_window = |entry: &InFlight| entry.event() == event && entry.mode == PublishMode::Window;
+        let position = self.in_flight.iter().position(on_window).expect("the event is in flight");
+        let entry = self.in_flight.remove(position);
+        self.feed(Input::Outcome(entry.id, outcome));
     }
 
-    pub fn take_flight(&mut self, event: &str) -> Flight {
-        let position = self.flights.iter().position(|flight| flight.event() == event);
-        self.flights.remove(position.expect("the event is in flight"))
+    pub fn take_in_flight(&mut self, event: &str) -> InFlight {
+        let position = self.in_flight.iter().position(|entry| entry.event() == event);
+        self.in_flight.remove(position.expect("the event is in flight"))
     }
 
-    /// What the open settle asks for, by event.
+    /// Returns the transitions in the pending settle.
     pub fn settling(&self) -> Vec<(String, Transition)> {
         let batch = self.settles.front();
         batch.map_or_else(Vec::new, |batch| {
@@ -357,7 +357,7 @@ impl Harness {
         })
     }
 
-    /// Lets every settlement reach the store and be applied; returns them in order.
+    /// Applies all settlements, and returns them in order.
     pub fn settle_all(&mut self) -> Vec<(String, Transition)> {
         let mut settled = Vec::new();
         loop {
@@ -372,14 +372,14 @@ impl Harness {
         }
     }
 
-    /// Lets every settlement be applied; returns where the only one went.
+    /// Applies the only settlement, and returns its transition.
     pub fn settle_one(&mut self) -> Transition {
         let mut settled = self.settle_all();
         assert_eq!(settled.len(), 1, "{settled:?}");
         settled.remove(0).1
     }
 
-    /// Answers the open settle with the same answer for every row.
+    /// Answers the pending settle with the same answer for every row.
     pub fn settled(&mut self, answer: Settled) {
         let batch = self.settles.pop_front().expect("a settle is open");
         let answers = vec![answer; batch.settlements.len()];
@@ -396,14 +396,15 @@ impl Harness {
         self.feed(Input::Swept(Swept { returned, dead: 0 }));
     }
 
-    /// Another event is sent where the next ones are going to fail.
+    /// Publishes another event to `destination` successfully.
     pub fn others_succeed(&mut self, destination: &str) {
         let sent = self.publish_one(row("another", destination), confirmed());
         assert!(matches!(sent, Transition::Sent(_)), "{sent:?}");
     }
 
-    /// The row, which has failed before, and others have been sent since: its next failure is held against it.
-    pub fn accused(&mut self, row: Row) -> Row {
+    /// Fails the row once and then lets another event succeed, so that the row's next failure is attributed
+    /// to it.
+    pub fn suspected(&mut self, row: Row) -> Row {
         let row = Row { attempt: row.attempt.max(2), ..row };
         let rejected = Outcome::Rejected { reason: "not yet".into() };
         let to = self.publish_one(row.clone(), rejected);
@@ -412,11 +413,11 @@ impl Harness {
         row
     }
 
-    /// Publishes one row of `destination` and ends it with `outcome`; returns where the row went.
+    /// Publishes one row with `outcome`, and returns its transition.
     pub fn publish_one(&mut self, row: Row, outcome: Outcome) -> Transition {
         let id = row.id.clone();
         self.claimed([row]);
-        self.land(&id, outcome);
+        self.complete(&id, outcome);
         self.settle_one()
     }
 }

@@ -1,11 +1,12 @@
-//! The inbox: at most one effect per operation, an ack only after a commit, and no silent conflict.
+//! The inbox applies each operation at most once, acknowledges only after a commit, and records every
+//! conflict.
 
+mod attribution;
 mod batch;
-mod blame;
 mod cutoff;
 mod database_errors;
-mod losses;
 pub mod memory;
+mod outages;
 mod parked;
 mod worker;
 
@@ -44,7 +45,6 @@ async fn process(
     Inbox::new(memory.clone()).process(delivery(memory), operation, &award).await
 }
 
-/// Processes and acknowledges.
 async fn applied(memory: &Memory, operation: &Operation) -> Processed {
     let committed = process(memory, operation, Award(Ok(()))).await.expect("the delivery is processed");
     committed.ack().await.unwrap()
@@ -74,7 +74,7 @@ fn a_first_delivery_is_marked_applied_committed_and_then_acknowledged() {
 }
 
 #[test]
-fn a_repeat_is_a_duplicate_found_by_rolling_back_and_reading_the_marker() {
+fn a_duplicate_is_detected_by_rolling_back_and_reading_the_marker() {
     let memory = Memory::default();
     run(applied(&memory, &operation("order:1:paid", 100)));
 
@@ -94,7 +94,6 @@ fn the_same_fact_under_another_event_id_is_a_duplicate() {
     assert_eq!(run(applied(&memory, &wrapped)), Processed::Duplicate);
 }
 
-/// I19: other content under the same key changes nothing and is recorded before its ack.
 #[test]
 fn other_content_under_the_same_key_is_a_conflict_recorded_before_its_ack() {
     let memory = Memory::default();
@@ -120,9 +119,9 @@ fn a_conflict_that_cannot_be_recorded_is_not_acknowledged() {
     assert!(memory.conflicts().is_empty());
 }
 
-/// I17: the unique key decides between copies that arrive at once.
+/// The unique key decides between concurrent duplicates.
 #[test]
-fn two_copies_at_once_make_one_effect() {
+fn concurrent_duplicates_are_applied_once() {
     let memory = Memory::default();
     let (one, other) = (operation("order:1:paid", 100), operation("order:1:paid", 100));
 
@@ -133,7 +132,7 @@ fn two_copies_at_once_make_one_effect() {
 }
 
 #[test]
-fn the_second_copy_is_applied_when_the_first_one_rolls_back() {
+fn a_concurrent_duplicate_is_applied_when_the_first_rolls_back() {
     let memory = Memory::default();
     let (one, other) = (operation("order:1:paid", 100), operation("order:1:paid", 100));
 
@@ -144,9 +143,8 @@ fn the_second_copy_is_applied_when_the_first_one_rolls_back() {
     assert_eq!((memory.effects().len(), memory.markers()), (1, 1));
 }
 
-/// I16: marker and effect stand or fall together.
 #[test]
-fn a_refusing_handler_leaves_neither_marker_nor_effect() {
+fn a_failing_handler_leaves_neither_marker_nor_effect() {
     let memory = Memory::default();
 
     let error = failure(&memory, &operation("order:1:paid", 100), refused());
@@ -166,9 +164,9 @@ fn a_handler_whose_store_fails_is_not_the_deliverys_fault() {
     assert_eq!(memory.open_transactions(), 0);
 }
 
-/// D6: a deadlock victim is run again as a whole, a few times.
+/// A deadlock victim is retried a limited number of times.
 #[test]
-fn a_contended_unit_is_run_again_from_its_beginning() {
+fn a_contended_transaction_is_retried_from_the_start() {
     for step in [Step::Mark, Step::Apply, Step::Commit] {
         let memory = Memory::failing((0..4).map(|_| Fault::Fails(step.clone(), contended())));
 
@@ -181,7 +179,7 @@ fn a_contended_unit_is_run_again_from_its_beginning() {
 }
 
 #[test]
-fn a_unit_that_stays_contended_is_handed_back() {
+fn a_transaction_that_stays_contended_fails() {
     let memory = Memory::failing((0..9).map(|_| Fault::Fails(Step::Mark, contended())));
 
     let error = failure(&memory, &operation("k", 1), Award(Ok(())));
@@ -191,7 +189,7 @@ fn a_unit_that_stays_contended_is_handed_back() {
     assert_eq!(memory.open_transactions(), 0);
 }
 
-/// No marker, no effect: calling it a duplicate would lose the operation.
+/// Without a marker the operation was not applied, so treating it as a duplicate would lose it.
 #[test]
 fn a_delivery_whose_rival_rolled_back_before_the_marker_was_read_is_applied() {
     let memory = Memory::failing([Fault::MarkerVanishes]);
@@ -202,7 +200,6 @@ fn a_delivery_whose_rival_rolled_back_before_the_marker_was_read_is_applied() {
     assert_eq!((processed, memory.markers()), (Processed::Applied, 1));
 }
 
-/// I18: an unknown commit is not acknowledged; if it was applied, the redelivery is a duplicate.
 #[test]
 fn a_commit_without_an_answer_is_not_acknowledged_and_its_redelivery_is_a_duplicate() {
     let memory = Memory::failing([Fault::CommitAnswerLost]);
@@ -227,14 +224,14 @@ fn the_redelivery_after_a_commit_that_was_lost_altogether_is_applied() {
 }
 
 #[test]
-fn a_unit_that_never_began_is_the_stores_failure() {
+fn a_failed_begin_is_a_store_failure() {
     let down = StoreError::Unavailable("down".into());
     let memory = Memory::failing([Fault::Fails(Step::Begin, down.clone())]);
 
     assert_eq!(failure(&memory, &operation("k", 1), Award(Ok(()))), ProcessError::Store(down));
 }
 
-/// A key too long for its column would be refused however often it came: it counts, and ends among the dead.
+/// A key that is too long fails on every delivery, so it must count as an attempt and end as a dead letter.
 #[test]
 fn a_value_that_the_store_refuses_is_the_deliverys_fault_at_every_step() {
     let too_long = || StoreError::Data("business_key has 129 characters, at most 128 fit".into());
@@ -278,7 +275,7 @@ fn a_failed_delivery_can_come_again() {
 }
 
 #[test]
-fn a_delivery_kept_in_hand_is_processed_again_without_the_broker() {
+fn a_failed_delivery_can_be_retried_without_the_broker() {
     let memory = Memory::failing([Fault::Fails(Step::Begin, StoreError::Unavailable("down".into()))]);
     let operation = operation("k", 1);
 
@@ -294,9 +291,8 @@ fn a_delivery_kept_in_hand_is_processed_again_without_the_broker() {
     assert_eq!(memory.steps().last(), Some(&Step::Ack));
 }
 
-/// I22: a delivery leaves its place only once its dead record is committed.
 #[test]
-fn a_dead_delivery_is_put_aside_after_its_record() {
+fn a_dead_letter_leaves_the_broker_only_after_its_record_is_committed() {
     let memory = Memory::default();
 
     run(async {

@@ -1,4 +1,4 @@
-//! Claims and leases, without an engine around them.
+//! Claims and leases, tested without the relay engine.
 
 use std::time::Duration;
 
@@ -66,16 +66,16 @@ fn the_margin_rule_holds_at_every_moment_of_a_lease() {
                 assert!(publish.deadline > now, "after {spent} ms");
             }
             Err(settlement) => {
-                assert!(now.plus(millis(500)) > latest, "given up after {spent} ms");
+                assert!(now.plus(millis(500)) > latest, "released after {spent} ms");
                 assert!(matches!(settlement.to(), Transition::Release { .. }));
             }
         }
     }
 }
 
-/// The log of attempts goes by it.
+/// The attempt log relies on this.
 #[test]
-fn a_settlement_tells_whether_its_row_was_ever_published() {
+fn a_settlement_records_whether_its_row_was_published() {
     let late = ASKED.plus(seconds(25));
 
     assert_eq!(claim().release(seconds(3), "the destination is unavailable").trial(), Trial::Untried);
@@ -105,7 +105,6 @@ fn a_deadline_shorter_than_the_least_wait_is_still_a_publish() {
     assert_eq!(publish.deadline, ASKED.plus(seconds(25)));
 }
 
-/// Extremes saturate and never panic.
 #[test]
 fn a_clock_at_its_end_saturates() {
     let end = Monotonic::new(Duration::MAX);
@@ -124,5 +123,5 @@ fn weight_counts_payload_headers_and_a_flat_allowance() {
     let full = Event { headers: vec![("ab".into(), "cde".into())], ..event("e", "a", 1000) };
 
     assert_eq!(full.weight() - bare.weight(), 1005);
-    assert!(bare.weight() > 0, "a row without a payload takes room too");
+    assert!(bare.weight() > 0, "a row without a payload still has a weight");
 }

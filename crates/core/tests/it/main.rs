@@ -1,4 +1,4 @@
-//! The core from outside: the relay engine driven by inputs, the inbox over a store in memory, and the pure parts.
+//! Tests of the core's public API: the relay engine, the inbox with an in-memory store, and the value types.
 
 mod draw;
 mod event;

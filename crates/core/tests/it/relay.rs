@@ -1,17 +1,17 @@
 //! The relay engine, driven by inputs.
 
-mod blame;
 mod circuit;
 mod claiming;
-mod doubt;
 mod drain;
 mod handover;
-mod losses;
 mod ordering;
 mod outcome;
+mod poison;
 mod providers;
 mod publishing;
 mod reconfiguring;
+mod rejected_status;
+mod route_circuit;
 mod settling;
-mod suspect;
 mod sweeping;
+mod unknown_outcomes;

@@ -1,4 +1,4 @@
-//! Delays and exhaustion.
+//! Retry delays, and when a row has used up its retries.
 
 use std::time::Duration;
 
@@ -8,7 +8,6 @@ use consign_core::time::Draw;
 use crate::draw::Seeded;
 use crate::harness::{millis, seconds};
 
-/// Draws the same fraction always.
 struct Fixed(f64);
 
 impl Draw for Fixed {

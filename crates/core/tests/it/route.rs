@@ -18,12 +18,10 @@ fn table(rules: Vec<Rule>) -> RouteTable {
     RouteTable::new(rules, vec![DestinationName::new("a"), DestinationName::new("b")])
 }
 
-/// The destination and the route key.
 fn resolve(table: &RouteTable, event: &Event) -> Result<(String, String), NoRoute> {
     table.resolve(event).map(|route| (route.destination.to_string(), route.key))
 }
 
-/// True when the event goes to `destination` under `key`.
 fn goes(table: &RouteTable, event: &Event, destination: &str, key: &str) -> bool {
     resolve(table, event) == Ok((destination.into(), key.into()))
 }
@@ -54,7 +52,7 @@ fn an_event_that_no_rule_takes_says_what_to_add() {
 
     assert_eq!(
         error.to_string(),
-        "no route takes event type \"OrderPaid\": add a [[route]] with a matching event_type"
+        "no route matches event type \"OrderPaid\": add a [[route]] with a matching event_type"
     );
 }
 
@@ -70,7 +68,7 @@ fn the_rows_own_destination_and_route_key_override_the_rules() {
     assert!(goes(&table, &event, "b", "by-row"));
 }
 
-/// An outbox whose events have nowhere to go is not worth a relay.
+/// A relay is not started for an outbox without rules.
 #[test]
 fn a_table_is_empty_without_a_rule_whatever_its_destinations() {
     assert!(RouteTable::default().is_empty());
@@ -108,7 +106,7 @@ fn a_template_fills_in_what_the_event_has() {
     assert!(goes(&table, &event("e", "OrderPaid", 0), "a", ".OrderPaid..!"));
 }
 
-/// S3: what a row contains is never read as a template.
+/// Row content must never be interpreted as a template.
 #[test]
 fn placeholders_in_the_event_are_text() {
     let table = table(vec![rule("*", "a", "{event_type}")]);
@@ -117,7 +115,7 @@ fn placeholders_in_the_event_are_text() {
 }
 
 #[test]
-fn a_template_with_a_mistake_is_refused_when_it_is_read() {
+fn an_invalid_template_is_rejected_when_parsed() {
     let unclosed = Template::parse("order.{event_type").unwrap_err();
     let unknown = Template::parse("order.{eventType}").unwrap_err();
 

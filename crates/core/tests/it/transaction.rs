@@ -1,5 +1,5 @@
-//! Transaction messages: the check-back's answers, the producer's steps, and the repair, over a store and a broker in memory.
-//! The rules are those of the model `checkback`; its guards are named where a test holds one.
+//! Check-backs, producer steps and repair of transactional messages, with an in-memory store and broker.
+//! Comments name the corresponding rules of the `checkback` model.
 
 mod memory;
 
@@ -24,7 +24,7 @@ fn spans() -> Spans {
     Spans::default()
 }
 
-/// A transaction that began this many seconds after the epoch.
+/// A check-back for a transaction that began `begun_seconds` after the epoch.
 fn question(begun_seconds: i64) -> Question {
     Question {
         key: TransactionKey::draw([7; 8], 1, 1),
@@ -34,7 +34,7 @@ fn question(begun_seconds: i64) -> Question {
     }
 }
 
-/// The orders database this many seconds after the epoch.
+/// A marker store whose clock reads `seconds` after the epoch.
 fn store_at(seconds: i64) -> Markers {
     Markers { now_micros: seconds * SECOND, ..Markers::new("orders-db") }
 }
@@ -59,15 +59,15 @@ fn a_committed_marker_is_answered_with_commit_and_a_rollback_marker_with_rollbac
     assert_eq!(*store.fence_calls.lock().unwrap(), 0);
 }
 
-/// `Patience` and `RollbackIsFenced` of the model.
+/// Covers the model rules `Patience` and `RollbackIsFenced`.
 #[test]
 fn an_absent_marker_is_unknown_while_the_transaction_may_run_and_is_fenced_afterwards() {
     let question = question(100);
-    for (seconds, doubt) in
+    for (seconds, reason) in
         [(0, UnknownReason::Young), (100, UnknownReason::Young), (159, UnknownReason::Young)]
     {
         let store = store_at(seconds);
-        assert_eq!(answer(&store, &question), Verdict::Unknown(doubt), "at {seconds}");
+        assert_eq!(answer(&store, &question), Verdict::Unknown(reason), "at {seconds}");
         assert_eq!(store.marker(&question.key), None, "at {seconds}");
     }
 
@@ -77,14 +77,17 @@ fn an_absent_marker_is_unknown_while_the_transaction_may_run_and_is_fenced_after
     assert_eq!(
         store.marker(&question.key),
         Some(Marker::RolledBack),
-        "the answer and the fence are one write"
+        "the rollback answer requires a rollback marker"
     );
     assert_eq!(store.mark(&question.key), Mark::Taken, "a late local transaction cannot commit");
-    assert!(matches!(answer(&store, &question), Verdict::Rollback(_)), "asked again");
+    assert!(
+        matches!(answer(&store, &question), Verdict::Rollback(_)),
+        "a repeated check-back gets the same answer"
+    );
     assert_eq!(*store.fence_calls.lock().unwrap(), 1);
 }
 
-/// A marker that may have been forgotten is not the same as one that never was.
+/// The marker of such a transaction may have been purged.
 #[test]
 fn a_transaction_older_than_the_horizon_is_never_fenced() {
     let question = question(0);
@@ -97,7 +100,7 @@ fn a_transaction_older_than_the_horizon_is_never_fenced() {
     assert!(matches!(answer(&store_at(horizon - 1), &question), Verdict::Rollback(_)));
 }
 
-/// `TakenIsReadAgain` of the model.
+/// Covers the model rule `TakenIsReadAgain`.
 #[test]
 fn a_fence_that_finds_the_key_taken_answers_what_is_there() {
     let question = question(0);
@@ -118,7 +121,7 @@ fn a_fence_that_finds_the_key_taken_answers_what_is_there() {
     assert_eq!(answer(&store, &question), Verdict::Unknown(UnknownReason::Contested));
 }
 
-/// `ForeignIsUnknown` of the model; apache/rocketmq#9791.
+/// Covers the model rule `ForeignIsUnknown` (apache/rocketmq#9791).
 #[test]
 fn a_message_of_another_marker_store_is_unknown_whatever_is_in_this_one() {
     for name in [None, Some("payments-db".to_owned()), Some("ORDERS-DB".to_owned())] {
@@ -144,7 +147,7 @@ fn a_message_without_a_date_is_answered_from_a_marker_alone() {
     assert!(matches!(answer(&store, &question), Verdict::Commit(_)));
 }
 
-/// A database error is never a guess, whichever statement meets it. A COMMIT of the fence without an answer is one.
+/// This includes a fence whose COMMIT has an unknown outcome.
 #[test]
 fn an_error_of_the_store_is_unknown_at_every_step() {
     let question = question(0);
@@ -178,9 +181,9 @@ fn prepared() -> Prepared<&'static str> {
     Prepared::new("half", TransactionKey::draw([7; 8], 1, 1), since, Duration::from_mins(1))
 }
 
-/// `AnswersNeedMarkers` and `UnsureSendsNothing` of the model, on the producer's side.
+/// Covers the model rules `AnswersNeedMarkers` and `UnsureSendsNothing` for the producer.
 #[test]
-fn the_broker_is_told_what_the_commit_answered_and_nothing_without_an_answer() {
+fn the_commit_result_is_sent_to_the_broker_only_if_it_is_known() {
     let marked = || prepared().marked(Ok(Mark::Inserted)).expect("marked");
 
     assert!(matches!(marked().ended(&Ok(())), Some(("half", End::Commit(_)))));
@@ -193,7 +196,7 @@ fn the_broker_is_told_what_the_commit_answered_and_nothing_without_an_answer() {
     assert_eq!((prepared().key(), marked().key()), (&key, &key));
 }
 
-/// `OneKey` of the model.
+/// Covers the model rule `OneKey`.
 #[test]
 fn a_local_transaction_that_was_fenced_or_met_an_error_gets_no_mark() {
     let error = prepared().marked(Ok(Mark::Taken)).expect_err("fenced");
@@ -204,7 +207,7 @@ fn a_local_transaction_that_was_fenced_or_met_an_error_gets_no_mark() {
 }
 
 #[test]
-fn a_transaction_that_had_its_time_is_told_before_it_meets_the_fence() {
+fn a_transaction_past_its_time_limit_fails_before_inserting_its_marker() {
     let at = |seconds| prepared().in_time(Monotonic::new(Duration::from_secs(seconds)));
 
     assert_eq!(at(64), Ok(()));
@@ -212,7 +215,7 @@ fn a_transaction_that_had_its_time_is_told_before_it_meets_the_fence() {
 }
 
 #[test]
-fn spans_that_would_forget_what_the_broker_may_ask_about_are_refused() {
+fn a_retention_within_the_check_back_horizon_is_rejected() {
     let (minute, day) = (Duration::from_mins(1), Duration::from_hours(24));
     let hour = Duration::from_hours(1);
 
@@ -235,26 +238,26 @@ fn spans_are_kept_as_they_were_given() {
 }
 
 #[test]
-fn every_doubt_says_why_nothing_is_answered() {
-    for (doubt, text) in [
+fn each_unknown_verdict_has_a_description() {
+    for (reason, text) in [
         (UnknownReason::Foreign, "the message belongs to another marker store"),
         (UnknownReason::Undated, "the message does not say when its transaction began"),
         (UnknownReason::Young, "the local transaction may still be running"),
-        (UnknownReason::Forgotten, "the transaction is older than what markers are kept for"),
-        (UnknownReason::Contested, "the marker's key is taken by nothing that is committed"),
+        (UnknownReason::Forgotten, "the transaction is so old that its marker may have been purged"),
+        (UnknownReason::Contested, "the marker's key is in use by a transaction that has not committed"),
         (UnknownReason::Store(unavailable()), "the store is unavailable: down"),
     ] {
-        assert_eq!(doubt.to_string(), text);
+        assert_eq!(reason.to_string(), text);
     }
 }
 
-/// It stands in people's tables: another word would make a stranger of what was confirmed before.
+/// The value is stored in users' tables, so changing it would make confirmed rows unreadable.
 #[test]
 fn the_word_for_evidence_stays_what_it_is() {
     assert_eq!(Evidence::Stored.word(), "STORED");
 }
 
-/// How long a missing message is sent again.
+/// Maximum age at which a missing message is resent.
 const AGAIN: Duration = Duration::from_hours(36);
 
 fn unconfirmed(message: Option<TransactionMessage>) -> Unconfirmed {
@@ -273,16 +276,16 @@ fn order() -> TransactionMessage {
     TransactionMessage::new("orders", "OrderPaid", r#"{"orderId":42}"#)
 }
 
-/// A look for one message, and its repair: `None` when it was found.
+/// Searches for one message and repairs it. Returns `None` if the message was found.
 fn round(store: &Markers, broker: &Broker, unconfirmed: Unconfirmed) -> Option<Repaired> {
     let mut looked = run(look(store, broker, vec![unconfirmed])).expect("the evidence is noted");
     assert!(looked.unanswered.is_empty());
     let missing = looked.missing.pop()?;
     assert_eq!(looked.confirmed, 0);
-    Some(run(repair(store, broker, broker, missing, AGAIN)).expect("everybody answers"))
+    Some(run(repair(store, broker, broker, missing, AGAIN)).expect("the repair succeeds"))
 }
 
-/// `EndIsNoProof` of the model, and what is published again has the same id.
+/// Covers the model rule `EndIsNoProof`. The resent message keeps its id.
 #[test]
 fn a_message_that_is_not_in_its_topic_is_sent_again_and_confirmed_only_when_it_is_found() {
     let (store, mut broker) = (store_at(60), Broker { ends_get_lost: true, ..Broker::default() });
@@ -290,7 +293,7 @@ fn a_message_that_is_not_in_its_topic_is_sent_again_and_confirmed_only_when_it_i
     let round = |broker: &Broker| round(&store, broker, unconfirmed(Some(order())));
 
     assert_eq!(round(&broker), Some(Repaired::SentAgain));
-    assert_eq!(round(&broker), Some(Repaired::SentAgain), "an end that got lost proves nothing");
+    assert_eq!(round(&broker), Some(Repaired::SentAgain), "a lost commit leaves the message missing");
     assert!(store.confirmed.lock().unwrap().is_empty());
     broker.ends_get_lost = false;
     assert_eq!(round(&broker), Some(Repaired::SentAgain));
@@ -304,7 +307,7 @@ fn a_message_that_is_not_in_its_topic_is_sent_again_and_confirmed_only_when_it_i
     assert!(halves.iter().all(|half| half.key == key && half.store.as_str() == "orders-db"));
 }
 
-/// Consumers got it days ago, and the broker deleted it since: from the outside it looks lost.
+/// A message that was consumed and then deleted cannot be distinguished from a lost one.
 #[test]
 fn a_message_that_the_broker_may_have_deleted_is_reported_and_not_sent_again() {
     let (store, broker) = (store_at(60), Broker::default());
@@ -312,14 +315,17 @@ fn a_message_that_the_broker_may_have_deleted_is_reported_and_not_sent_again() {
 
     assert_eq!(round(&store, &broker, aged(AGAIN)), Some(Repaired::TooOld));
     assert!(broker.halves.lock().unwrap().is_empty());
-    assert!(store.confirmed.lock().unwrap().is_empty(), "it stays for people to see");
+    assert!(
+        store.confirmed.lock().unwrap().is_empty(),
+        "the transaction stays unconfirmed for operators to review"
+    );
 
     let young = aged(AGAIN.saturating_sub(Duration::from_micros(1)));
     assert_eq!(round(&store, &broker, young), Some(Repaired::SentAgain));
 }
 
 #[test]
-fn a_transaction_is_left_alone_for_longer_after_every_look() {
+fn the_search_delay_grows_with_every_search() {
     let minutes = |minutes| Duration::from_mins(minutes);
     let pause = Pause { first: minutes(1), longest: minutes(60) };
 
@@ -329,7 +335,7 @@ fn a_transaction_is_left_alone_for_longer_after_every_look() {
     assert_eq!(Pause { first: minutes(5), longest: minutes(1) }.after(9), minutes(5));
 }
 
-/// One question for all, and one write: a producer commits thousands a second.
+/// A producer commits thousands of transactions per second, so queries and writes are batched.
 #[test]
 fn a_page_of_messages_is_confirmed_at_once_and_only_what_is_missing_is_repaired() {
     let (store, broker) = (store_at(60), Broker::default());
@@ -346,7 +352,7 @@ fn a_page_of_messages_is_confirmed_at_once_and_only_what_is_missing_is_repaired(
     assert_eq!(*store.confirm_calls.lock().unwrap(), 1);
 }
 
-/// apache/rocketmq#8158: a message may be in its topic and among the discarded ones as well.
+/// A message can be both in its topic and among the discarded half messages (apache/rocketmq#8158).
 #[test]
 fn a_message_that_is_in_its_topic_is_not_sent_again_though_the_broker_gave_up_on_it_too() {
     let (store, broker) = (store_at(60), Broker::default());
@@ -364,13 +370,13 @@ fn a_message_the_store_does_not_keep_is_taken_from_the_discarded_ones_if_it_is_t
     let key = unconfirmed(None).key;
     let round = || round(&store, &broker, unconfirmed(None));
 
-    assert_eq!(round(), Some(Repaired::Lost), "it is nowhere");
+    assert_eq!(round(), Some(Repaired::Lost), "the broker has no such message");
     let other = TransactionMessage::new("orders", "OrderPaid", "{}");
     broker.given_up.lock().unwrap().insert(key.clone(), other);
-    assert_eq!(round(), Some(Repaired::Lost), "another payload is another message");
+    assert_eq!(round(), Some(Repaired::Lost), "a message with a different payload is not used");
     let elsewhere = TransactionMessage { topic: "payments".into(), ..order() };
     broker.given_up.lock().unwrap().insert(key.clone(), elsewhere);
-    assert_eq!(round(), Some(Repaired::Lost), "another topic is another message");
+    assert_eq!(round(), Some(Repaired::Lost), "a message with a different topic is not used");
     broker.given_up.lock().unwrap().insert(key, order());
     assert_eq!(round(), Some(Repaired::SentAgain));
     assert_eq!(round(), None);
@@ -382,7 +388,7 @@ fn a_broker_that_does_not_answer_changes_nothing() {
 
     let looked = run(look(&store, &broker, vec![unconfirmed(Some(order()))])).unwrap();
 
-    assert!(looked.missing.is_empty(), "silence is not an answer");
+    assert!(looked.missing.is_empty(), "a failed query does not make the message missing");
     assert_eq!((looked.confirmed, looked.unanswered.len()), (0, 1));
     assert!(store.confirmed.lock().unwrap().is_empty());
 }

@@ -88,7 +88,7 @@ impl SimStore {
                 } else {
                     // I15: whoever is judged at once is guilty, or was returned where that is the policy.
                     // A reason that the store did not take accuses nobody.
-                    let untold = reason.starts_with("the store refused the text");
+                    let untold = reason.starts_with("the database rejected the original error text");
                     let guilty = row.nature != Nature::Plain || row.was_returned || untold;
                     require!(book, "I15", Some(row.number), guilty, "an innocent event went DEAD: {reason}");
                 }

@@ -151,7 +151,7 @@ mod tests {
             (plain().with_header("a", "b\u{1}"), "control character"),
             (TransactionMessage::new("orders", "Order\u{2}Paid", "{}"), "event_type has a control character"),
             (plain().with_header("a", "x".repeat(17_000)), "RocketMQ takes at most 16384"),
-            (plain().with_header(STORE_HEADER, "other"), "is taken"),
+            (plain().with_header(STORE_HEADER, "other"), "is reserved or used twice"),
         ] {
             let refused = super::message(&half(message), None).unwrap_err();
 

@@ -112,7 +112,7 @@ async fn a_provider_that_honours_keys_charges_once_whatever_it_does(site: Site) 
 
     // The key of the one that is left is forgotten by now.
     site.run("UPDATE consign_effect_doubt SET doubtful_since = {long_ago}; UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e-12'").await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%no longer knows the key%'", 1).await;
+    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%idempotency key has expired%'", 1).await;
 
     // 429 for an hour holds for all, and burns no attempt.
     for order in [21, 22] {

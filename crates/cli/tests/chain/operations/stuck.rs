@@ -69,7 +69,7 @@ async fn waiting_events_are_grouped_by_their_last_error(site: Site) {
     let (shown, text) = (groups(&config, "waiting_events"), run(&["status"], &config));
 
     let wanted = [
-        "no_route 1 unrouted no route takes event type \"Refund\"",
+        "no_route 1 unrouted no route matches event type \"Refund\"",
         "failed 2 old queue full for order 17",
         "failed 1 other the provider answered 403",
         "unclaimed 1 unclaimed due, but no relay has claimed it",
@@ -79,7 +79,7 @@ async fn waiting_events_are_grouped_by_their_last_error(site: Site) {
         shown.len() == 5 && shown.iter().zip(wanted).all(|(one, start)| one.starts_with(start)),
         "{shown:#?}"
     );
-    let line = text.stdout.lines().find(|line| line.contains("no route takes")).expect(&text.stdout);
+    let line = text.stdout.lines().find(|line| line.contains("no route matches")).expect(&text.stdout);
     let cells: Vec<&str> = line.split_whitespace().collect();
     assert_eq!((text.code, cells[2], cells[4]), (0, "1", "unrouted"), "{line}");
 }
@@ -122,7 +122,7 @@ async fn an_event_without_a_route_is_reported_until_the_route_is_added() {
     let process = site.start();
     let pages = Client::of(&process).await;
 
-    until_stuck(&site.config, &["no_route 1 e-1 no route takes"]).await;
+    until_stuck(&site.config, &["no_route 1 e-1 no route matches"]).await;
     assert_eq!(severities(&site.config, "events-without-route"), ["error"]);
     pages.until("/metrics", &format!("{GAUGE} 1")).await;
     pages.until("/", "events without a route: 1").await;
@@ -197,7 +197,7 @@ async fn a_provider_that_fails_one_event_is_green_nowhere() {
     let dead = site.json(&["dead", "show", "e-2"]);
     assert!(dead["dead"]["destination"] == "bank" && dead.to_string().contains("503"), "{dead}");
     let trace = site.call(&["trace", "e-2"]).stdout;
-    assert_eq!(trace.matches("a second copy would do it again").count(), 1, "{trace}");
+    assert_eq!(trace.matches("a retry could perform it twice").count(), 1, "{trace}");
     let trace = site.call(&["trace", "e-1"]).stdout;
     assert!(
         !["no relay has taken", "no answer", "requeue"].iter().any(|wrong| trace.contains(wrong)),

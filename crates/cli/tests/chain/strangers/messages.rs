@@ -121,10 +121,10 @@ async fn what_cannot_be_read_is_put_aside_as_what_it_is() {
     let wide: Vec<u8> = "{}".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let cases = [
         (serde_json::to_vec(std::str::from_utf8(&plain).unwrap()).unwrap(), "JSON inside a string"),
-        (section, "a value section of AMQP 1.0"),
+        (section, "an AMQP 1.0 value section"),
         (wide, "UTF-16"),
         (b"\x1f\x8b\x08".to_vec(), "gzip"),
-        (Vec::new(), "it is empty"),
+        (Vec::new(), "the text is empty"),
         (paid(1, "2026-11-30T08:15:30"), "a time without an offset"),
         (paid(1, "2026-11-30"), "a date without a time of day"),
     ];

@@ -1,5 +1,3 @@
-//! What has a shape, and what has none.
-
 use super::*;
 use crate::statement::{ExpectRows, Statement};
 
@@ -14,7 +12,7 @@ fn an_insert_of_one_row_can_be_repeated() {
     let Some(SetShape::Insert(insert)) =
         shape("insert into `shop`.t (a, `b`, c) -- why\n values (:amount, NOW(6), :user_id + 1);")
     else {
-        panic!("it has a shape");
+        panic!("expected an INSERT shape");
     };
 
     assert_eq!(insert.table, "shop.t");
@@ -28,7 +26,7 @@ fn an_update_by_a_key_can_take_its_parameters_from_a_table() {
         "UPDATE account SET points = points + :amount, `status` = :status, at = NOW(6)
          WHERE points >= :amount AND account.user_id = :user_id AND status <> 'SHUT' ",
     ) else {
-        panic!("it has a shape");
+        panic!("expected an UPDATE shape");
     };
 
     assert_eq!((update.table.as_str(), update.quoted_table.as_str()), ("account", "account"));
@@ -47,7 +45,7 @@ fn operands_are_columns_and_neither_functions_nor_tables() {
     let Some(SetShape::Update(update)) =
         shape("UPDATE t SET a = GREATEST(a - 2 * :amount, t.c) WHERE t.b = :user_id AND d = 1")
     else {
-        panic!("it has a shape");
+        panic!("expected an UPDATE shape");
     };
 
     assert_eq!(update.operands, ["a", "c", "b"]);
@@ -55,9 +53,9 @@ fn operands_are_columns_and_neither_functions_nor_tables() {
 }
 
 #[test]
-fn what_may_mean_something_else_for_many_rows_has_no_shape() {
+fn statements_that_cannot_be_merged_safely_have_no_shape() {
     for sql in [
-        // No key, or one that is not a condition for every row.
+        // The key condition is missing or does not apply to every row.
         "UPDATE t SET a = :amount",
         "UPDATE t SET a = :amount WHERE b > :user_id",
         "UPDATE t SET a = :amount WHERE b = :user_id OR c = 1",
@@ -68,11 +66,11 @@ fn what_may_mean_something_else_for_many_rows_has_no_shape() {
         "UPDATE t SET a = :amount WHERE x.b = :user_id",
         // The key changes.
         "UPDATE t SET b = :amount WHERE b = :user_id",
-        // Rows by another order or number.
+        // ORDER BY, LIMIT and BETWEEN.
         "UPDATE t SET a = :amount WHERE b = :user_id LIMIT 1",
         "UPDATE t SET a = :amount WHERE b = :user_id ORDER BY c",
         "UPDATE t SET a = :amount WHERE b = :user_id AND c BETWEEN 1 AND 2",
-        // Other rows, other tables, other ways.
+        // Subqueries, joins, aliases, modifiers and hints.
         "UPDATE t SET a = (SELECT MAX(x) FROM u) WHERE b = :user_id",
         "UPDATE t JOIN u SET a = :amount WHERE b = :user_id",
         "UPDATE t, u SET a = :amount WHERE b = :user_id",
@@ -84,7 +82,7 @@ fn what_may_mean_something_else_for_many_rows_has_no_shape() {
         "UPDATE t SET a = a + :amount, c = a WHERE b = :user_id",
         "UPDATE t SET a = `c`, c = :amount WHERE b = :user_id",
         "UPDATE t SET a = :amount, A = 1 WHERE b = :user_id",
-        // What is computed could have another type.
+        // The expression could have a different type in a merged statement.
         "UPDATE t SET a = a / :amount WHERE b = :user_id",
         "UPDATE t SET a = a % :amount WHERE b = :user_id",
         "UPDATE t SET a = -:amount WHERE b = :user_id",
@@ -112,10 +110,10 @@ fn what_may_mean_something_else_for_many_rows_has_no_shape() {
         "UPDATE t SET `1a` = :amount WHERE b = :user_id",
         "UPDATE t SET `` = :amount WHERE b = :user_id",
         "INSERT INTO t (a) VALUES (1::text)",
-        // A name of the adapter's own.
+        // Names that are reserved for adapters.
         "UPDATE t SET consign_p0 = :amount WHERE b = :user_id",
         "UPDATE consign_each SET a = :amount WHERE b = :user_id",
-        // Inserts of something else than one row.
+        // Anything other than a plain single-row INSERT.
         "INSERT INTO t (a) VALUES (:amount), (1)",
         "INSERT INTO t (a) VALUES (:amount) ON DUPLICATE KEY UPDATE a = 1",
         "INSERT INTO t (a) VALUES (:amount) AS new (x)",
@@ -136,7 +134,7 @@ fn what_may_mean_something_else_for_many_rows_has_no_shape() {
 }
 
 #[test]
-fn what_is_harmless_keeps_its_shape() {
+fn simple_expressions_and_quoted_names_keep_their_shape() {
     for sql in [
         "UPDATE t SET a = GREATEST(a - :amount, 0) WHERE b = :user_id",
         "UPDATE t SET a = :amount * a + b WHERE b = :user_id",

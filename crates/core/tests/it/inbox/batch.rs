@@ -1,4 +1,4 @@
-//! Batches: each operation comes to what it would have come to alone, in as few transactions as that allows.
+//! In a batch, each operation gets the result that it would get alone, in as few transactions as possible.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ fn new_operations_share_one_transaction() {
 
     assert_eq!(results, vec![Ok(Processed::Applied); 50]);
     assert_eq!((times(&memory, &Step::Begin), times(&memory, &Step::Commit)), (1, 1));
-    assert_eq!(times(&memory, &Step::ReadMarker), 0, "nobody asked to look first");
+    assert_eq!(times(&memory, &Step::ReadMarker), 0, "markers are not read first by default");
     assert_eq!(memory.effects().len(), 50);
 }
 
@@ -60,7 +60,7 @@ fn markers_are_taken_in_the_order_of_their_keys_and_changes_made_in_the_order_of
 }
 
 #[test]
-fn a_repeat_among_new_operations_costs_one_read_and_one_more_transaction() {
+fn a_duplicate_in_a_batch_costs_one_read_and_one_more_transaction() {
     let memory = Memory::default();
     process_all(&memory, vec![applies(&memory, "k3", 1)], false);
     let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
@@ -74,7 +74,7 @@ fn a_repeat_among_new_operations_costs_one_read_and_one_more_transaction() {
 }
 
 #[test]
-fn looking_first_spares_the_transaction_that_a_repeat_would_spoil() {
+fn reading_markers_first_avoids_the_rollback_for_a_duplicate() {
     let memory = Memory::default();
     process_all(&memory, vec![applies(&memory, "k3", 1)], false);
     let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
@@ -86,7 +86,7 @@ fn looking_first_spares_the_transaction_that_a_repeat_would_spoil() {
 }
 
 #[test]
-fn copies_of_one_key_in_a_batch_make_one_effect_and_a_conflict_is_recorded() {
+fn one_key_in_a_batch_is_applied_once_and_a_conflict_is_recorded() {
     let memory = Memory::default();
     let units = vec![applies(&memory, "k", 1), applies(&memory, "k", 1), applies(&memory, "k", 2)];
 
@@ -96,9 +96,9 @@ fn copies_of_one_key_in_a_batch_make_one_effect_and_a_conflict_is_recorded() {
     assert_eq!((memory.effects().len(), memory.conflicts().len()), (1, 1));
 }
 
-/// The first copy's marker is there by then: a transaction would only be rolled back.
+/// The first operation's marker exists by then, so a transaction would only be rolled back.
 #[test]
-fn a_copy_in_a_batch_is_looked_up_and_costs_no_transaction() {
+fn a_duplicate_within_a_batch_costs_no_transaction() {
     let memory = Memory::default();
     let units = (0..4).map(|_| applies(&memory, "k", 1)).collect();
 
@@ -110,7 +110,7 @@ fn a_copy_in_a_batch_is_looked_up_and_costs_no_transaction() {
 }
 
 #[test]
-fn what_is_left_of_a_batch_after_a_refusal_has_all_its_tries_before_it() {
+fn splitting_a_batch_resets_its_contention_retries() {
     let fails = |step: &Step| Fault::Fails(step.clone(), contended());
     let while_whole = [(); 4].map(|()| fails(&Step::Apply));
     let memory = Memory::failing(while_whole.into_iter().chain([fails(&Step::Commit)]));
@@ -149,9 +149,9 @@ fn a_failing_operation_stands_alone_and_its_neighbours_are_applied() {
     assert_eq!(memory.open_transactions(), 0);
 }
 
-/// A value that the store refuses while it takes many markers: nobody says whose it was.
+/// The database does not say which row of a multi-row insert it rejected.
 #[test]
-fn a_fault_that_nobody_can_locate_is_found_by_halves() {
+fn an_error_without_a_row_is_located_by_bisection() {
     let memory = Memory::refusing_key("k5", StoreError::Data("business_key is too long".into()));
     let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
@@ -162,9 +162,9 @@ fn a_fault_that_nobody_can_locate_is_found_by_halves() {
     assert_eq!(memory.effects().len(), 7);
 }
 
-/// Its statement changed what it should not have: the message may be right, so it waits in hand.
+/// The statement changed the wrong rows, but the message may be valid, so this is a store error.
 #[test]
-fn a_mismatch_is_narrowed_down_to_its_operation_and_is_the_stores_there() {
+fn a_mismatch_is_isolated_and_stays_a_store_error() {
     let mismatch = StoreError::Mismatch("2 rows changed, not 1".into());
     let memory = Memory::refusing_key("k5", mismatch.clone());
     let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
@@ -188,9 +188,9 @@ fn a_contended_batch_is_run_again_as_a_whole() {
     assert_eq!(memory.effects().len(), 5);
 }
 
-/// I18: nothing of a batch whose COMMIT got no answer is acknowledged, and nothing of it is doubled.
+/// Nothing in a batch with an unknown COMMIT outcome is acknowledged or applied twice.
 #[test]
-fn an_unknown_commit_concerns_the_whole_unit() {
+fn an_unknown_commit_affects_the_whole_transaction() {
     for fault in [Fault::CommitAnswerLost, Fault::CommitLost] {
         let memory = Memory::failing([fault]);
         let batch = || (0..3).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
@@ -207,9 +207,9 @@ fn an_unknown_commit_concerns_the_whole_unit() {
     }
 }
 
-/// What comes after the lost COMMIT was not part of it, and is not run while the store is in doubt.
+/// Later operations were not part of the unanswered COMMIT, and are not attempted.
 #[test]
-fn a_store_that_is_away_fails_what_was_not_run_yet() {
+fn an_unavailable_store_fails_the_remaining_operations() {
     let memory = Memory::failing([Fault::CommitLost]);
     let units = vec![applies(&memory, "k", 1), applies(&memory, "k", 1)];
 
@@ -304,7 +304,7 @@ fn a_forbidden_change_of_state_is_refused_with_both_states() {
     assert_eq!(results, [Err(ProcessError::Handler(reason.into()))]);
 }
 
-/// One random operation: key, amount, whether its handler refuses, and perhaps a guarded step.
+/// A random operation: key, amount, whether its handler fails, and an optional guard.
 #[derive(Clone, Debug)]
 struct Draw {
     key: u8,
@@ -316,7 +316,7 @@ struct Draw {
 fn draws(distinct: bool) -> impl Strategy<Value = Vec<Draw>> {
     let step = (0..3_u8, 0..6_i64, any::<bool>()).prop_map(|(aggregate, version, ordered)| {
         let step = if ordered { sequential(version) } else { GuardStep::ApplyIfNewer { version } };
-        // A rule belongs to the consumer, so an aggregate sees one rule only.
+        // A consumer has one guard rule, so each aggregate must use only one.
         (aggregate + if ordered { 0 } else { 100 }, step)
     });
     let draw = (0..12_u8, 1..3_i128, 0..8_u8, proptest::option::of(step)).prop_map(
@@ -324,7 +324,7 @@ fn draws(distinct: bool) -> impl Strategy<Value = Vec<Draw>> {
             key,
             amount,
             refuses: luck == 0,
-            // Copies of one operation carry the same step; keys are drawn apart to keep it so.
+            // Duplicates must have the same step, so only distinct keys get one.
             step: if distinct { step } else { None },
         },
     );
@@ -353,7 +353,6 @@ fn units(memory: &Memory, draws: &[Draw]) -> Vec<Unit<Handle, Award>> {
         .collect()
 }
 
-/// Each by itself, one after another.
 fn one_by_one(memory: &Memory, draws: &[Draw]) -> Results {
     units(memory, draws).into_iter().flat_map(|unit| process_all(memory, vec![unit], false)).collect()
 }
@@ -361,9 +360,9 @@ fn one_by_one(memory: &Memory, draws: &[Draw]) -> Results {
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-    /// The heart of batches: the same results, effects, markers and versions as without them.
+    /// Batching must not change any result, effect, marker or version.
     #[test]
-    fn a_batch_comes_to_what_its_operations_come_to_alone(
+    fn a_batch_gives_the_same_results_as_single_operations(
         draws in prop_oneof![draws(true), draws(false)],
         look_first in any::<bool>(),
         size in 1..24_usize,

@@ -14,7 +14,7 @@ use crate::harness::confirmed;
 /// 2026-01-01T00:00:00Z.
 const CUTOFF: Duration = Duration::from_hours(490_896);
 
-/// Delivers an event of 2025; returns how many were applied, duplicates and dead.
+/// Delivers an event from 2025, and returns the applied, duplicate and dead counts.
 fn deliver_old(consumer: &Consumer) -> (u64, u64, u64) {
     let headers = vec![("cloudEvents:time".into(), "2025-06-01T00:00:00Z".into())];
     let message = Message { headers, ..Message::default() };

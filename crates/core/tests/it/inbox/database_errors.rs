@@ -6,7 +6,7 @@ use consign_core::inbox::{HandlerError, Unit};
 use consign_core::ports::StoreError;
 
 use super::memory::{Award, Fault, Memory, Step, run};
-use super::worker::{Consumer, STAYING, away, delivered};
+use super::worker::{Consumer, STAYING, delivered, unavailable_store};
 use super::{delivery, operation};
 use crate::harness::seconds;
 
@@ -28,7 +28,7 @@ fn batch(consumer: &Consumer, keys: &[&str], error: fn(String) -> StoreError) ->
     run(consumer.worker.process(Batch { lane: 0, units, look_first: false, overdue: false })).totals
 }
 
-/// The key `bad` fails at its last attempt; returns how many were parked and dead.
+/// Fails the key `bad` on its last attempt, and returns the parked and dead counts.
 fn last_attempt(consumer: &Consumer, error: fn(String) -> StoreError) -> (u64, u64) {
     let totals = consumer.deliver_message(delivered(3), operation("bad", 1), failing(error), false).totals;
     (totals.parked, totals.dead)
@@ -93,7 +93,8 @@ fn a_stuck_delivery_is_parked_with_its_error_after_twenty_seconds() {
 fn a_delivery_that_waited_for_the_end_of_an_outage_is_applied_without_being_parked() {
     let down = Fault::Fails(Step::ReadMarker, StoreError::Unavailable("down".into()));
     // Each retry reads the markers first, and so does the probe before the fifth try.
-    let consumer = consumer_with_a_clock(std::iter::once(away()).chain(std::iter::repeat_n(down, 5)));
+    let consumer =
+        consumer_with_a_clock(std::iter::once(unavailable_store()).chain(std::iter::repeat_n(down, 5)));
 
     let totals = consumer.deliver(operation("k", 1), Award(Ok(()))).totals;
 

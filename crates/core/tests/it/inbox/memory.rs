@@ -1,4 +1,4 @@
-//! An inbox store in memory: one unique key, transactions that lock it, and failures by script.
+//! An in-memory inbox store with a unique key, key locks and scripted failures.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::{Future, poll_fn};
@@ -16,7 +16,7 @@ use consign_core::ports::{
 };
 use consign_core::value::Value;
 
-/// Runs futures that wait for nothing but each other, taking turns.
+/// Polls two futures alternately until both finish.
 pub fn run_both<A, B>(first: impl Future<Output = A>, second: impl Future<Output = B>) -> (A, B) {
     const TURNS_MAX: usize = 1000;
     let (mut first, mut second) = (pin!(first), pin!(second));
@@ -44,13 +44,13 @@ pub fn run<T>(future: impl Future<Output = T>) -> T {
     run_both(future, std::future::ready(())).0
 }
 
-/// Lets the other future take its turn.
+/// Yields to the other future.
 async fn take_turns() {
     let mut waited = false;
     poll_fn(|_| if std::mem::replace(&mut waited, true) { Poll::Ready(()) } else { Poll::Pending }).await;
 }
 
-/// A step of the story, in the order the steps happened.
+/// A recorded call to the store or the receipt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     Begin,
@@ -68,15 +68,15 @@ pub enum Step {
     PutAside,
 }
 
-/// What goes wrong, and at which step.
+/// A scripted failure.
 #[derive(Clone, Debug)]
 pub enum Fault {
     Fails(Step, StoreError),
-    /// The commit is applied, and its answer lost.
+    /// The commit is applied, but its response is lost.
     CommitAnswerLost,
-    /// The commit is not applied, and its answer lost.
+    /// The commit is not applied, and its response is lost.
     CommitLost,
-    /// The marker is gone when it is read, as when its owner rolled back in between.
+    /// The marker is gone when it is read, as if its writer had rolled back.
     MarkerVanishes,
 }
 
@@ -100,7 +100,7 @@ struct State {
     answers: bool,
 }
 
-/// The store; clones share everything.
+/// Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct Memory(Arc<Mutex<State>>);
 
@@ -127,31 +127,30 @@ impl Memory {
         self.state().conflicts.clone()
     }
 
-    /// The keys of all markers ever inserted, in the order of the inserts.
+    /// Returns the keys of all inserted markers in insertion order.
     pub fn marked(&self) -> Vec<String> {
         self.state().marked.clone()
     }
 
-    /// The version a consumer applied last to an aggregate.
     pub fn version(&self, aggregate: &str) -> Option<i64> {
         let state = self.state();
         state.progress.get(&("points-award".into(), aggregate.into())).and_then(|progress| progress.version)
     }
 
-    /// Everything committed besides effects, comparable with another store's.
+    /// Returns the committed markers and progress, for comparing two stores.
     pub fn everything(&self) -> String {
         let state = self.state();
         format!("{:?} {:?}", state.markers, state.progress)
     }
 
-    /// A store that refuses to mark one key.
+    /// Creates a store that fails to insert the marker for `key`.
     pub fn refusing_key(key: &str, error: StoreError) -> Self {
         let memory = Self::default();
         memory.state().refused = Some((key.into(), error));
         memory
     }
 
-    /// A store in which a handler's error fails only its statement.
+    /// Creates a store in which a handler's error fails only its statement.
     pub fn answering() -> Self {
         let memory = Self::default();
         memory.state().answers = true;
@@ -169,7 +168,6 @@ impl Memory {
         self.state().dead.clone()
     }
 
-    /// What was parked, in words.
     pub fn parked(&self) -> Vec<String> {
         self.state().parked.clone()
     }
@@ -178,7 +176,7 @@ impl Memory {
         self.state().parked.push(parked);
     }
 
-    /// After how long each delivery that was handed back is to come again.
+    /// Returns the delay of each delivery that was returned to the broker.
     pub fn retries(&self) -> Vec<Duration> {
         self.state().retries.clone()
     }
@@ -233,7 +231,7 @@ impl InboxTransaction for Open {
     async fn mark(&mut self, operation: &Operation) -> Result<Mark, StoreError> {
         self.memory.step(Step::Mark)?;
         let key = (operation.consumer.clone(), operation.key.clone());
-        // The unique key decides: while another transaction holds it, nobody knows yet.
+        // Like a unique key, wait while another transaction holds the key.
         while self.memory.state().locked.contains(&key) {
             take_turns().await;
         }
@@ -353,18 +351,18 @@ impl InboxStore for Memory {
     }
 }
 
-/// A delivery's handle; it writes down what became of it.
+/// A receipt that records how it was used.
 #[derive(Debug)]
 pub struct Handle {
     memory: Memory,
-    /// How often it was refused before, when its place knows.
+    /// The value of `Receipt::refusals`.
     pub refusals: Option<u32>,
-    /// Its broker wants it back when it is refused.
+    /// The value of `Receipt::stays_with_broker`.
     pub stays: bool,
 }
 
 impl Handle {
-    /// An error of the step stands for a channel that is gone.
+    /// A scripted error at this step simulates a closed channel.
     fn step(&self, step: Step) -> Result<(), ReceiptLost> {
         self.memory.step(step).map_err(|error| ReceiptLost(error.to_string()))
     }
@@ -394,7 +392,7 @@ impl Receipt for Handle {
     }
 }
 
-/// The business change: one statement, and whatever the test wants after it.
+/// A handler that runs one statement and then returns the given result.
 pub struct Award(pub Result<(), HandlerError>);
 
 impl Handler<Open> for Award {

@@ -1,4 +1,4 @@
-//! Deliveries that the consumer's own database handed out under a lease, and those that never go there.
+//! Parked deliveries and their leases, and deliveries that must never be parked.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use consign_core::inbox::{Inbox, Unit};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
-    Destination, Lane, ParkDelivery, ParkReason, ParkedDelivery, Parking, Readiness, StoreError,
+    Destination, ParkDelivery, ParkReason, ParkedDelivery, Parking, PublishMode, Readiness, StoreError,
 };
 use consign_core::time::Monotonic;
 
@@ -37,11 +37,11 @@ impl Parking for Memory {
     }
 }
 
-/// Dead letters go to the table here.
+/// A placeholder destination: these tests use the dead-letter table.
 struct Nowhere;
 
 impl Destination for Nowhere {
-    async fn publish(&self, _: Lane, _: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, _: Publish) -> Outcome {
         Outcome::Refused { reason: "there is no destination".into(), retry_after: None }
     }
 
@@ -50,7 +50,7 @@ impl Destination for Nowhere {
     }
 }
 
-/// A process whose clock moves by `pace` whenever it is asked.
+/// Surroundings whose clock advances by `pace` on every read.
 struct Process {
     clock: Mutex<Duration>,
     pace: Duration,
@@ -62,7 +62,7 @@ impl Surroundings for Process {
     }
 
     fn now(&self) -> Monotonic {
-        let mut clock = self.clock.lock().expect("no test panics with the clock");
+        let mut clock = self.clock.lock().expect("the clock's mutex is not poisoned");
         *clock += self.pace;
         Monotonic::new(*clock)
     }
@@ -98,7 +98,7 @@ fn settings() -> ConsumerSettings {
     }
 }
 
-/// A handle of a broker that keeps the order of its deliveries: none of them may be parked.
+/// A receipt from an ordered queue, whose deliveries must not be parked.
 #[derive(Debug)]
 struct Ordered(Handle);
 
@@ -116,7 +116,6 @@ impl Receipt for Ordered {
     }
 }
 
-/// Processes one delivery with a clock that moves by `pace` whenever it is asked.
 fn process<R: Receipt>(
     memory: &Memory,
     delivery: Delivery<AnyReceipt<R, Memory>>,
@@ -132,8 +131,8 @@ fn process<R: Receipt>(
         settings(),
         Process { clock: Mutex::default(), pace },
     );
-    // Its beginning is not part of the story.
-    *worker.surroundings.clock.lock().expect("no test panics with the clock") = Duration::ZERO;
+    // Creating the worker has read the clock, so reset it.
+    *worker.surroundings.clock.lock().expect("the clock's mutex is not poisoned") = Duration::ZERO;
     run(worker.process(Batch { lane: 0, units: vec![unit], look_first: false, overdue: false })).totals
 }
 
@@ -149,7 +148,7 @@ fn parked(memory: &Memory) -> (Delivery<AnyReceipt<Handle, Memory>>, Wait) {
     AnyReceipt::from_parked(Arc::new(memory.clone()), parked, until)
 }
 
-/// Processes one parked delivery whose lease ends after ten seconds, `late` seconds after it was handed out.
+/// Processes a parked delivery `late` seconds into its ten-second lease.
 fn process_parked(memory: &Memory, late: u64) -> ConsumerTotals {
     process(memory, parked(memory).0, Award(Ok(())), Duration::from_secs(late))
 }
@@ -172,7 +171,7 @@ fn a_parked_delivery_that_cannot_be_removed_comes_again() {
 }
 
 #[test]
-fn a_refused_delivery_that_nothing_may_overtake_is_handed_back_and_never_parked() {
+fn a_failed_ordered_delivery_returns_to_the_broker_and_is_never_parked() {
     let memory = Memory::default();
     let Delivery { message, receipt } = delivery(&memory);
     let ordered = AnyReceipt::from_broker(Delivery { message, receipt: Ordered(receipt) });
@@ -184,9 +183,9 @@ fn a_refused_delivery_that_nothing_may_overtake_is_handed_back_and_never_parked(
     assert!(!memory.steps().contains(&Step::Park));
 }
 
-/// It has left its broker, whatever the broker's rule is.
+/// A parked delivery has left the broker, so the broker's ordering no longer applies.
 #[test]
-fn a_refused_delivery_that_was_parked_is_parked_again() {
+fn a_parked_delivery_that_fails_is_parked_again() {
     let memory = Memory::default();
 
     let totals = process(&memory, parked(&memory).0, refused(), Duration::from_secs(1));
@@ -205,8 +204,7 @@ fn a_parked_delivery_is_processed_and_removed_within_its_lease() {
     assert_eq!(memory.steps().last(), Some(&Step::Unpark));
 }
 
-/// Found by the simulator: the store hands such a delivery out once more, and processing this copy, too, kept both of
-/// them coming for ever.
+/// The store leases such a delivery again, so processing the expired lease too would loop forever.
 #[test]
 fn a_parked_delivery_that_waited_longer_than_its_lease_is_left_to_its_next_one() {
     let memory = Memory::default();

@@ -1,4 +1,4 @@
-//! What becomes of a delivery around the inbox: acknowledged, parked, put aside, handed back, or kept in hand.
+//! How the worker acknowledges, parks, dead-letters and retries deliveries.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,13 +9,13 @@ use consign_core::consumer::{
 };
 use consign_core::delivery::{Delivery, Message};
 use consign_core::event::EventId;
-use consign_core::filter::{Hint, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::guard::{Guard, Step as GuardStep};
 use consign_core::inbox::{Inbox, Unit};
 use consign_core::lease::Publish;
 use consign_core::operation::Operation;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane, Readiness, StoreError};
+use consign_core::ports::{Destination, PublishMode, Readiness, StoreError};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 
@@ -23,14 +23,14 @@ use super::memory::{Award, Fault, Memory, Step, run};
 use super::{delivery, operation, refused};
 use crate::harness::{confirmed, seconds};
 
-/// A destination that gives every publish the same answer and keeps what came.
-pub struct Shelf {
+/// A destination that records every publish and always returns the same outcome.
+pub struct RecordingDestination {
     answer: fn() -> Outcome,
     kept: Arc<Mutex<Vec<Publish>>>,
 }
 
-impl Destination for Shelf {
-    async fn publish(&self, _: Lane, publish: Publish) -> Outcome {
+impl Destination for RecordingDestination {
+    async fn publish(&self, _: PublishMode, publish: Publish) -> Outcome {
         self.kept.lock().unwrap().push(publish);
         (self.answer)()
     }
@@ -40,7 +40,7 @@ impl Destination for Shelf {
     }
 }
 
-/// A process that writes down what it is asked for; it is asked to stop at the pause after `pauses_max`.
+/// Surroundings that log every call, and signal shutdown after `pauses_max` sleeps.
 #[derive(Clone)]
 pub struct Process {
     log: Arc<Mutex<Vec<String>>>,
@@ -48,7 +48,6 @@ pub struct Process {
     pub pauses_max: usize,
     pub pauses_take_time: bool,
     fraction: f64,
-    /// How much time has passed.
     pub passed: Arc<Mutex<Duration>>,
 }
 
@@ -95,7 +94,7 @@ impl Surroundings for Process {
     }
 
     fn resume(&self) {
-        // Each batch says so.
+        // Every batch calls `resume`, so log it only after a `rest`.
         if self.log.lock().unwrap().contains(&"rest".into()) {
             self.note("resume");
         }
@@ -106,7 +105,7 @@ impl Surroundings for Process {
             News::Processed { processed, .. } => format!("processed: {processed:?}"),
             News::Acknowledged { .. } => "acknowledged".into(),
             News::Refused { error, .. } => format!("refused: {error}"),
-            News::InHand { rows, tries, .. } => format!("in hand: {rows} after {tries} tries"),
+            News::InHand { rows, tries, .. } => format!("unacknowledged: {rows} after {tries} tries"),
             News::Parking { reason, attempts, .. } => {
                 format!("parking: {reason:?} after {attempts} attempts")
             }
@@ -120,13 +119,13 @@ impl Surroundings for Process {
     }
 }
 
-/// A filter that says the same of everything and keeps the keys that it is told of.
-pub struct Believer {
+/// A filter that always returns the same hint, and records the keys added to it.
+pub struct FixedFilter {
     hint: Hint,
     told: Arc<Mutex<Vec<String>>>,
 }
 
-impl RepeatFilter for Believer {
+impl DuplicateFilter for FixedFilter {
     async fn hints(&self, operations: &[&Operation]) -> Vec<Hint> {
         vec![self.hint; operations.len()]
     }
@@ -136,10 +135,10 @@ impl RepeatFilter for Believer {
     }
 }
 
-/// One consumer over a store in memory, with everything that it told.
+/// A consumer with an in-memory store and a log of its notifications.
 pub struct Consumer {
     pub memory: Memory,
-    pub worker: Worker<Memory, Shelf, Believer, Process>,
+    pub worker: Worker<Memory, RecordingDestination, FixedFilter, Process>,
     process: Process,
     pub kept: Arc<Mutex<Vec<Publish>>>,
     told: Arc<Mutex<Vec<String>>>,
@@ -152,11 +151,11 @@ impl Consumer {
 
     pub fn with_dead_letters(memory: Memory, answer: fn() -> Outcome) -> Self {
         let route = Route { destination: DestinationName::new("dead"), key: "points".into() };
-        let shelf = Shelf { answer, kept: Arc::default() };
+        let shelf = RecordingDestination { answer, kept: Arc::default() };
         Self::over(memory, DeadLetters::Destination(Arc::new(shelf), route), Hint::Unknown)
     }
 
-    fn over(memory: Memory, dead_letters: DeadLetters<Shelf>, hint: Hint) -> Self {
+    fn over(memory: Memory, dead_letters: DeadLetters<RecordingDestination>, hint: Hint) -> Self {
         let process = Process {
             log: Arc::default(),
             pauses: Arc::default(),
@@ -174,7 +173,7 @@ impl Consumer {
             "points-award",
             Arc::new(Inbox::new(memory.clone())),
             Arc::new(dead_letters),
-            Arc::new(Believer { hint, told: Arc::clone(&told) }),
+            Arc::new(FixedFilter { hint, told: Arc::clone(&told) }),
             settings(),
             process.clone(),
         );
@@ -193,7 +192,7 @@ impl Consumer {
         overdue: bool,
     ) -> Report {
         let Delivery { mut receipt, .. } = delivery(&self.memory);
-        // A place that counts refusals; one that counts deliveries tells none.
+        // Only a parked delivery knows its failed attempts; a broker's redelivery does not.
         receipt.refusals = message.delivery_count.checked_sub(1).filter(|_| !message.redelivered);
         receipt.stays = message.source == STAYING;
         let delivery = AnyReceipt::from_broker(Delivery { message, receipt });
@@ -201,8 +200,8 @@ impl Consumer {
         run(self.worker.process(Batch { lane: 0, units, look_first: false, overdue }))
     }
 
-    /// Key `k` is refused, and then another one is applied: so it is at fault itself.
-    pub fn accuse(&self) {
+    /// Fails the key `k` and then applies another key, so that further failures of `k` are attributed to it.
+    pub fn mark_as_poison(&self) {
         self.deliver(operation("k", 1), refused());
         self.deliver(operation("neighbour", 1), Award(Ok(())));
     }
@@ -219,7 +218,6 @@ impl Consumer {
         self.process.pauses.lock().unwrap().clone()
     }
 
-    /// The last step of the story.
     fn end(&self) -> Option<Step> {
         self.memory.steps().last().cloned()
     }
@@ -239,15 +237,15 @@ fn settings() -> ConsumerSettings {
     }
 }
 
-/// A source whose refused deliveries go back to it.
+/// A source whose failed deliveries must return to the broker.
 pub const STAYING: &str = "ordered group";
 
-/// A message that was refused before, as its place knows.
+/// A message on attempt number `delivery_count`.
 pub fn delivered(delivery_count: u32) -> Message {
     Message { delivery_count, ..Message::default() }
 }
 
-pub fn away() -> Fault {
+pub fn unavailable_store() -> Fault {
     Fault::Fails(Step::Begin, StoreError::Unavailable("down".into()))
 }
 
@@ -257,7 +255,7 @@ fn step(key: &str, version: i64) -> Operation {
 }
 
 #[test]
-fn an_applied_delivery_is_told_between_its_commit_and_its_ack() {
+fn an_applied_delivery_is_reported_between_its_commit_and_its_ack() {
     let consumer = Consumer::new(Memory::default());
 
     let report = consumer.deliver(operation("k", 1), Award(Ok(())));
@@ -268,7 +266,7 @@ fn an_applied_delivery_is_told_between_its_commit_and_its_ack() {
 }
 
 #[test]
-fn repeats_and_conflicts_are_counted_apart_and_as_repeats_of_their_batch() {
+fn duplicates_and_conflicts_have_separate_totals_and_one_batch_statistic() {
     let consumer = Consumer::new(Memory::default());
     consumer.deliver(operation("k", 1), Award(Ok(())));
 
@@ -301,7 +299,7 @@ fn a_conflict_goes_to_the_dead_letters_where_the_policy_says_so() {
     let report = consumer.deliver(operation("k", 2), Award(Ok(())));
 
     assert_eq!((report.totals.conflicts, report.totals.dead), (1, 1));
-    assert_eq!(consumer.memory.dead(), ["points-award k: conflict: same business key, other content"]);
+    assert_eq!(consumer.memory.dead(), ["points-award k: conflict: same business key, different content"]);
     assert_eq!(consumer.end(), Some(Step::PutAside));
 }
 
@@ -320,7 +318,7 @@ fn a_conflict_is_handed_back_and_stops_the_consumer_where_the_policy_says_so() {
 }
 
 #[test]
-fn a_refused_delivery_is_parked_for_longer_with_every_attempt() {
+fn a_failed_delivery_is_parked_for_longer_with_every_attempt() {
     let consumer = Consumer::new(Memory::default());
 
     for attempt in [0, 1, 2] {
@@ -340,9 +338,9 @@ fn a_refused_delivery_is_parked_for_longer_with_every_attempt() {
 }
 
 #[test]
-fn a_delivery_refused_at_its_last_attempt_is_put_aside() {
+fn a_delivery_that_fails_its_last_attempt_is_dead_lettered() {
     let consumer = Consumer::new(Memory::default());
-    consumer.accuse();
+    consumer.mark_as_poison();
 
     let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
 
@@ -362,9 +360,9 @@ fn waiting_for_a_step_counts_no_attempt() {
 }
 
 #[test]
-fn a_step_whose_wait_is_over_is_put_aside() {
+fn a_version_gap_that_times_out_is_dead_lettered() {
     let consumer = Consumer::new(Memory::default());
-    // Before it began, the step before may have waited in its queue.
+    // The previous version may have been waiting in the queue before this process started.
     let early = consumer.deliver_message(delivered(1), step("second", 2), Award(Ok(())), true);
     assert_eq!((early.totals.dead, early.totals.parked), (0, 1));
     consumer.pass(seconds(7));
@@ -391,20 +389,20 @@ fn pauses_double_up_to_a_minute_and_jitter_takes_up_to_half() {
 }
 
 #[test]
-fn a_store_that_is_away_keeps_deliveries_in_hand_and_pauses_longer_each_time() {
-    let consumer = Consumer::new(Memory::failing([away(), away()]));
+fn an_unavailable_store_is_retried_in_memory_with_backoff() {
+    let consumer = Consumer::new(Memory::failing([unavailable_store(), unavailable_store()]));
 
     let report = consumer.deliver(operation("k", 1), Award(Ok(())));
 
     assert_eq!(report.totals.applied, 1);
     assert_eq!(consumer.pauses(), [seconds(2), seconds(4)]);
-    assert_eq!(consumer.log()[..2], ["in hand: 1 after 1 tries", "in hand: 1 after 2 tries"]);
+    assert_eq!(consumer.log()[..2], ["unacknowledged: 1 after 1 tries", "unacknowledged: 1 after 2 tries"]);
     assert_eq!(consumer.end(), Some(Step::Ack));
 }
 
 #[test]
-fn deliveries_in_hand_are_handed_back_when_the_process_is_asked_to_stop() {
-    let mut consumer = Consumer::new(Memory::failing([away()]));
+fn unacknowledged_deliveries_return_to_the_broker_at_shutdown() {
+    let mut consumer = Consumer::new(Memory::failing([unavailable_store()]));
     consumer.worker.surroundings.pauses_max = 0;
 
     let report = consumer.deliver(operation("k", 1), Award(Ok(())));
@@ -414,7 +412,7 @@ fn deliveries_in_hand_are_handed_back_when_the_process_is_asked_to_stop() {
 }
 
 #[test]
-fn without_a_table_to_park_in_refusals_are_counted_in_memory() {
+fn without_a_parking_table_failures_are_counted_in_memory() {
     let missing = || Fault::Fails(Step::Park, StoreError::Schema("no table".into()));
     let consumer = Consumer::new(Memory::failing([missing(), missing(), missing()]));
 
@@ -445,7 +443,7 @@ fn a_delivery_that_is_applied_in_the_end_starts_counting_anew() {
 #[test]
 fn a_dead_letter_says_why_it_is_dead_and_where_it_came_from() {
     let consumer = Consumer::with_dead_letters(Memory::default(), confirmed);
-    consumer.accuse();
+    consumer.mark_as_poison();
     let headers = vec![("trace".into(), "t1".into())];
     let message = Message { headers, source: "orders".into(), body: "{}".into(), ..delivered(3) };
 
@@ -470,7 +468,7 @@ fn a_dead_letter_says_why_it_is_dead_and_where_it_came_from() {
 }
 
 #[test]
-fn a_delivery_that_gives_no_operation_is_put_aside_without_a_key_once_another_one_was_applied() {
+fn an_invalid_message_is_dead_lettered_once_another_was_applied() {
     let consumer = Consumer::new(Memory::default());
     let refuse = || run(consumer.worker.refuse(delivery(&consumer.memory), "no such field".into())).totals;
 
@@ -494,7 +492,7 @@ fn a_delivery_that_was_never_processed_is_handed_back_at_once() {
 }
 
 #[test]
-fn the_filter_hears_of_what_is_applied_and_of_nothing_that_was_refused() {
+fn only_applied_operations_are_added_to_the_filter() {
     let consumer = Consumer::new(Memory::default());
 
     consumer.deliver(operation("applied", 1), Award(Ok(())));
@@ -512,7 +510,11 @@ fn a_hint_is_checked_against_the_marker_before_it_is_believed() {
     let second = repeat.deliver(operation("k", 1), Award(Ok(())));
 
     assert_eq!((first.totals.applied, second.totals.duplicates), (1, 1));
-    assert_eq!(repeat.memory.steps()[0], Step::ReadMarker, "a repeat needs no transaction, if it is one");
+    assert_eq!(
+        repeat.memory.steps()[0],
+        Step::ReadMarker,
+        "a likely duplicate is read before any transaction"
+    );
 }
 
 #[test]
@@ -559,9 +561,9 @@ fn lost_at(step: Step) -> Consumer {
     Consumer::new(Memory::failing([Fault::Fails(step, StoreError::Unavailable("channel closed".into()))]))
 }
 
-/// The broker delivers it again: that is no fault of what was committed.
+/// The commit stands, and the broker redelivers the message.
 #[test]
-fn an_acknowledgement_that_finds_its_channel_gone_is_counted_and_not_told_as_one() {
+fn an_ack_on_a_closed_channel_counts_as_a_lost_receipt() {
     let consumer = lost_at(Step::Ack);
 
     let report = consumer.deliver(operation("k", 1), Award(Ok(())));
@@ -578,16 +580,16 @@ fn a_parked_delivery_whose_channel_is_gone_is_parked_all_the_same() {
 }
 
 #[test]
-fn what_cannot_be_handed_back_or_put_aside_any_more_is_counted_as_lost() {
+fn a_failed_return_or_dead_letter_move_counts_as_a_lost_receipt() {
     let mut stopped = Consumer::new(Memory::failing([
-        away(),
+        unavailable_store(),
         Fault::Fails(Step::Retry, StoreError::Unavailable("channel closed".into())),
     ]));
     stopped.worker.surroundings.pauses_max = 0;
 
     let retried = stopped.deliver(operation("k", 1), Award(Ok(())));
     let consumer = lost_at(Step::PutAside);
-    consumer.accuse();
+    consumer.mark_as_poison();
     let dead = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
 
     assert_eq!((retried.totals.retried, retried.totals.receipts_lost), (0, 1));

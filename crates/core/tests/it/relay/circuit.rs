@@ -1,4 +1,4 @@
-//! The breaker and the readiness of a destination.
+//! A destination's circuit breaker and readiness.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::harness::{Harness, confirmed, millis, refused, row, rows, seconds, ti
 fn open(harness: &mut Harness) {
     harness.claimed(rows("fail", 5, "a"));
     for number in 0..5 {
-        harness.land(&format!("fail{number}"), refused());
+        harness.complete(&format!("fail{number}"), refused());
     }
     harness.settle_all();
     assert!(
@@ -21,20 +21,20 @@ fn open(harness: &mut Harness) {
         harness.reports
     );
     harness.reports.clear();
-    // The claim that was asked for before the breaker opened.
+    // Answer the claim that was issued before the breaker opened.
     if harness.claims.pop_front().is_some() {
         harness.feed(Input::Claimed(consign_core::ports::Claimed::default()));
     }
 }
 
-/// Answers the open claim with nothing, so that the next one has its whole lease.
+/// Answers the pending claim with no rows, so that the next claim has a full lease.
 fn refresh_claim(harness: &mut Harness) {
     harness.claimed([]);
 }
 
 fn probe(harness: &mut Harness, outcome: Outcome) {
     harness.claimed_of_more([row("probe", "a")]);
-    harness.land("probe", outcome);
+    harness.complete("probe", outcome);
     harness.settle_all();
 }
 
@@ -64,7 +64,7 @@ fn rows_that_wait_for_a_destination_that_becomes_unavailable_are_released() {
     let settled = harness.settle_all();
     assert_eq!(settled.len(), 2, "{settled:?}");
     assert!(settled.iter().all(|(_, to)| matches!(to, Transition::Release { .. })), "{settled:?}");
-    assert_eq!(harness.flying(), ["e0"]);
+    assert_eq!(harness.in_flight_ids(), ["e0"]);
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn a_row_for_an_unavailable_destination_comes_back_within_seconds() {
 
     harness.claimed([row("e", "a")]);
 
-    let Transition::Release { delay, .. } = harness.settle_one() else { panic!("the row waits") };
+    let Transition::Release { delay, .. } = harness.settle_one() else { panic!("expected a release") };
     assert_eq!(delay, seconds(5));
 }
 
@@ -86,7 +86,7 @@ fn other_destinations_flow_while_one_is_unavailable() {
 
     harness.claimed_of_more([row("stuck", "a"), row("free", "b")]);
 
-    assert_eq!(harness.flying(), ["free"]);
+    assert_eq!(harness.in_flight_ids(), ["free"]);
     assert_eq!(harness.claim_request().limit, 500);
 }
 
@@ -97,7 +97,7 @@ fn other_destinations_flow_while_a_breaker_is_open() {
 
     harness.claimed([row("stuck", "a"), row("free", "b")]);
 
-    assert_eq!(harness.flying(), ["free"]);
+    assert_eq!(harness.in_flight_ids(), ["free"]);
 }
 
 #[test]
@@ -106,11 +106,11 @@ fn the_breaker_opens_after_five_failures_in_a_row() {
     harness.claimed(rows("e", 6, "a"));
 
     for number in 0..4 {
-        harness.land(&format!("e{number}"), refused());
+        harness.complete(&format!("e{number}"), refused());
     }
     assert!(harness.reports.is_empty());
 
-    harness.land("e4", timed_out());
+    harness.complete("e4", timed_out());
     assert!(matches!(harness.reports.as_slice(), [Report::CircuitOpened(name, _)] if name.as_str() == "a"));
 }
 
@@ -121,22 +121,22 @@ fn an_answer_in_between_keeps_the_breaker_closed() {
 
     for number in 0..9 {
         let outcome = if number == 4 { confirmed() } else { refused() };
-        harness.land(&format!("e{number}"), outcome);
+        harness.complete(&format!("e{number}"), outcome);
     }
 
     assert!(harness.reports.is_empty(), "{:?}", harness.reports);
 }
 
 #[test]
-fn a_destination_that_asks_to_be_left_alone_is_left_alone_at_once() {
+fn retry_after_opens_the_breaker_at_once() {
     let asked = Outcome::Refused { reason: "429".into(), retry_after: Some(seconds(40)) };
     let mut harness = Harness::with_defaults();
     harness.claimed_of_more([row("e", "a")]);
-    harness.land("e", asked);
+    harness.complete("e", asked);
     harness.settle_all();
     harness.claimed([row("next", "a")]);
-    let Transition::Release { delay, .. } = harness.settle_one() else { panic!("the row waits") };
-    assert!(delay > seconds(39), "the row waits as long as the destination asked, not {delay:?}");
+    let Transition::Release { delay, .. } = harness.settle_one() else { panic!("expected a release") };
+    assert!(delay > seconds(39), "the row should wait for Retry-After, not {delay:?}");
 
     harness.pass(seconds(39));
     assert!(harness.claims.is_empty());
@@ -145,7 +145,7 @@ fn a_destination_that_asks_to_be_left_alone_is_left_alone_at_once() {
     assert_eq!(harness.claim_request().limit, 1);
 }
 
-/// What the destination asked for once is no measure for a row that comes when it is simply away.
+/// An earlier `Retry-After` must not delay a row that is released because of a disconnect.
 #[test]
 fn a_row_does_not_wait_an_hour_because_others_were_asked_to() {
     let hour = Duration::from_hours(1);
@@ -159,12 +159,12 @@ fn a_row_does_not_wait_an_hour_because_others_were_asked_to() {
     assert!(returns_after(&mut harness, "while away") <= seconds(5));
 }
 
-/// How long a row waits that is given back for the sake of `a`.
+/// Returns the delay with which a row for `a` is released.
 fn returns_after(harness: &mut Harness, id: &str) -> Duration {
     harness.claimed([row(id, "a")]);
     match harness.settle_one() {
         Transition::Release { delay, .. } => delay,
-        other => panic!("{id} does not go back: {other:?}"),
+        other => panic!("{id} was not released: {other:?}"),
     }
 }
 
@@ -190,13 +190,13 @@ fn a_probe_is_exactly_one_event() {
     let claims = rows("e", 3, "a").into_iter().map(|row| row.claim(&request)).collect();
     harness.feed(Input::Claimed(consign_core::ports::Claimed { claims, ..Default::default() }));
 
-    assert_eq!(harness.flying(), ["e0"]);
-    assert_eq!(harness.settle_all().len(), 2, "the others go back");
+    assert_eq!(harness.in_flight_ids(), ["e0"]);
+    assert_eq!(harness.settle_all().len(), 2, "the other rows are released");
     harness.pass(seconds(14));
     assert!(harness.claims.is_empty(), "nothing is claimed while the probe is in flight");
 }
 
-/// The rows of a destination that is away may lie before the first one of the destination that is to be tried.
+/// Rows for an unavailable destination may come before the first row for the destination that needs a probe.
 #[test]
 fn a_probe_does_not_wait_behind_the_backlog_of_another_destination() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
@@ -209,8 +209,8 @@ fn a_probe_does_not_wait_behind_the_backlog_of_another_destination() {
     let claims = backlog.map(|row| row.claim(&request)).collect();
     harness.feed(Input::Claimed(consign_core::ports::Claimed { claims, more: true, ..Default::default() }));
 
-    assert_eq!(harness.flying(), ["e0"], "one probe, all the same");
-    harness.land("e0", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["e0"], "only one probe is sent");
+    harness.complete("e0", confirmed());
     assert_eq!(harness.claim_request().limit, 500);
 }
 
@@ -263,54 +263,54 @@ fn a_destination_that_accepts_again_is_probed_at_once() {
 
     harness.accepting("a");
 
-    // Whatever was left of the breaker's pause, connecting says more.
-    let request = harness.claims.pop_front().expect("it is claimed for at once");
+    // A reconnect overrides the breaker's remaining delay.
+    let request = harness.claims.pop_front().expect("a claim is issued at once");
     assert_eq!(request.limit, 1);
 }
 
-/// L5: rows given back during an outage are due within seconds of its end, however long the breaker's pause was.
+/// Rows released during an outage must be due within seconds of its end, however long the breaker stays open.
 #[test]
-fn an_open_breaker_sends_rows_away_for_seconds_only() {
+fn an_open_breaker_delays_rows_for_seconds_only() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
     open(&mut harness);
     for _ in 0..8 {
-        // Claims go on for the other destination; the pause is over when a row for this one takes off.
-        while harness.flights.is_empty() {
+        // Claims continue for the other destination. The probe is due when a row for `a` is published.
+        while harness.in_flight.is_empty() {
             harness.claimed([row("probe", "a")]);
             harness.settle_all();
             harness.pass(seconds(1));
             refresh_claim(&mut harness);
         }
-        harness.land("probe", timed_out());
+        harness.complete("probe", timed_out());
         harness.settle_all();
     }
 
     harness.claimed([row("e", "a")]);
 
-    let Transition::Release { delay, .. } = harness.settle_one() else { panic!("the row waits") };
+    let Transition::Release { delay, .. } = harness.settle_one() else { panic!("expected a release") };
     assert!(delay <= seconds(5), "{delay:?}");
 }
 
 /// A probe that was never sent must not leave the breaker waiting for its outcome.
 #[test]
-fn a_probe_whose_lease_is_nearly_over_makes_room_for_another() {
+fn a_probe_whose_lease_is_nearly_over_is_replaced() {
     let mut harness = Harness::with_defaults();
     open(&mut harness);
     let request = harness.claim_request();
     harness.claims.push_back(request);
     harness.pass(seconds(28));
     harness.claimed([row("late", "a")]);
-    assert!(harness.flights.is_empty());
+    assert!(harness.in_flight.is_empty());
     harness.settle_all();
 
     harness.claimed([row("next", "a")]);
 
-    assert_eq!(harness.flying(), ["next"]);
+    assert_eq!(harness.in_flight_ids(), ["next"]);
 }
 
-/// The same when the probe's channel died and too little of its lease is left to try it alone.
+/// The probe's channel closes when too little of the lease is left to retry it alone.
 #[test]
-fn a_probe_whose_channel_died_late_makes_room_for_another() {
+fn a_probe_whose_channel_closed_late_is_replaced() {
     let mut harness = Harness::with_defaults();
     open(&mut harness);
     let request = harness.claim_request();
@@ -318,31 +318,31 @@ fn a_probe_whose_channel_died_late_makes_room_for_another() {
     harness.pass(seconds(20));
     harness.claimed([row("probe", "a")]);
     harness.pass(seconds(5));
-    harness.land("probe", crate::harness::channel_closed());
-    assert!(harness.flights.is_empty(), "too late to try it alone");
+    harness.complete("probe", crate::harness::channel_closed());
+    assert!(harness.in_flight.is_empty(), "too little of the lease is left for a retry");
     harness.settle_all();
 
     harness.claimed([row("next", "a")]);
 
-    assert_eq!(harness.flying(), ["next"]);
+    assert_eq!(harness.in_flight_ids(), ["next"]);
 }
 
-/// The breaker's pause ends while it can let nothing through: its driver must not spin on that moment.
+/// The probe becomes due while the quarantine blocks it. The engine's timer must not busy-loop.
 #[test]
 fn a_breaker_that_opens_beside_a_quarantine_waits_for_its_end() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 6, "a"));
     harness.claimed([]);
-    harness.land("e0", crate::harness::channel_closed());
+    harness.complete("e0", crate::harness::channel_closed());
     for number in 1..6 {
-        harness.land(&format!("e{number}"), timed_out());
+        harness.complete(&format!("e{number}"), timed_out());
     }
     harness.settle_all();
 
     harness.pass(seconds(10));
     assert!(harness.claims.is_empty());
 
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     assert_eq!(harness.claim_request().limit, 500);
 }
 
@@ -352,7 +352,7 @@ fn a_hundred_failures_at_once_open_the_breaker_once() {
     harness.claimed(rows("e", 100, "a"));
 
     for number in 0..100 {
-        harness.land(&format!("e{number}"), timed_out());
+        harness.complete(&format!("e{number}"), timed_out());
     }
 
     let opened = harness.reports.iter().filter(|report| matches!(report, Report::CircuitOpened(..))).count();

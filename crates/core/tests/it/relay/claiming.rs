@@ -68,7 +68,7 @@ fn a_full_batch_is_followed_by_the_next_claim_at_once() {
     assert_eq!(harness.claims.len(), 1);
 }
 
-/// Rows that others hold locks on are due and cannot be claimed: asking again at once would spin.
+/// Rows that other relays have locked are due but cannot be claimed, so an immediate retry would busy-loop.
 #[test]
 fn an_empty_claim_with_more_due_rows_waits_all_the_same() {
     let mut harness = Harness::with_defaults();
@@ -80,7 +80,7 @@ fn an_empty_claim_with_more_due_rows_waits_all_the_same() {
     assert_eq!(harness.claims.len(), 1);
 }
 
-/// In ordered mode a long aggregate that cannot go on lies before all others, a page of it at a time.
+/// In ordered mode, a long blocked aggregate may come before all other rows and is postponed page by page.
 #[test]
 fn a_claim_that_only_put_rows_off_is_followed_by_the_next_at_once() {
     let mut harness = idle();
@@ -147,7 +147,7 @@ fn idle() -> Harness {
 }
 
 #[test]
-fn claims_stop_while_a_slow_destination_fills_the_hands_and_go_on_when_they_empty() {
+fn claims_stop_at_capacity_and_resume_when_rows_are_settled() {
     let mut harness = Harness::new(small(), &["a"]);
     harness.claimed_of_more(rows("first", 4, "a"));
     harness.claimed_of_more(rows("second", 4, "a"));
@@ -157,8 +157,8 @@ fn claims_stop_while_a_slow_destination_fills_the_hands_and_go_on_when_they_empt
     assert_eq!(harness.relay.held(), 8);
 
     for _ in 0..4 {
-        let event = harness.flying()[0].to_owned();
-        harness.land(&event, confirmed());
+        let event = harness.in_flight_ids()[0].to_owned();
+        harness.complete(&event, confirmed());
     }
     harness.settle_all();
     assert_eq!(harness.relay.held(), 4);
@@ -166,7 +166,7 @@ fn claims_stop_while_a_slow_destination_fills_the_hands_and_go_on_when_they_empt
 }
 
 #[test]
-fn claims_stop_while_the_held_bytes_leave_no_room_for_another_batch() {
+fn claims_stop_while_another_batch_would_exceed_the_byte_limit() {
     let settings =
         RelaySettings { batch_bytes: 10_000, held_bytes: 25_000, window: 1, ..RelaySettings::default() };
     let mut harness = Harness::new(settings, &["a"]);
@@ -176,19 +176,19 @@ fn claims_stop_while_the_held_bytes_leave_no_room_for_another_batch() {
 
     harness.pass(seconds(5));
     assert!(harness.claims.is_empty());
-    harness.land("first", confirmed());
+    harness.complete("first", confirmed());
     assert_eq!(harness.claims.len(), 1);
 }
 
 #[test]
-fn a_batch_larger_than_everything_that_may_be_held_is_claimed_with_empty_hands() {
+fn a_batch_above_the_byte_limit_is_claimed_when_nothing_is_held() {
     let settings = RelaySettings { batch_bytes: 10_000, held_bytes: 5_000, ..RelaySettings::default() };
     let mut harness = Harness::new(settings, &["a"]);
 
     harness.claimed_of_more([row("e", "a")]);
     assert!(harness.claims.is_empty());
 
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     assert_eq!(harness.claims.len(), 1);
 }
 
@@ -204,9 +204,9 @@ fn one_row_heavier_than_every_limit_still_flows() {
 
     harness.claimed([row("heavy", "a").payload(1_000_000)]);
 
-    assert_eq!(harness.flying(), ["heavy"]);
+    assert_eq!(harness.in_flight_ids(), ["heavy"]);
     harness.pass(seconds(1));
-    assert!(harness.claims.is_empty(), "nothing is claimed on top of it");
+    assert!(harness.claims.is_empty(), "no further rows are claimed");
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn a_failed_claim_owns_nothing_and_is_repeated_after_a_growing_pause() {
     assert!(harness.reports.iter().any(|report| matches!(report, Report::Store("claim", _))));
 }
 
-/// Unknown means not owned: the rows come back by a sweep, and claiming goes on under another token.
+/// A sweep recovers the rows, and the next claim uses a new token.
 #[test]
 fn a_claim_whose_commit_got_no_answer_owns_nothing() {
     let mut harness = Harness::with_defaults();
@@ -238,7 +238,7 @@ fn a_claim_whose_commit_got_no_answer_owns_nothing() {
     harness.feed(Input::ClaimFailed(StoreError::CommitUnknown("connection lost".into())));
 
     assert_eq!(harness.relay.held(), 0);
-    assert!(harness.flights.is_empty());
+    assert!(harness.in_flight.is_empty());
     assert_ne!(harness.claim_request().token().to_hex(), lost);
 }
 
@@ -252,7 +252,7 @@ fn a_wake_up_does_not_hurry_a_failing_store() {
     assert!(harness.claims.is_empty());
 }
 
-/// Deadlock victims try again almost at once (MySQL error 1213).
+/// Deadlock victims (MySQL error 1213) retry almost at once.
 #[test]
 fn a_contended_claim_is_repeated_within_milliseconds() {
     let mut harness = Harness::with_defaults();
@@ -269,14 +269,14 @@ fn an_event_without_a_route_waits_and_is_reported() {
 
     harness.claimed([row("lost", "nowhere").age(seconds(600)), row("found", "a")]);
 
-    assert_eq!(harness.flying(), ["found"]);
+    assert_eq!(harness.in_flight_ids(), ["found"]);
     assert!(matches!(&harness.reports[..], [Report::NoRoute(id, _)] if id.as_str() == "lost"));
-    let Transition::Release { delay, why } = harness.settle_one() else { panic!("the row waits") };
+    let Transition::Release { delay, why } = harness.settle_one() else { panic!("expected a release") };
     assert_eq!(delay, seconds(30));
-    assert!(why.contains("no route takes event type \"nowhere\""), "{why}");
+    assert!(why.contains("no route matches event type \"nowhere\""), "{why}");
 }
 
-/// During a deployment the relay beside it may have the route.
+/// During a rolling deployment, another relay may have the route.
 #[test]
 fn a_young_event_without_a_route_is_soon_offered_to_other_relays() {
     let mut harness = Harness::with_defaults();
@@ -286,7 +286,7 @@ fn a_young_event_without_a_route_is_soon_offered_to_other_relays() {
 
     let delays = harness.settle_all().into_iter().map(|(_, to)| match to {
         Transition::Release { delay, .. } => delay.as_secs(),
-        other => panic!("the row waits: {other:?}"),
+        other => panic!("expected a release: {other:?}"),
     });
     assert_eq!(delays.collect::<Vec<_>>(), [1, 1, 2, 8, 30]);
 }
@@ -316,9 +316,9 @@ fn a_rule_that_leads_to_an_unconfigured_destination_is_reported_too() {
     assert_eq!(harness.settle_all().len(), 2);
 }
 
-/// A rule that was forgotten concerns all events of a type: one line says it, and their return leaves room for others.
+/// A missing rule affects every event of a type, so it must flood neither the log nor the claims.
 #[test]
-fn events_without_a_route_are_told_of_once_and_come_back_spread_out() {
+fn events_without_a_route_are_reported_once_and_staggered() {
     let mut harness = Harness::with_defaults();
 
     harness.claimed(rows("lost", 1_100, "nowhere"));
@@ -328,14 +328,13 @@ fn events_without_a_route_are_told_of_once_and_come_back_spread_out() {
         .into_iter()
         .map(|(id, to)| match to {
             Transition::Release { delay, .. } => delay,
-            other => panic!("{id} does not wait: {other:?}"),
+            other => panic!("{id} was not released: {other:?}"),
         })
         .collect();
     assert_eq!((delays.iter().min(), delays.iter().max()), (Some(&seconds(1)), Some(&millis(1_500))));
     assert!(matches!(&harness.reports[..], [Report::NoRoute(..)]), "{:?}", harness.reports);
 }
 
-/// A corrupt row hinders nobody.
 #[test]
 fn a_malformed_row_goes_dead_and_its_neighbours_flow() {
     let mut harness = Harness::with_defaults();
@@ -346,7 +345,7 @@ fn a_malformed_row_goes_dead_and_its_neighbours_flow() {
 
     harness.feed(Input::Claimed(Claimed { claims, malformed: vec![malformed], ..Claimed::default() }));
 
-    assert_eq!(harness.flying(), ["fine"]);
+    assert_eq!(harness.in_flight_ids(), ["fine"]);
     let reason = "payload is not valid JSON".into();
     assert_eq!(harness.settle_one(), Transition::Dead { reason });
     assert_eq!((harness.relay.totals().claimed, harness.relay.totals().dead), (2, 1));
@@ -356,7 +355,7 @@ fn a_malformed_row_goes_dead_and_its_neighbours_flow() {
 fn nothing_is_claimed_while_settles_fail() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     harness.claim_request();
     harness.settle_failed(StoreError::Unavailable("read-only".into()));
     harness.feed(Input::Claimed(Claimed::default()));

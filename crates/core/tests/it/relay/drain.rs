@@ -1,4 +1,4 @@
-//! The way out.
+//! Graceful shutdown of the relay engine.
 
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::{Input, RelaySettings};
@@ -6,7 +6,7 @@ use consign_core::settle::Transition;
 
 use crate::harness::{Harness, channel_closed, confirmed, row, rows, seconds};
 
-/// A relay that waits for neither claim nor sweep.
+/// A relay with no pending claim or sweep.
 fn resting(settings: RelaySettings) -> Harness {
     let mut harness = Harness::new(settings, &["a"]);
     harness.swept(0);
@@ -33,16 +33,16 @@ fn an_idle_relay_stops_at_once() {
 }
 
 #[test]
-fn a_drain_releases_what_waits_waits_for_flights_and_stops_when_all_is_settled() {
+fn a_drain_releases_queued_rows_and_stops_when_all_publishes_are_settled() {
     let settings = RelaySettings { window: 1, ..RelaySettings::default() };
     let mut harness = resting(settings);
     harness.claimed(rows("e", 3, "a"));
 
     harness.feed(Input::Drain);
     assert_eq!(released(&harness.settle_all()), ["e1", "e2"]);
-    assert_eq!((harness.stops, harness.flying()), (0, vec!["e0"]));
+    assert_eq!((harness.stops, harness.in_flight_ids()), (0, vec!["e0"]));
 
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     assert_eq!(harness.stops, 0);
     assert!(matches!(harness.settle_one(), Transition::Sent(_)));
     assert_eq!(harness.stops, 1);
@@ -71,7 +71,7 @@ fn rows_of_a_claim_that_was_open_when_the_drain_began_are_released() {
     harness.claimed([row("e", "a"), row("killer", "a").swept_twice()]);
 
     assert_eq!(released(&harness.settle_all()), ["e", "killer"]);
-    assert!(harness.flights.is_empty());
+    assert!(harness.in_flight.is_empty());
     assert_eq!(harness.stops, 1);
 }
 
@@ -109,22 +109,22 @@ fn an_outcome_after_the_deadline_settles_nothing() {
     harness.feed(Input::Drain);
     harness.pass(seconds(3));
 
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
 
     assert_eq!(released(&harness.settle_all()), ["e"]);
     assert_eq!((harness.relay.totals().late_outcomes, harness.stops), (1, 1));
 }
 
 #[test]
-fn a_channel_that_dies_during_the_drain_quarantines_nothing() {
+fn a_channel_that_closes_during_the_drain_quarantines_nothing() {
     let mut harness = resting(RelaySettings::default());
     harness.claimed(rows("e", 2, "a"));
     harness.feed(Input::Drain);
 
-    harness.land("e0", channel_closed());
-    harness.land("e1", channel_closed());
+    harness.complete("e0", channel_closed());
+    harness.complete("e1", channel_closed());
 
-    assert!(harness.flights.is_empty());
+    assert!(harness.in_flight.is_empty());
     let settled = harness.settle_all();
     assert!(settled.iter().all(|(_, to)| matches!(to, Transition::Release { .. })), "{settled:?}");
     assert_eq!((settled.len(), harness.stops), (2, 1));
@@ -136,26 +136,26 @@ fn suspects_and_twice_swept_rows_are_released_by_a_drain() {
     harness.claimed_of_more(rows("e", 3, "a"));
     harness.claimed([row("killer", "a").swept_twice()]);
     for number in 0..3 {
-        harness.land_on_window(&format!("e{number}"), channel_closed());
+        harness.complete_on_window(&format!("e{number}"), channel_closed());
     }
-    assert_eq!(harness.flying(), ["e0"]);
+    assert_eq!(harness.in_flight_ids(), ["e0"]);
 
     harness.feed(Input::Drain);
 
     assert_eq!(released(&harness.settle_all()), ["e1", "e2", "killer"]);
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     harness.settle_all();
     assert_eq!(harness.stops, 1);
 }
 
-/// L6: with the store down a drain ends at its deadline after one last try, not whole pauses later.
+/// The drain must end at its deadline, without waiting for the backoff.
 #[test]
 fn a_drain_against_a_failing_store_gives_up_after_a_last_try_at_the_deadline() {
     let mut harness = resting(RelaySettings { drain: seconds(6), ..RelaySettings::default() });
     harness.claimed([row("e", "a")]);
     harness.feed(Input::Drain);
     let began = harness.now;
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     let down = || StoreError::Unavailable("down".into());
     harness.settle_failed(down());
     while harness.now < began.plus(seconds(6)) {
@@ -174,7 +174,7 @@ fn a_drain_against_a_failing_store_gives_up_after_a_last_try_at_the_deadline() {
     assert_eq!(harness.relay.next_timer(), None);
 }
 
-/// Seed 360723 of the simulator: the release of a row was dropped with an older settle, and nobody had ever tried it.
+/// A release that was never attempted must not be dropped together with an older failed settle.
 #[test]
 fn a_settle_that_fails_past_the_deadline_takes_no_other_with_it() {
     let settings = RelaySettings { drain: seconds(3), ..RelaySettings::default() };
@@ -182,7 +182,7 @@ fn a_settle_that_fails_past_the_deadline_takes_no_other_with_it() {
     let mut harness = resting(settings);
     harness.claimed(rows("e", 2, "a"));
     harness.feed(Input::Drain);
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     harness.pass(linger);
     assert_eq!(harness.settling().len(), 1);
 

@@ -5,7 +5,7 @@ use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
 use crate::harness::{Harness, millis, row, seconds};
 
-/// An entry that was first written `since` seconds ago and lives for `left` more.
+/// An entry that was created `since` seconds ago and expires in `left` seconds.
 fn entry(scope: &str, since: u64, left: u64) -> SystemicFailure {
     SystemicFailure {
         scope: scope.into(),
@@ -19,10 +19,10 @@ fn scopes(notes: &[SystemicFailureNote]) -> Vec<&str> {
     notes.iter().map(SystemicFailureNote::scope).collect()
 }
 
-/// A relay with a route for the event type `a` only, which reaches the shared table.
+/// A relay that shares systemic failures and has a route only for the event type `a`.
 fn relay() -> Harness {
     let mut harness = Harness::with_defaults();
-    harness.heard(Vec::new());
+    harness.exchange(Vec::new());
     harness
 }
 
@@ -33,8 +33,8 @@ fn a_missing_route_is_requested_until_the_request_is_written() {
 
     assert_eq!(scopes(&harness.shares[0]), ["~wanted: event type new"]);
     harness.alone();
-    assert_eq!(scopes(&harness.heard(Vec::new())), ["~wanted: event type new"]);
-    assert!(harness.heard(Vec::new()).is_empty());
+    assert_eq!(scopes(&harness.exchange(Vec::new())), ["~wanted: event type new"]);
+    assert!(harness.exchange(Vec::new()).is_empty());
 }
 
 #[test]
@@ -43,19 +43,20 @@ fn a_relay_offers_the_requested_routes_that_it_has_while_it_is_healthy() {
     let requests = || wanted.map(|route| entry(&format!("~wanted: {route}"), 1, 500)).to_vec();
     let mut harness = relay();
 
-    harness.heard(requests());
-    let offers = harness.heard(requests());
+    harness.exchange(requests());
+    let offers = harness.exchange(requests());
     assert_eq!(scopes(&offers), ["~offered: event type a", "~offered: destination a"]);
 
     harness.unavailable("a");
-    assert!(harness.heard(requests()).is_empty());
+    assert!(harness.exchange(requests()).is_empty());
 }
 
 #[test]
 fn a_request_that_no_relay_answers_stops_no_relay() {
     let mut harness = relay();
 
-    harness.heard(vec![entry("~wanted: event type new", 30, 500), entry("~offered: event type new", 30, 0)]);
+    harness
+        .exchange(vec![entry("~wanted: event type new", 30, 500), entry("~offered: event type new", 30, 0)]);
 
     assert_eq!(harness.relay.standing_by_for(), None);
 }
@@ -63,7 +64,7 @@ fn a_request_that_no_relay_answers_stops_no_relay() {
 #[test]
 fn a_relay_claims_nothing_until_the_offer_of_a_route_that_it_lacks_expires() {
     let mut harness = relay();
-    harness.heard(vec![entry("~offered: event type new", 0, 4)]);
+    harness.exchange(vec![entry("~offered: event type new", 0, 4)]);
     harness.claimed([]);
 
     harness.feed(Input::Wakeup);
@@ -78,7 +79,7 @@ fn a_relay_claims_nothing_until_the_offer_of_a_route_that_it_lacks_expires() {
 fn an_offer_from_before_the_database_clock_was_set_back_stops_no_relay() {
     let mut harness = relay();
 
-    harness.heard(vec![entry("~offered: event type new", 0, 3_600)]);
+    harness.exchange(vec![entry("~offered: event type new", 0, 3_600)]);
 
     assert_eq!(harness.relay.standing_by_for(), None);
 }
@@ -88,7 +89,8 @@ fn relays_that_each_lack_a_route_take_turns() {
     let mut harness = relay();
 
     let turns = [0, 4, 5, 9, 10].map(|since| {
-        harness.heard(vec![entry("~offered: event type a", since, 4), entry("~offered: event type b", 0, 4)]);
+        harness
+            .exchange(vec![entry("~offered: event type a", since, 4), entry("~offered: event type b", 0, 4)]);
         harness.relay.standing_by_for().is_some()
     });
 

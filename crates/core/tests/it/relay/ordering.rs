@@ -1,4 +1,4 @@
-//! Ordered mode: the events of one aggregate one after the other, different aggregates side by side.
+//! Ordered mode publishes the events of one aggregate in sequence, and different aggregates concurrently.
 
 use consign_core::outcome::Outcome;
 use consign_core::ports::StoreError;
@@ -24,38 +24,38 @@ fn ids(settled: &[(String, Transition)]) -> Vec<&str> {
 fn delay(transition: &Transition) -> std::time::Duration {
     match transition {
         Transition::Retry { delay, .. } | Transition::Release { delay, .. } => *delay,
-        other => panic!("the row does not go back: {other:?}"),
+        other => panic!("the row did not return to NEW: {other:?}"),
     }
 }
 
 #[test]
-fn the_next_event_takes_off_only_after_the_previous_one_is_settled() {
+fn the_next_event_is_published_only_after_the_previous_one_is_settled() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1), order("x", 2), order("x", 3)]);
-    assert_eq!(harness.flying(), ["x1"]);
+    assert_eq!(harness.in_flight_ids(), ["x1"]);
 
-    harness.land("x1", confirmed());
-    assert!(harness.flying().is_empty(), "confirmed is not settled");
-    assert_eq!(harness.settling().len(), 1, "nobody else is on the way, so nothing is waited for");
+    harness.complete("x1", confirmed());
+    assert!(harness.in_flight_ids().is_empty(), "the next event waits for the settle, not only the confirm");
+    assert_eq!(harness.settling().len(), 1, "with nothing in flight, the settle is written at once");
 
     harness.settled(Settled::Applied);
-    assert_eq!(harness.flying(), ["x2"]);
-    harness.land("x2", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["x2"]);
+    harness.complete("x2", confirmed());
     harness.settle_all();
-    assert_eq!(harness.flying(), ["x3"]);
-    harness.land("x3", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["x3"]);
+    harness.complete("x3", confirmed());
     harness.settle_all();
     assert_eq!(harness.relay.held(), 0);
     assert_eq!(harness.relay.totals().sent, 3);
 }
 
 #[test]
-fn aggregates_are_side_by_side() {
+fn different_aggregates_are_published_concurrently() {
     let mut harness = ordered(DeadHead::Block);
 
     harness.claimed([order("x", 1), order("x", 2), order("y", 1), order("y", 2), order("z", 1)]);
 
-    assert_eq!(harness.flying(), ["x1", "y1", "z1"]);
+    assert_eq!(harness.in_flight_ids(), ["x1", "y1", "z1"]);
 }
 
 #[test]
@@ -64,16 +64,16 @@ fn events_without_an_aggregate_have_no_order() {
 
     harness.claimed([row("p", "a"), row("q", "a")]);
 
-    assert_eq!(harness.flying(), ["p", "q"]);
+    assert_eq!(harness.in_flight_ids(), ["p", "q"]);
 }
 
 #[test]
-fn competing_mode_waits_for_nobody() {
+fn competing_mode_does_not_wait_for_earlier_events() {
     let mut harness = Harness::with_defaults();
 
     harness.claimed([order("x", 1), order("x", 2)]);
 
-    assert_eq!(harness.flying(), ["x1", "x2"]);
+    assert_eq!(harness.in_flight_ids(), ["x1", "x2"]);
 }
 
 #[test]
@@ -81,18 +81,17 @@ fn followers_go_back_with_the_event_before_them_and_for_as_long() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1), order("x", 2), order("x", 3), order("y", 1)]);
 
-    harness.land("x1", refused());
+    harness.complete("x1", refused());
     let settled = harness.settle_all();
 
     assert_eq!(ids(&settled), ["x1", "x2", "x3"]);
     let waits: Vec<_> = settled.iter().map(|(_, to)| delay(to)).collect();
     assert_eq!(waits, vec![waits[0]; 3]);
     assert!(settled[1..].iter().all(|(_, to)| matches!(to, Transition::Release { .. })), "{settled:?}");
-    assert_eq!(harness.flying(), ["y1"]);
+    assert_eq!(harness.in_flight_ids(), ["y1"]);
     assert_eq!(harness.relay.held(), 1);
 }
 
-/// What waits for its turn takes memory as well.
 #[test]
 fn followers_count_against_the_bytes_that_may_be_held_until_they_go() {
     let heavy = |step| order("x", step).payload(8_000);
@@ -102,94 +101,94 @@ fn followers_count_against_the_bytes_that_may_be_held_until_they_go() {
         order: Order::PerAggregate { dead: DeadHead::Block },
         ..RelaySettings::default()
     };
-    for (outcome, flying) in [(confirmed(), vec!["x2"]), (refused(), vec![])] {
+    for (outcome, in_flight_ids) in [(confirmed(), vec!["x2"]), (refused(), vec![])] {
         let mut harness = Harness::new(settings.clone(), &["a"]);
         harness.claimed_of_more([heavy(1), heavy(2)]);
         harness.pass(seconds(1));
-        assert!(harness.claims.is_empty(), "one flies and one follows");
+        assert!(harness.claims.is_empty(), "one event is in flight and one is queued behind it");
 
-        harness.land("x1", outcome);
+        harness.complete("x1", outcome);
         harness.settle_all();
 
-        assert_eq!((harness.flying(), harness.claims.len()), (flying, 1));
+        assert_eq!((harness.in_flight_ids(), harness.claims.len()), (in_flight_ids, 1));
     }
 }
 
 #[test]
 fn a_dead_event_blocks_its_aggregate() {
     let mut harness = ordered(DeadHead::Block);
-    let bad = harness.accused(order("x", 1));
+    let bad = harness.suspected(order("x", 1));
     harness.claimed([bad, order("x", 2), order("y", 1)]);
 
-    harness.land("x1", Outcome::Rejected { reason: "too large".into() });
+    harness.complete("x1", Outcome::Rejected { reason: "too large".into() });
     let settled = harness.settle_all();
 
     assert_eq!(ids(&settled), ["x1", "x2"]);
     assert!(matches!(settled[0].1, Transition::Dead { .. }));
     assert_eq!(delay(&settled[1].1), seconds(30));
-    assert_eq!(harness.flying(), ["y1"]);
+    assert_eq!(harness.in_flight_ids(), ["y1"]);
 }
 
 #[test]
 fn a_dead_event_is_skipped_once_it_is_dead_in_the_store_too() {
     let mut harness = ordered(DeadHead::Skip);
-    let bad = harness.accused(order("x", 1));
+    let bad = harness.suspected(order("x", 1));
     harness.claimed([bad, order("x", 2)]);
 
-    harness.land("x1", Outcome::Rejected { reason: "too large".into() });
-    assert!(harness.flying().is_empty());
+    harness.complete("x1", Outcome::Rejected { reason: "too large".into() });
+    assert!(harness.in_flight_ids().is_empty());
     let settled = harness.settle_all();
 
     assert_eq!(ids(&settled), ["x1"]);
-    assert_eq!(harness.flying(), ["x2"]);
+    assert_eq!(harness.in_flight_ids(), ["x2"]);
 }
 
 #[test]
-fn nobody_follows_an_event_that_was_fenced() {
+fn the_followers_of_a_fenced_event_are_not_published() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1), order("x", 2)]);
-    harness.land("x1", confirmed());
+    harness.complete("x1", confirmed());
 
     harness.settled(Settled::Fenced);
 
     let settled = harness.settle_all();
     assert_eq!(ids(&settled), ["x2"]);
     assert_eq!(delay(&settled[0].1), seconds(1));
-    assert!(harness.flying().is_empty());
+    assert!(harness.in_flight_ids().is_empty());
 }
 
 #[test]
-fn a_settle_without_an_answer_is_repeated_before_anybody_follows() {
+fn an_unanswered_settle_is_retried_before_the_next_event() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1), order("x", 2)]);
-    harness.land("x1", confirmed());
+    harness.complete("x1", confirmed());
 
     harness.settle_failed(StoreError::CommitUnknown("reset".into()));
-    assert!(harness.flying().is_empty());
+    assert!(harness.in_flight_ids().is_empty());
     harness.pass(seconds(5));
     harness.settled(Settled::AlreadyApplied);
 
-    assert_eq!(harness.flying(), ["x2"]);
+    assert_eq!(harness.in_flight_ids(), ["x2"]);
 }
 
-/// Found by the simulator: an answer that took seconds let the next event overtake the one that people had requeued.
+/// A late settle response must not let the next event overtake one that an operator has requeued.
 #[test]
-fn what_became_of_an_earlier_claim_of_the_same_event_lets_nobody_follow() {
+fn a_late_result_of_an_earlier_claim_does_not_advance_the_chain() {
     for late in [Settled::AlreadyApplied, Settled::Fenced] {
         let mut harness = ordered(DeadHead::Block);
-        let bad = harness.accused(order("x", 1));
+        let bad = harness.suspected(order("x", 1));
         harness.claimed([bad]);
-        harness.land("x1", Outcome::Rejected { reason: "too large".into() });
+        harness.complete("x1", Outcome::Rejected { reason: "too large".into() });
         assert_eq!(ids(&harness.settling()), ["x1"]);
 
         harness.claimed([order("x", 1), order("x", 2)]);
-        assert_eq!(harness.flying(), ["x1"], "requeued by people, and claimed again");
+        assert_eq!(harness.in_flight_ids(), ["x1"], "the requeued event is claimed again");
         harness.settled(late);
 
-        assert_eq!(harness.flying(), ["x1"]);
-        harness.land("x1", confirmed());
+        assert_eq!(harness.in_flight_ids(), ["x1"]);
+        harness.complete("x1", confirmed());
         assert_eq!(ids(&harness.settle_all()), ["x1"]);
-        assert_eq!(harness.flying(), ["x2"]);
+        assert_eq!(harness.in_flight_ids(), ["x2"]);
     }
 }
 
@@ -197,14 +196,14 @@ fn what_became_of_an_earlier_claim_of_the_same_event_lets_nobody_follow() {
 fn an_event_that_the_store_never_takes_for_sent_goes_back_with_those_behind_it() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1), order("x", 2)]);
-    harness.land("x1", confirmed());
+    harness.complete("x1", confirmed());
 
     harness.settle_failed(StoreError::Data("bad value".into()));
 
     let settled = harness.settle_all();
     assert_eq!(ids(&settled), ["x1", "x2"]);
     assert_eq!(delay(&settled[1].1), delay(&settled[0].1));
-    assert!(harness.flying().is_empty());
+    assert!(harness.in_flight_ids().is_empty());
     assert_eq!(harness.relay.held(), 0);
 }
 
@@ -214,36 +213,36 @@ fn a_chain_without_a_route_goes_back_whole() {
 
     harness.claimed([row("x1", "nowhere").of("x"), order("x", 2)]);
 
-    assert!(harness.flying().is_empty());
+    assert!(harness.in_flight_ids().is_empty());
     let settled = harness.settle_all();
     assert_eq!(ids(&settled), ["x1", "x2"]);
     assert_eq!(delay(&settled[1].1), delay(&settled[0].1));
 }
 
 #[test]
-fn a_drain_gives_followers_back_and_waits_for_what_is_on_its_way() {
+fn a_drain_releases_followers_and_waits_for_in_flight_events() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1), order("x", 2), order("x", 3)]);
     harness.claim_request();
 
     harness.feed(Input::Drain);
     harness.feed(Input::ClaimFailed(StoreError::Contended("deadlock".into())));
-    assert_eq!(harness.flying(), ["x1"]);
-    harness.land("x1", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["x1"]);
+    harness.complete("x1", confirmed());
     let settled = harness.settle_all();
 
     assert_eq!(ids(&settled), ["x2", "x3", "x1"]);
-    assert!(harness.flying().is_empty());
+    assert!(harness.in_flight_ids().is_empty());
     assert_eq!(harness.relay.held(), 0);
 }
 
-/// Its leases end by themselves; a drain that waited for them would never be over.
+/// Their leases expire anyway, and waiting for the database could block the drain forever.
 #[test]
-fn followers_are_forgotten_when_the_store_is_away_at_the_drains_deadline() {
+fn followers_are_dropped_when_the_store_is_unavailable_at_the_drain_deadline() {
     let mut harness = ordered(DeadHead::Block);
     harness.swept(0);
     harness.claimed_of_more([order("x", 1)]);
-    harness.land("x1", confirmed());
+    harness.complete("x1", confirmed());
     assert_eq!((harness.settles.len(), harness.claims.len()), (1, 1));
     harness.feed(Input::Drain);
     harness.claimed([order("x", 2)]);
@@ -259,24 +258,24 @@ fn followers_are_forgotten_when_the_store_is_away_at_the_drains_deadline() {
 fn followers_that_waited_too_long_are_not_published_on_a_lease_that_is_nearly_over() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1), order("x", 2), order("x", 3)]);
-    harness.land("x1", confirmed());
+    harness.complete("x1", confirmed());
     harness.pass(seconds(26));
 
     harness.settled(Settled::Applied);
 
-    assert!(harness.flying().is_empty());
+    assert!(harness.in_flight_ids().is_empty());
     assert_eq!(ids(&harness.settle_all()), ["x2", "x3"]);
 }
 
-/// The store hands an event out again after its lease ended; the older attempt of the same relay is still under way.
+/// The event's lease expires and the same relay claims it again, while the older publish is still in flight.
 #[test]
 fn an_event_claimed_again_waits_for_its_own_older_attempt() {
     let mut harness = ordered(DeadHead::Block);
     harness.claimed([order("x", 1)]);
     harness.claimed([order("x", 1)]);
-    assert_eq!(harness.flying(), ["x1"]);
+    assert_eq!(harness.in_flight_ids(), ["x1"]);
 
-    harness.land("x1", confirmed());
+    harness.complete("x1", confirmed());
     harness.settled(Settled::Fenced);
 
     let settled = harness.settle_all();
@@ -290,10 +289,10 @@ fn a_count_of_attempts_ends_in_dead_only_for_the_event_at_fault() {
     let order_settings = Order::PerAggregate { dead: DeadHead::Block };
     let settings = RelaySettings { order: order_settings, retry, ..RelaySettings::default() };
     let mut harness = Harness::new(settings, &["a"]);
-    let bad = harness.accused(order("x", 1));
+    let bad = harness.suspected(order("x", 1));
     harness.claimed([bad, order("x", 2)]);
 
-    harness.land("x1", Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() });
+    harness.complete("x1", Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() });
     let settled = harness.settle_all();
 
     assert!(matches!(settled[0].1, Transition::Dead { .. }), "{settled:?}");

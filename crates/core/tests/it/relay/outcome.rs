@@ -1,4 +1,4 @@
-//! What each outcome leads to.
+//! The row transition that follows each publish outcome.
 
 use std::time::Duration;
 
@@ -33,10 +33,10 @@ fn only_confirmed_leads_to_sent() {
     for outcome in others {
         let mut harness = Harness::with_defaults();
         harness.claimed([row("e", "a")]);
-        harness.land("e", outcome.clone());
-        // A dead channel's messages are tried once more, alone.
-        if !harness.flights.is_empty() {
-            harness.land("e", outcome.clone());
+        harness.complete("e", outcome.clone());
+        // Messages from a closed channel are retried once, alone.
+        if !harness.in_flight.is_empty() {
+            harness.complete("e", outcome.clone());
         }
 
         let to = harness.settle_one();
@@ -52,7 +52,7 @@ fn only_confirmed_leads_to_sent() {
 #[test]
 fn a_message_that_is_rejected_again_while_others_are_sent_is_dead_and_reported() {
     let mut harness = Harness::with_defaults();
-    let poison = harness.accused(row("poison", "a"));
+    let poison = harness.suspected(row("poison", "a"));
 
     let to = harness.publish_one(poison, rejected());
 
@@ -62,13 +62,13 @@ fn a_message_that_is_rejected_again_while_others_are_sent_is_dead_and_reported()
 }
 
 #[test]
-fn a_rejected_message_does_not_punish_its_neighbours() {
+fn a_rejected_message_does_not_affect_other_messages() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 3, "a"));
 
-    harness.land("e1", rejected());
-    harness.land("e0", confirmed());
-    harness.land("e2", confirmed());
+    harness.complete("e1", rejected());
+    harness.complete("e0", confirmed());
+    harness.complete("e2", confirmed());
 
     let settled = harness.settle_all();
     let sent = settled.iter().filter(|(_, to)| matches!(to, Transition::Sent(_))).count();
@@ -84,7 +84,7 @@ fn refused_gives_the_attempt_back() {
     assert!(matches!(to, Transition::Release { .. }), "{to:?}");
 }
 
-/// A row that is released at once would be back before the destination is.
+/// Without a delay, the row would be due again before the destination has recovered.
 #[test]
 fn a_refused_row_waits_longer_with_every_attempt() {
     let retry = RetryPolicy { jitter: 0.0, ..RetryPolicy::default() };
@@ -98,7 +98,7 @@ fn a_refused_row_waits_longer_with_every_attempt() {
     }
 }
 
-/// One queue that is full, beside others that are not, keeps the breaker closed: its rows must get out of the way.
+/// One full queue does not open the breaker while other queues work, so its rows must back off on their own.
 #[test]
 fn a_refused_row_waits_at_most_as_long_again_as_it_has_waited() {
     let retry = RetryPolicy { jitter: 0.0, ..RetryPolicy::default() };
@@ -112,27 +112,27 @@ fn a_refused_row_waits_at_most_as_long_again_as_it_has_waited() {
     }
 }
 
-/// It is to be there when the destination comes back.
+/// The row should be due soon after the destination recovers.
 #[test]
-fn a_row_refused_by_a_destination_that_is_away_waits_as_if_it_were_new() {
+fn the_delay_ignores_the_row_age_while_the_destination_is_unavailable() {
     let retry = RetryPolicy { jitter: 0.0, ..RetryPolicy::default() };
     let mut harness = Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"]);
     harness.claimed([row("e", "a").age(seconds(3_600))]);
     harness.unavailable("a");
 
-    harness.land("e", refused());
+    harness.complete("e", refused());
 
     let delay = Duration::from_millis(1_100);
     assert_eq!(harness.settle_one(), Transition::Release { delay, why: "nack".into() });
 }
 
 #[test]
-fn a_type_that_is_unroutable_is_told_of_once_a_minute() {
+fn an_unroutable_type_is_reported_once_a_minute() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 3, "a"));
 
-    harness.land("e0", unroutable());
-    harness.land("e1", unroutable());
+    harness.complete("e0", unroutable());
+    harness.complete("e1", unroutable());
     assert_eq!(harness.reports.len(), 1, "{:?}", harness.reports);
     harness.settle_all();
     harness.pass(seconds(61));
@@ -144,7 +144,7 @@ fn a_type_that_is_unroutable_is_told_of_once_a_minute() {
 }
 
 #[test]
-fn rows_are_counted_by_what_became_of_them() {
+fn rows_are_counted_by_their_result() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 10, "a"));
     let outcomes = [
@@ -156,7 +156,7 @@ fn rows_are_counted_by_what_became_of_them() {
 
     for (numbers, outcome) in outcomes {
         for number in numbers {
-            harness.land(&format!("e{number}"), outcome());
+            harness.complete(&format!("e{number}"), outcome());
         }
     }
     harness.settle_all();
@@ -177,7 +177,7 @@ fn a_refused_row_waits_as_long_as_the_destination_asks() {
     assert_eq!(to, Transition::Release { delay: seconds(90), why: "503".into() });
 }
 
-/// A destination that asks for ten years must not bury the row.
+/// A `Retry-After` of ten years must not postpone the row forever.
 #[test]
 fn a_destination_cannot_ask_for_more_than_an_hour() {
     let asked = Outcome::Refused { reason: "503".into(), retry_after: Some(Duration::from_hours(100_000)) };
@@ -205,7 +205,7 @@ fn the_policy_may_say_that_unroutable_is_dead() {
     let retry = RetryPolicy { unroutable: UnroutablePolicy::Dead, ..RetryPolicy::default() };
     let settings = RelaySettings { retry, ..RelaySettings::default() };
     let mut harness = Harness::new(settings, &["a"]);
-    let bad = harness.accused(row("e", "a"));
+    let bad = harness.suspected(row("e", "a"));
 
     let to = harness.publish_one(bad, unroutable());
 
@@ -213,12 +213,12 @@ fn the_policy_may_say_that_unroutable_is_dead() {
 }
 
 #[test]
-fn giving_up_needs_the_attempts_cap_and_the_minimum_age() {
+fn dead_lettering_needs_the_attempt_limit_and_the_minimum_age() {
     let hour = Duration::from_hours(1);
     let cases = [(19, hour, false), (20, seconds(60), false), (20, hour, true), (200, seconds(60), false)];
     for (attempt, age, gives_up) in cases {
         let mut harness = Harness::with_defaults();
-        let bad = harness.accused(row("e", "a").attempt(attempt).age(age));
+        let bad = harness.suspected(row("e", "a").attempt(attempt).age(age));
 
         let to = harness.publish_one(bad, unroutable());
 
@@ -228,9 +228,9 @@ fn giving_up_needs_the_attempts_cap_and_the_minimum_age() {
 }
 
 #[test]
-fn a_row_given_up_says_after_how_many_attempts_and_why() {
+fn a_dead_row_records_its_attempts_and_last_error() {
     let mut harness = Harness::with_defaults();
-    let bad = harness.accused(row("e", "a").attempt(20).age(Duration::from_hours(1)));
+    let bad = harness.suspected(row("e", "a").attempt(20).age(Duration::from_hours(1)));
 
     let to = harness.publish_one(bad, unroutable());
 

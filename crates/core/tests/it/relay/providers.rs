@@ -1,4 +1,4 @@
-//! What providers need of the engine: limits of their own, and pauses that they ask for.
+//! Per-provider limits and `Retry-After`.
 
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::relay::Input;
@@ -7,7 +7,7 @@ use consign_core::settle::Transition;
 
 use crate::harness::{Harness, confirmed, routes, rows, seconds};
 
-/// Two rows are in flight, and so many wait.
+/// A relay with two rows in flight and `waiting` rows queued.
 fn limited(waiting: usize) -> Harness {
     let mut harness = Harness::with_defaults();
     let routes =
@@ -20,24 +20,24 @@ fn limited(waiting: usize) -> Harness {
 #[test]
 fn a_request_has_its_whole_deadline_or_does_not_begin() {
     let mut harness = limited(1);
-    assert_eq!(harness.flying(), ["e0", "e1"]);
-    assert_eq!(harness.flights[0].publish.deadline, harness.now.plus(seconds(20)));
+    assert_eq!(harness.in_flight_ids(), ["e0", "e1"]);
+    assert_eq!(harness.in_flight[0].publish.deadline, harness.now.plus(seconds(20)));
 
     harness.pass(seconds(6));
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
 
-    assert_eq!(harness.flying(), ["e1"]);
+    assert_eq!(harness.in_flight_ids(), ["e1"]);
 }
 
 #[test]
-fn a_pause_that_was_asked_for_outlasts_the_answers_to_earlier_requests() {
+fn retry_after_outlasts_the_answers_to_earlier_requests() {
     let mut harness = limited(0);
 
-    harness.land(
+    harness.complete(
         "e0",
         Outcome::Unknown(UnknownReason::Answered { status: 503, retry_after: Some(seconds(3600)) }),
     );
-    harness.land("e1", confirmed());
+    harness.complete("e1", confirmed());
 
     assert!(matches!(harness.settle_all()[0].1, Transition::Release { delay, .. } if delay == seconds(3600)));
     harness.pass(seconds(60));

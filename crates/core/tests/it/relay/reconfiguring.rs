@@ -1,4 +1,4 @@
-//! New settings and routes while the relay runs, and policies of destinations and routes.
+//! Changing settings and routes at run time, and the retry policies of destinations and routes.
 
 use std::collections::BTreeMap;
 
@@ -31,12 +31,12 @@ fn table(rules: Vec<Rule>) -> RouteTable {
 fn a_new_window_holds_from_the_next_publish_on() {
     let mut harness = Harness::new(RelaySettings { window: 1, ..RelaySettings::default() }, &["a"]);
     harness.claimed(rows("e", 3, "a"));
-    assert_eq!(harness.flights.len(), 1);
+    assert_eq!(harness.in_flight.len(), 1);
 
     let wider = RelaySettings { window: 3, ..RelaySettings::default() };
     harness.feed(Input::Reconfigure(Box::new(wider), routes(&["a"])));
 
-    assert_eq!(harness.flights.len(), 3);
+    assert_eq!(harness.in_flight.len(), 3);
 }
 
 #[test]
@@ -48,8 +48,8 @@ fn a_new_route_takes_events_that_had_none() {
     harness.feed(Input::Reconfigure(Box::default(), table(vec![rule("other", None)])));
     harness.claimed([row("e", "other")]);
 
-    assert_eq!(harness.flying(), ["e"]);
-    harness.land("e", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["e"]);
+    harness.complete("e", confirmed());
     assert!(matches!(harness.settle_one(), Transition::Sent(_)));
 }
 
@@ -61,7 +61,7 @@ fn a_routes_policy_comes_before_the_destinations_and_that_before_the_relays() {
         .with_retry(BTreeMap::from([(DestinationName::new("a"), dead_at_once())]));
 
     let dies = |harness: &mut Harness, event_type: &str| {
-        let bad = harness.accused(row("e", event_type));
+        let bad = harness.suspected(row("e", event_type));
         matches!(harness.publish_one(bad, unroutable()), Transition::Dead { .. })
     };
 
@@ -73,7 +73,7 @@ fn a_routes_policy_comes_before_the_destinations_and_that_before_the_relays() {
 }
 
 #[test]
-fn a_sweep_gives_no_policys_rows_up_early() {
+fn a_sweep_uses_the_most_lenient_retry_policy() {
     let patient = RetryPolicy { attempts_max: 500, ..RetryPolicy::default() };
     let mut harness = Harness::with_defaults();
     harness.sweeps.clear();
@@ -86,24 +86,27 @@ fn a_sweep_gives_no_policys_rows_up_early() {
 }
 
 #[test]
-fn an_event_older_than_its_policy_allows_dies_at_its_next_counted_failure() {
+fn an_event_beyond_max_age_is_dead_lettered_at_its_next_counted_failure() {
     let retry = RetryPolicy { max_age: Some(seconds(60)), ..RetryPolicy::default() };
     let mut harness = Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"]);
     let [young, spared, old] = [("young", 59), ("spared", 61), ("old", 61)]
-        .map(|(id, age)| harness.accused(row(id, "a").age(seconds(age))));
+        .map(|(id, age)| harness.suspected(row(id, "a").age(seconds(age))));
 
     let young = harness.publish_one(young, unroutable());
     let refused = harness.publish_one(spared, crate::harness::refused());
     let old = harness.publish_one(old, unroutable());
 
     assert!(matches!(young, Transition::Retry { .. }), "{young:?}");
-    assert!(matches!(refused, Transition::Release { .. }), "an outage gives nobody up: {refused:?}");
+    assert!(
+        matches!(refused, Transition::Release { .. }),
+        "an outage must not dead-letter the event: {refused:?}"
+    );
     assert!(matches!(old, Transition::Dead { .. }), "{old:?}");
 }
 
-/// L3: a long backlog for a destination that is away must not keep the claims busy in turn after turn.
+/// A long backlog for an unavailable destination must not fill every claim.
 #[test]
-fn rows_given_back_for_a_destination_that_is_away_come_back_spread_out() {
+fn rows_released_for_an_unavailable_destination_are_staggered() {
     let settings = RelaySettings { batch_rows: 500, ..RelaySettings::default() };
     let mut harness = Harness::new(settings, &["a", "b"]);
     harness.unavailable("a");
@@ -127,11 +130,11 @@ fn rows_given_back_for_a_destination_that_is_away_come_back_spread_out() {
         Transition::Release { delay, .. } => delay,
         other => panic!("{other:?}"),
     };
-    assert!(delay <= seconds(5), "a new outage starts anew: {delay:?}");
+    assert!(delay <= seconds(5), "a new outage restarts the schedule: {delay:?}");
 }
 
 #[test]
-fn a_slow_destination_leaves_room_for_the_others() {
+fn a_slow_destination_leaves_capacity_for_the_others() {
     let settings = RelaySettings { batch_rows: 4, window: 1, held_rows: 20, ..RelaySettings::default() };
     let mut harness = Harness::new(settings, &["a", "b"]);
 
@@ -141,7 +144,7 @@ fn a_slow_destination_leaves_room_for_the_others() {
     }
     harness.claimed_of_more([row("quick", "b")]);
 
-    assert!(harness.flying().contains(&"quick"), "{:?}", harness.flying());
+    assert!(harness.in_flight_ids().contains(&"quick"), "{:?}", harness.in_flight_ids());
     assert!(harness.relay.held() <= 20);
     assert!(harness.relay.totals().released > 20);
 }

@@ -1,4 +1,4 @@
-//! Batches of settlements on their way to the store.
+//! How publish results are batched, written and retried.
 
 use consign_core::outcome::Outcome;
 use consign_core::ports::StoreError;
@@ -16,12 +16,12 @@ fn rejected(reason: &str) -> Outcome {
 }
 
 #[test]
-fn settlements_wait_the_linger_for_company() {
+fn settlements_are_collected_for_the_linger_time() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 3, "a"));
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     harness.pass(millis(2));
-    harness.land("e1", confirmed());
+    harness.complete("e1", confirmed());
     harness.pass(millis(2));
     assert!(harness.settles.is_empty());
 
@@ -36,19 +36,19 @@ fn a_full_batch_does_not_wait() {
     harness.claimed_of_more(rows("e", 2, "a"));
     harness.claimed(rows("f", 2, "a"));
 
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     assert!(harness.settles.is_empty());
-    harness.land("e1", confirmed());
+    harness.complete("e1", confirmed());
 
     assert_eq!(harness.settling().len(), 2);
 }
 
 #[test]
-fn nobody_waits_for_company_when_nothing_else_is_in_flight() {
+fn settlements_do_not_linger_when_nothing_is_in_flight() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
 
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
 
     assert_eq!(harness.settling().len(), 1);
 }
@@ -59,7 +59,7 @@ fn one_batch_is_open_at_a_time_and_the_next_follows_at_once() {
     harness.claimed_of_more(rows("e", 2, "a"));
     harness.claimed_of_more(rows("f", 2, "a"));
     for event in ["e0", "e1", "f0", "f1"] {
-        harness.land(event, confirmed());
+        harness.complete(event, confirmed());
     }
     assert_eq!(harness.settles.len(), 1);
 
@@ -80,8 +80,8 @@ fn every_settlement_carries_the_token_of_its_own_claim() {
     harness.claims.push_back(second);
     harness.claimed([row("second", "a")]);
 
-    harness.land("first", confirmed());
-    harness.land("second", confirmed());
+    harness.complete("first", confirmed());
+    harness.complete("second", confirmed());
     harness.pass(millis(5));
 
     let mut settled = Vec::new();
@@ -96,11 +96,11 @@ fn every_settlement_carries_the_token_of_its_own_claim() {
 fn a_settle_that_failed_is_repeated_whole_and_later_settlements_wait_behind_it() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 3, "a"));
-    harness.land("e0", confirmed());
-    harness.land("e1", confirmed());
+    harness.complete("e0", confirmed());
+    harness.complete("e1", confirmed());
     harness.pass(millis(5));
     harness.settle_failed(StoreError::Unavailable("down".into()));
-    harness.land("e2", confirmed());
+    harness.complete("e2", confirmed());
     assert!(harness.settles.is_empty());
     assert_eq!(harness.relay.held(), 3);
 
@@ -120,7 +120,7 @@ fn a_settle_that_failed_is_repeated_whole_and_later_settlements_wait_behind_it()
 fn a_failed_settle_changed_nothing_and_is_no_repeat() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     assert!(!harness.settles[0].repeat);
 
     harness.settle_failed(StoreError::Contended("deadlock".into()));
@@ -129,12 +129,12 @@ fn a_failed_settle_changed_nothing_and_is_no_repeat() {
     assert!(!harness.settles[0].repeat);
 }
 
-/// F3 and I4: a lost COMMIT reply is repeated as such, and stays so whatever fails next.
+/// After an unanswered COMMIT the batch stays marked as a retry, whatever fails next.
 #[test]
 fn a_settle_whose_commit_got_no_answer_is_repeated_as_a_repeat() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     harness.settle_failed(StoreError::CommitUnknown("connection lost".into()));
     while harness.settles.is_empty() {
         harness.pass_to_timer();
@@ -154,10 +154,10 @@ fn a_settle_whose_commit_got_no_answer_is_repeated_as_a_repeat() {
 #[test]
 fn failing_settles_back_off_without_losing_a_row() {
     let mut harness = Harness::with_defaults();
-    let bad = harness.accused(row("e1", "a"));
+    let bad = harness.suspected(row("e1", "a"));
     harness.claimed([row("e0", "a"), bad]);
-    harness.land("e0", confirmed());
-    harness.land("e1", rejected("too large"));
+    harness.complete("e0", confirmed());
+    harness.complete("e1", rejected("too large"));
     let mut pauses = Vec::new();
 
     for _ in 0..10 {
@@ -177,12 +177,12 @@ fn failing_settles_back_off_without_losing_a_row() {
     assert_eq!((harness.relay.totals().sent, harness.relay.totals().dead), (2, 1));
 }
 
-/// A claim that works says nothing about settling, and the other way round.
+/// Claims and settles have separate backoffs.
 #[test]
 fn claims_that_succeed_do_not_hurry_a_settle_that_fails() {
     let mut harness = Harness::with_defaults();
     harness.claimed_of_more([row("e", "a")]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     for _ in 0..6 {
         harness.settle_failed(StoreError::Unavailable("down".into()));
         while harness.settles.is_empty() {
@@ -194,14 +194,14 @@ fn claims_that_succeed_do_not_hurry_a_settle_that_fails() {
     harness.settle_failed(StoreError::Unavailable("down".into()));
 
     harness.pass(seconds(1));
-    assert!(harness.settles.is_empty(), "the pause is still seconds long");
+    assert!(harness.settles.is_empty(), "the settle backoff is unchanged");
 }
 
 #[test]
 fn fenced_rows_are_counted_and_reported_and_never_forced() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
 
     harness.settled(Settled::Fenced);
 
@@ -209,18 +209,18 @@ fn fenced_rows_are_counted_and_reported_and_never_forced() {
     assert!(matches!(harness.reports.as_slice(), [Report::Fenced(id)] if id.as_str() == "e"));
     assert_eq!(harness.relay.held(), 0);
     harness.pass(seconds(60));
-    assert!(harness.settles.is_empty(), "it is not tried again");
+    assert!(harness.settles.is_empty(), "a fenced settle is not retried");
 }
 
-/// One row whose reason the store cannot hold must not keep the others from being settled.
+/// One row whose error text the database rejects must not block the other rows.
 #[test]
 fn a_refused_value_is_narrowed_down_to_its_row_which_is_settled_with_a_plain_reason() {
     let mut harness = Harness::with_defaults();
-    let bad = harness.accused(row("e3", "a"));
+    let bad = harness.suspected(row("e3", "a"));
     harness.claimed(rows("e", 3, "a").into_iter().chain([bad, row("e4", "a")]));
     for number in 0..5 {
         let bad = number == 3;
-        harness.land(&format!("e{number}"), if bad { rejected("a \0 byte") } else { confirmed() });
+        harness.complete(&format!("e{number}"), if bad { rejected("a \0 byte") } else { confirmed() });
     }
     harness.pass(millis(5));
     let mut settled = Vec::new();
@@ -238,21 +238,21 @@ fn a_refused_value_is_narrowed_down_to_its_row_which_is_settled_with_a_plain_rea
     settled.sort_by(|one, other| one.0.cmp(&other.0));
     let ids: Vec<&str> = settled.iter().map(|(id, _)| id.as_str()).collect();
     assert_eq!(ids, ["e0", "e1", "e2", "e3", "e4"]);
-    let reason = "the store refused the text of the reason".into();
+    let reason = "the database rejected the original error text".into();
     assert_eq!(settled[3].1, Transition::Dead { reason });
     assert_eq!(harness.relay.held(), 0);
 }
 
-/// What no store can take is left to the sweep; it must not stand in the way for ever.
+/// A row that can never be settled must not block the relay.
 #[test]
 fn a_row_that_is_refused_without_its_reason_too_is_left_to_the_sweep() {
     const TURNS_MAX: usize = 20;
     for outcome in [confirmed(), rejected("too large")] {
         let mut harness = Harness::with_defaults();
         harness.claimed(rows("e", 3, "a"));
-        harness.land("e0", confirmed());
-        harness.land("e1", outcome);
-        harness.land("e2", confirmed());
+        harness.complete("e0", confirmed());
+        harness.complete("e1", outcome);
+        harness.complete("e2", confirmed());
         harness.pass(millis(5));
         let mut settled = Vec::new();
 
@@ -277,8 +277,8 @@ fn a_row_that_is_refused_without_its_reason_too_is_left_to_the_sweep() {
 fn a_repeated_batch_that_is_narrowed_down_stays_a_repeat() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 2, "a"));
-    harness.land("e0", confirmed());
-    harness.land("e1", rejected("a \0 byte"));
+    harness.complete("e0", confirmed());
+    harness.complete("e1", rejected("a \0 byte"));
     harness.pass(millis(5));
     harness.settle_failed(StoreError::CommitUnknown("connection lost".into()));
     while harness.settles.is_empty() {

@@ -1,4 +1,4 @@
-//! Sweeps.
+//! When the relay recovers rows with expired leases.
 
 use consign_core::ports::StoreError;
 use consign_core::relay::{Input, RelaySettings, Report};
@@ -33,7 +33,7 @@ fn a_sweep_follows_every_two_seconds() {
     assert_eq!(harness.relay.totals().swept, 3);
 }
 
-/// Others of their aggregates wait for them, and have for a whole lease.
+/// Later events of their aggregates have already waited for a whole lease.
 #[test]
 fn swept_rows_that_are_due_at_once_are_claimed_at_once() {
     for (delay, claims) in [(seconds(0), 1), (seconds(10), 0)] {
@@ -42,7 +42,7 @@ fn swept_rows_that_are_due_at_once_are_claimed_at_once() {
         for _ in 0..12 {
             harness.claimed([]);
         }
-        assert!(harness.claims.is_empty(), "it waits for the next poll");
+        assert!(harness.claims.is_empty(), "the relay waits for the next poll");
 
         harness.sweeps.clear();
         harness.feed(Input::Swept(Swept { returned: 1, dead: 0 }));

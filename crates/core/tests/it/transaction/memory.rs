@@ -12,18 +12,18 @@ use consign_core::transaction::message::{StoreName, TransactionKey, TransactionM
 use consign_core::transaction::repair::{Ledger, LedgerError};
 use consign_core::transaction::{End, Spans, Verdict};
 
-/// What the store does when it is called next.
+/// A scripted failure of the store's next call.
 #[derive(Clone, Debug)]
 pub enum Fault {
-    /// It does not answer.
+    /// The call fails with this error.
     Error(StoreError),
-    /// Somebody else commits a marker first.
+    /// Another transaction commits this marker first.
     Overtaken(Marker),
-    /// The marker that took the key is rolled back before it can be read.
+    /// The marker that holds the key is rolled back before it can be read.
     Vanishes,
 }
 
-/// Committed markers by key. A call takes the next fault of its list.
+/// An in-memory marker table. Each call consumes the next scripted fault.
 pub struct Markers {
     pub name: StoreName,
     pub now_micros: i64,
@@ -57,7 +57,7 @@ impl Markers {
         self.committed.lock().unwrap().insert(key.clone(), marker);
     }
 
-    /// A local transaction inserts its marker and commits.
+    /// Simulates a local transaction that inserts its marker and commits.
     pub fn mark(&self, key: &TransactionKey) -> Mark {
         let mut committed = self.committed.lock().unwrap();
         if committed.contains_key(key) {
@@ -123,7 +123,7 @@ impl MarkerStore for Markers {
     }
 }
 
-/// A broker: half messages, topics, and what it gave up on.
+/// An in-memory broker with topics and discarded half messages.
 #[derive(Default)]
 pub struct Broker {
     pub topics: Mutex<BTreeMap<TransactionKey, Vec<TransactionMessage>>>,
@@ -133,16 +133,16 @@ pub struct Broker {
     pub ends_get_lost: bool,
 }
 
-/// Nobody asks here: the tests call `check` themselves.
+/// This broker sends no check-backs: the tests call `check` directly.
 pub struct NoOrphan;
 
 impl Orphan for NoOrphan {
     fn question(&self) -> Question {
-        unreachable!("there are none")
+        unreachable!("this broker sends no check-backs")
     }
 
     async fn answer(self, _: Verdict) -> Result<(), EndLost> {
-        unreachable!("there are none")
+        unreachable!("this broker sends no check-backs")
     }
 }
 

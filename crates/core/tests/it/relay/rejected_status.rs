@@ -1,4 +1,4 @@
-//! Rows that the store refuses to settle for good: nothing else may stand still for them.
+//! A row whose status update the database always rejects must not block other rows.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ fn rejected() -> Outcome {
     Outcome::Rejected { reason: "too large".into() }
 }
 
-/// Settles until nothing is left, by a store whose status column has only these words; gives what it took.
+/// Settles all rows against a status column that accepts only `words`, and returns the accepted transitions.
 fn settle_by(harness: &mut Harness, words: &[&str]) -> Vec<(String, Transition)> {
     let mut settled = Vec::new();
     loop {
@@ -45,7 +45,7 @@ fn named(harness: &Harness) -> Vec<&str> {
 fn an_event_that_cannot_be_marked_sent_comes_again_a_minute_later_and_the_claims_go_on() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
 
     let settled = settle_by(&mut harness, &["NEW", "SENDING"]);
 
@@ -60,11 +60,11 @@ fn an_event_that_cannot_be_marked_sent_comes_again_a_minute_later_and_the_claims
 #[test]
 fn an_event_that_cannot_go_dead_comes_again_a_minute_later_and_its_neighbours_are_settled() {
     let mut harness = Harness::with_defaults();
-    let bad = harness.accused(row("e1", "a"));
+    let bad = harness.suspected(row("e1", "a"));
     harness.claimed([row("e0", "a"), bad, row("e2", "a")]);
-    harness.land("e0", confirmed());
-    harness.land("e1", rejected());
-    harness.land("e2", confirmed());
+    harness.complete("e0", confirmed());
+    harness.complete("e1", rejected());
+    harness.complete("e2", confirmed());
 
     let settled = settle_by(&mut harness, &["NEW", "SENT"]);
 
@@ -84,34 +84,40 @@ fn a_row_that_was_never_published_and_cannot_go_dead_gets_its_attempt_back() {
     assert!(matches!(&settled[..], [(_, Transition::Release { delay: MINUTE, .. })]), "{settled:?}");
 }
 
-/// Each repetition may be a copy that somebody has to recognise.
+/// Every retry publishes another duplicate, so the retries must end.
 #[test]
-fn an_event_that_cannot_be_marked_sent_is_given_up_after_its_last_attempt() {
+fn an_event_that_cannot_be_marked_sent_is_dead_lettered_after_its_last_attempt() {
     let mut harness = Harness::with_defaults();
     let exhausted = || row("e", "a").attempt(20).age(Duration::from_hours(1));
     harness.claimed([exhausted()]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     let settled = settle_by(&mut harness, &["NEW", "DEAD"]);
-    assert!(matches!(&settled[..], [(_, Transition::Retry { .. })]), "nobody was ever SENT: {settled:?}");
+    assert!(
+        matches!(&settled[..], [(_, Transition::Retry { .. })]),
+        "no event has been SENT yet, so this one is retried: {settled:?}"
+    );
     harness.claimed([]);
     harness.others_succeed("a");
 
     harness.claimed([exhausted()]);
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     let settled = settle_by(&mut harness, &["NEW", "DEAD"]);
 
     let [(_, Transition::Dead { reason })] = &settled[..] else { panic!("{settled:?}") };
-    assert!(reason.starts_with("given up after 20 attempts: the status SENT was refused"), "{reason}");
+    assert!(
+        reason.starts_with("given up after 20 attempts: the database rejected the status SENT"),
+        "{reason}"
+    );
 }
 
 #[test]
-fn no_event_is_given_up_while_the_store_refuses_to_mark_any_event_sent() {
+fn nothing_is_dead_lettered_while_the_store_rejects_every_sent_status() {
     let mut harness = Harness::with_defaults();
     harness.others_succeed("a");
     for attempt in [1, 20] {
         harness.claimed(["e0", "e1"].map(|id| row(id, "a").attempt(attempt).age(Duration::from_hours(1))));
-        harness.land("e0", confirmed());
-        harness.land("e1", confirmed());
+        harness.complete("e0", confirmed());
+        harness.complete("e1", confirmed());
 
         let settled = settle_by(&mut harness, &["NEW", "DEAD"]);
 
@@ -128,8 +134,8 @@ fn no_event_is_given_up_while_the_store_refuses_to_mark_any_event_sent() {
 fn an_event_that_takes_no_status_at_all_is_left_to_its_lease_and_the_claims_go_on() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 2, "a"));
-    harness.land("e0", confirmed());
-    harness.land("e1", rejected());
+    harness.complete("e0", confirmed());
+    harness.complete("e1", rejected());
 
     let settled = settle_by(&mut harness, &[]);
 
@@ -139,13 +145,13 @@ fn an_event_that_takes_no_status_at_all_is_left_to_its_lease_and_the_claims_go_o
 }
 
 #[test]
-fn thousands_of_them_come_back_a_few_at_a_time_and_a_hundred_are_named() {
+fn thousands_of_rejected_rows_are_staggered_and_a_hundred_are_reported() {
     let mut harness = Harness::with_defaults();
     let mut last = Duration::ZERO;
     for batch in 0..10 {
         harness.claimed(rows(&format!("e{batch}-"), 200, "a"));
         for number in 0..200 {
-            harness.land(&format!("e{batch}-{number}"), confirmed());
+            harness.complete(&format!("e{batch}-{number}"), confirmed());
         }
         for (_, to) in settle_by(&mut harness, &["NEW"]) {
             let Transition::Retry { delay, .. } = to else { panic!("{to:?}") };

@@ -1,4 +1,4 @@
-//! What the consumer does when a guard is missing.
+//! Deliberately wrong consumer behaviour, used by mutation tests that disable a safeguard.
 
 use std::mem::replace;
 
@@ -8,7 +8,7 @@ use crate::inbox::{Failed, Unit};
 use crate::ports::Parking;
 use crate::safeguard::made_up_proof;
 
-/// Without `commit-before-ack`, deliveries are acknowledged whatever becomes of them.
+/// Without `commit-before-ack`: acknowledges deliveries before they are processed.
 pub(super) async fn acknowledge_early<R: Receipt, S: Parking, H>(units: &mut [Unit<AnyReceipt<R, S>, H>]) {
     for unit in units {
         let receipt = replace(&mut unit.delivery.receipt, AnyReceipt::Spent);
@@ -16,7 +16,8 @@ pub(super) async fn acknowledge_early<R: Receipt, S: Parking, H>(units: &mut [Un
     }
 }
 
-/// Without `ack-by-delivery` or `dead-letter-proof`, a failed delivery is acknowledged though nobody took its dead letter.
+/// Without `ack-by-delivery` or `dead-letter-proof`: acknowledges a failed delivery that was never
+/// dead-lettered.
 pub(super) async fn acknowledge_unproven<R: Receipt>(failed: Failed<R>) -> Result<(), ReceiptLost> {
     failed.dead_lettered(&made_up_proof()).await
 }

@@ -1,8 +1,8 @@
-//! What other producers send as JSON.
+//! Encodings that producers send instead of plain UTF-8 JSON.
 
 use super::*;
 
-/// T09, rabbitmq/rabbitmq-server#13748, Particular/NServiceBus#3050: an ordinary way of saving text.
+/// Some producers add the mark by default (rabbitmq/rabbitmq-server#13748, Particular/NServiceBus#3050).
 #[test]
 fn a_byte_order_mark_changes_nothing() {
     let marked = |text: &str| Json::parse(format!("\u{feff}{text}").as_bytes());
@@ -12,9 +12,9 @@ fn a_byte_order_mark_changes_nothing() {
     assert_eq!(marked("\u{feff}1"), Err(InvalidJson { at: 3, problem: "unexpected character" }));
 }
 
-/// T11, rabbitmq/rabbitmq-amqp-dotnet-client#115, Workable/rabbit-queue#75.
+/// Reported in rabbitmq/rabbitmq-amqp-dotnet-client#115 and Workable/rabbit-queue#75.
 #[test]
-fn what_is_no_json_is_called_by_its_name() {
+fn the_error_names_a_recognized_non_json_format() {
     for (bytes, name) in [
         (&b"\x00Sw\xa1\x0b{\"order\":1}"[..], "AMQP 1.0"),
         (b"\x1f\x8b\x08\x00", "gzip"),

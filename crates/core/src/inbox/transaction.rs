@@ -1,4 +1,4 @@
-//! One transaction: markers, guards, changes, commit. It is applied as a whole or rolled back as a whole.
+//! One inbox transaction: insert markers, check guards, run handlers, commit.
 
 use std::collections::BTreeMap;
 
@@ -9,16 +9,16 @@ use crate::inbox::{
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
 use crate::safeguard::{Safeguard, stands};
 
-/// Why a unit was rolled back.
+/// Why a transaction was rolled back.
 #[derive(Debug)]
 pub(super) enum Halt {
-    /// Some key is taken.
+    /// One of the keys already has a marker.
     Taken,
-    /// This operation alone is not applied; what it came to holds only when the unit was this operation's own.
+    /// The operation at this index was not applied. Its result is final only if it ran alone.
     At(usize, Result<Processed, Failure>),
-    /// One of the operations is at fault, and nobody knows which.
+    /// An operation failed, but it is not known which.
     Somewhere,
-    /// It concerns the store, not an operation.
+    /// The database failed, regardless of the operations.
     Whole(ProcessError),
 }
 
@@ -29,7 +29,7 @@ where
     H: Handler<S::Transaction>,
 {
     let mut tx = begin(store).await?;
-    if let Err(halt) = take_keys(&mut tx, work).await {
+    if let Err(halt) = insert_markers(&mut tx, work).await {
         return Err(roll_back(tx, halt).await);
     }
     if !stands(Safeguard::MarkerInTransaction) {
@@ -43,7 +43,7 @@ where
         Ok(()) => Ok(()),
         Err(CommitError::RolledBack(_)) if !stands(Safeguard::RollbackIsNotCommitted) => Ok(()),
         Err(CommitError::Unknown(_)) if !stands(Safeguard::UnknownIsNotCommitted) => Ok(()),
-        Err(CommitError::RolledBack(error)) => Err(located(work.len(), None, blame(error))),
+        Err(CommitError::RolledBack(error)) => Err(located(work.len(), None, classify(error))),
         Err(CommitError::Unknown(error)) => Err(Halt::Whole(ProcessError::CommitUnknown(error))),
     }
 }
@@ -52,11 +52,11 @@ async fn begin<S: InboxStore>(store: &S) -> Result<S::Transaction, Halt> {
     store.begin().await.map_err(|error| Halt::Whole(ProcessError::Store(error)))
 }
 
-async fn take_keys<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
+async fn insert_markers<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
     match mark(tx, work).await {
         Ok(Mark::Inserted) => Ok(()),
         Ok(Mark::Taken) => Err(Halt::Taken),
-        Err(error) => Err(located(work.len(), None, blame(error))),
+        Err(error) => Err(located(work.len(), None, classify(error))),
     }
 }
 
@@ -64,13 +64,13 @@ async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
     tx: &mut Tx,
     work: &[Work<'_, H>],
 ) -> Result<(), Halt> {
-    let advances = judge(tx, work).await?;
+    let advances = check_guards(tx, work).await?;
     check_cutoff(tx, work).await?;
     if let Err(EachFailed { at, error }) = H::apply_each(tx, work).await {
         let error = match error {
             HandlerError::Refused(reason) => ProcessError::Handler(reason),
-            HandlerError::Store(error) => blame(error),
-            HandlerError::Met(met) => blame(tx.meaning(met.error())),
+            HandlerError::Store(error) => classify(error),
+            HandlerError::Met(met) => classify(tx.meaning(met.error())),
         };
         if matches!(
             error,
@@ -87,8 +87,8 @@ async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
     save(tx, work, &advances).await
 }
 
-/// Halts at the first operation whose marker may have been purged. The markers must be inserted already: a purge could
-/// otherwise delete one between this check and the insert.
+/// Halts at the first operation whose marker may have been purged. The markers must be inserted already: a
+/// purge could otherwise delete one between this check and the insert.
 async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
     let dated = work.iter().find(|work| cutoff::event_time(work.message).is_some());
     let Some(dated) = dated.filter(|_| stands(Safeguard::PurgeCutoff)) else { return Ok(()) };
@@ -100,7 +100,7 @@ async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]
     Err(Halt::At(at, Err(Failure { error, cause: Cause::BeforeCutoff })))
 }
 
-/// Takes the keys in their order as bytes, the same in every process: two of them cannot wait for each other.
+/// Inserts the markers in byte order of their keys, so that concurrent transactions cannot deadlock.
 async fn mark<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<Mark, StoreError> {
     if let [only] = work {
         return tx.mark(only.operation).await;
@@ -110,11 +110,14 @@ async fn mark<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Res
     tx.mark_all(&operations).await
 }
 
-/// What the guards let through, by aggregate: where it stands after the unit, and whether that is its first step.
+/// The new progress of each aggregate, and whether its row must be inserted.
 type Advances<'a> = BTreeMap<&'a str, (Progress, bool)>;
 
-/// Asks every guard, in the order of the operations, each seeing the steps before it.
-async fn judge<'a, Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'a, H>]) -> Result<Advances<'a>, Halt> {
+/// Evaluates the guards in order. Each guard sees the progress of the operations before it.
+async fn check_guards<'a, Tx: InboxTransaction, H>(
+    tx: &mut Tx,
+    work: &[Work<'a, H>],
+) -> Result<Advances<'a>, Halt> {
     let guards = work.iter().filter_map(|work| work.operation.guard.as_ref());
     let mut stored: BTreeMap<&str, Option<Progress>> =
         guards.map(|guard| (guard.aggregate.as_str(), None)).collect();
@@ -122,7 +125,7 @@ async fn judge<'a, Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'a, H>]) -
     let Some(first) = work.first().filter(|_| !stored.is_empty()) else { return Ok(advances) };
     let aggregates: Vec<&str> = stored.keys().copied().collect();
     let locked = tx.lock_progress(&first.operation.consumer, &aggregates).await;
-    let locked = locked.map_err(|error| located(work.len(), None, blame(error)))?;
+    let locked = locked.map_err(|error| located(work.len(), None, classify(error)))?;
     for (progress, found) in stored.values_mut().zip(locked) {
         *progress = found;
     }
@@ -168,14 +171,14 @@ async fn save<Tx: InboxTransaction, H>(
         })
         .collect();
     let saved = tx.save_progress(&first.operation.consumer, &rows).await;
-    saved.map_err(|error| located(work.len(), None, blame(error)))
+    saved.map_err(|error| located(work.len(), None, classify(error)))
 }
 
-/// Whom an error concerns: an operation, when it is at fault; all of them, when the store is.
+/// Attributes an error either to one operation or to the database as a whole.
 pub(super) fn located(operations: usize, at: Option<usize>, error: ProcessError) -> Halt {
     let concerns_all = match &error {
         ProcessError::Store(StoreError::Mismatch(_)) => operations == 1,
-        // A statement of one handler may need a column that others do without.
+        // One handler's statement may need a column that the others do not use.
         ProcessError::Store(StoreError::Schema(_)) | ProcessError::Handler(_) | ProcessError::Gap { .. } => {
             false
         }
@@ -184,7 +187,6 @@ pub(super) fn located(operations: usize, at: Option<usize>, error: ProcessError)
     if concerns_all { Halt::Whole(error) } else { isolated(operations, at, error.into()) }
 }
 
-/// A failure of one operation, whose place may be unknown.
 fn isolated(operations: usize, at: Option<usize>, failure: Failure) -> Halt {
     match at {
         Some(at) => Halt::At(at, Err(failure)),
@@ -193,9 +195,9 @@ fn isolated(operations: usize, at: Option<usize>, failure: Failure) -> Halt {
     }
 }
 
-/// A value that the database refuses, such as a key too long for its column, is the message's fault as a refusal is:
-/// it would be refused however often the delivery came again.
-pub(super) fn blame(error: StoreError) -> ProcessError {
+/// Treats a value that the database rejects, such as an overlong key, as a failure of the message: every
+/// retry would be rejected too.
+pub(super) fn classify(error: StoreError) -> ProcessError {
     match error {
         StoreError::Data(reason) => ProcessError::Handler(reason),
         StoreError::Unavailable(_)
@@ -215,7 +217,7 @@ async fn roll_back<Tx: InboxTransaction>(tx: Tx, halt: Halt) -> Halt {
     }
     let Err(rollback) = tx.rollback().await else { return halt };
     match halt {
-        // What was found holds whatever becomes of the connection; a failed rollback only costs that.
+        // A failed rollback only costs the connection. The operation's result is still valid.
         Halt::At(..) => halt,
         Halt::Taken | Halt::Somewhere | Halt::Whole(_) => Halt::Whole(ProcessError::Store(rollback)),
     }

@@ -1,21 +1,21 @@
-//! Giving a delivery up: where its dead letter goes, and what becomes of one that nobody takes.
+//! Dead-letters deliveries, and falls back to the database when the dead-letter destination rejects them.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::blame::{Fault, Suspect};
-use super::refused::{HELD_FOR, Wait};
-use super::worker::{HELD_TRIES, Report, Worker};
+use super::attribution::{DeliveryId, Fault};
+use super::failure::{HELD_FOR, RetryPlan};
 #[cfg(feature = "mutants")]
-use super::wrong;
+use super::mutants;
+use super::worker::{Report, TRIES_IN_MEMORY, Worker};
 use super::{DeadLetters, News, Surroundings};
 use crate::delivery::{Delivery, Message, Receipt};
 use crate::event::{Aggregate, Event, EventId};
-use crate::filter::RepeatFilter;
+use crate::filter::DuplicateFilter;
 use crate::inbox::{Failed, ProcessError};
 use crate::lease::Publish;
 use crate::outcome::Outcome;
-use crate::ports::{Destination, InboxStore, Lane, ParkReason, Parking, StoreError};
+use crate::ports::{Destination, InboxStore, ParkReason, Parking, PublishMode, StoreError};
 use crate::route::Route;
 #[cfg(feature = "mutants")]
 use crate::safeguard::{Safeguard, stands};
@@ -24,27 +24,28 @@ impl<S, D, F, E> Worker<S, D, F, E>
 where
     S: InboxStore + Parking,
     D: Destination,
-    F: RepeatFilter,
+    F: DuplicateFilter,
     E: Surroundings,
 {
-    /// Puts a delivery aside that gives no operation, once another one was applied: until then, all of them may be like that.
-    /// It stays in hand until somebody has taken it: a broker counts what is handed back, and drops it in the end.
+    /// Dead-letters an invalid message, but only after another message has succeeded: until then every
+    /// message may be invalid. The delivery stays unacknowledged until it is stored, because brokers drop a
+    /// message that is returned too often.
     pub async fn refuse<R: Receipt>(&self, delivery: Delivery<R>, reason: String) -> Report {
         let mut report = Report::default();
         let failed = self.counted(Failed::refused(delivery, reason), None);
-        let Some(mut failed) = self.unread(failed, &mut report).await else {
-            self.tell_of_pause();
+        let Some(mut failed) = self.park_invalid(failed, &mut report).await else {
+            self.report_open_circuit();
             return report;
         };
         for tries in 1.. {
-            let buried = if tries < HELD_TRIES {
-                self.bury(failed, None, &mut report).await
+            let dead_lettered = if tries < TRIES_IN_MEMORY {
+                self.dead_letter(failed, None, &mut report).await
             } else {
-                // Its place for dead letters had time enough.
+                // The dead-letter destination keeps failing, so use the table.
                 self.record(failed, None, &mut report).await
             };
-            let Err(back) = buried else { break };
-            // What was parked is left to its lease, and comes again from there.
+            let Err(back) = dead_lettered else { break };
+            // A parked delivery is redelivered when its lease expires.
             if back.refusals().is_some() || !self.surroundings.pause(self.pause(tries)).await {
                 self.hand_back(back, Duration::ZERO, &mut report).await;
                 break;
@@ -54,22 +55,26 @@ where
         report
     }
 
-    /// Parks a delivery that gives no operation while nothing speaks against it alone. Gives it back when it is to be put aside.
-    async fn unread<R: Receipt>(&self, mut failed: Failed<R>, report: &mut Report) -> Option<Failed<R>> {
+    /// Parks an invalid message while the cause may be systemic. Returns it if it should be dead-lettered.
+    async fn park_invalid<R: Receipt>(
+        &self,
+        mut failed: Failed<R>,
+        report: &mut Report,
+    ) -> Option<Failed<R>> {
         if failed.message.undecodable.is_some() {
-            // Parked, what was wrong with it would be forgotten.
+            // Parking would lose the decoding error.
             return Some(failed);
         }
         let (reason, now) = (failed.error.to_string(), self.surroundings.now());
         let fault = {
-            let mut blame = self.blame();
-            let begun = blame.applied();
-            blame.refused(Suspect::new(&failed.message, None), begun, &reason, now)
+            let mut attribution = self.attribution();
+            let begun = attribution.applied();
+            attribution.failed(DeliveryId::new(&failed.message, None), begun, &reason, now)
         };
         if fault == Fault::Own {
             return Some(failed);
         }
-        self.blame().hold();
+        self.attribution().hold();
         let attempt = failed.message.delivery_count;
         self.surroundings
             .tell_about(failed.message.id.as_deref(), &News::Unread { reason: &reason, attempt });
@@ -77,11 +82,12 @@ where
             self.hand_back(failed, HELD_FOR, report).await;
             return None;
         }
-        let wait = Wait { reason: ParkReason::Held, attempts: attempt, delay: HELD_FOR, in_hand: true };
+        let wait =
+            RetryPlan { reason: ParkReason::Held, attempts: attempt, delay: HELD_FOR, in_memory: true };
         for tries in 1.. {
             failed = match self.park(failed, None, wait, report).await {
                 Ok(()) => return None,
-                // It can wait nowhere.
+                // The message cannot be parked, so dead-letter it.
                 Err((failed, StoreError::Schema(_) | StoreError::Data(_))) => return Some(failed),
                 Err((failed, _)) => failed,
             };
@@ -90,62 +96,65 @@ where
                 return None;
             }
         }
-        unreachable!("it is tried until it is parked")
+        unreachable!("the retry loop only ends by returning")
     }
 
-    /// Gives a delivery up: it is acknowledged only after its dead letter is durable. What its destination will never take
-    /// is recorded in the consumer's own database.
-    ///
-    /// # Errors
-    /// It could not be put aside for now.
-    pub(super) async fn bury<R: Receipt>(
+    /// Dead-letters a delivery, and acknowledges it once the dead letter is durable. A message that the
+    /// destination permanently rejects goes to the table. After a temporary failure the delivery is returned.
+    pub(super) async fn dead_letter<R: Receipt>(
         &self,
         mut failed: Failed<R>,
         key: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
-        let (reason, suspect) = (failed.error.to_string(), Suspect::new(&failed.message, key).name);
+        let (reason, suspect) = (failed.error.to_string(), DeliveryId::new(&failed.message, key).name);
         let DeadLetters::Destination(destination, route) = self.dead_letters.as_ref() else {
             return self.record(failed, key, report).await;
         };
-        let publish = self.dead_letter(&failed.message, &reason, route.clone());
+        let publish = self.dead_letter_publish(&failed.message, &reason, route.clone());
         let id = failed.message.id.clone();
-        let outcome = destination.publish(Lane::Window, publish).await;
+        let outcome = destination.publish(PublishMode::Window, publish).await;
         let settled = match &outcome {
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
             #[cfg(feature = "mutants")]
-            _ if !stands(Safeguard::DeadLetterProof) => wrong::acknowledge_unproven(failed).await,
+            _ if !stands(Safeguard::DeadLetterProof) => mutants::acknowledge_unproven(failed).await,
             Outcome::Rejected { reason: why }
             | Outcome::Declined { reason: why, .. }
             | Outcome::Doubtful { reason: why, .. }
             | Outcome::Unroutable { text: why, .. } => {
                 let place = route.destination.as_str();
-                failed.error = ProcessError::Handler(format!("{reason}; {place} does not take it: {why}"));
+                failed.error = ProcessError::Handler(format!(
+                    "{reason}; dead-letter destination {place} rejected the message: {why}"
+                ));
                 return self.record(failed, key, report).await;
             }
-            Outcome::Refused { .. } | Outcome::Unknown(_) => {
-                self.tell(&News::NotDead { key, why: &format!("{outcome:?}") });
+            Outcome::Refused { reason: why, .. } => {
+                self.tell(&News::NotDead { key, why });
+                return Err(failed);
+            }
+            Outcome::Unknown(why) => {
+                self.tell(&News::NotDead { key, why: &why.to_string() });
                 return Err(failed);
             }
         };
         self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
-        self.buried(suspect, key, settled.is_ok(), report);
+        self.dead_lettered(suspect, key, settled.is_ok(), report);
         Ok(())
     }
 
-    /// Records a dead delivery in the consumer's own database.
+    /// Stores a dead letter in the consumer's own database.
     pub(super) async fn record<R: Receipt>(
         &self,
         failed: Failed<R>,
         key: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
-        let (reason, suspect) = (failed.error.to_string(), Suspect::new(&failed.message, key).name);
+        let (reason, suspect) = (failed.error.to_string(), DeliveryId::new(&failed.message, key).name);
         let id = failed.message.id.clone();
         match failed.record_dead(self.inbox.store(), &self.name, key).await {
             Ok(settled) => {
                 self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
-                self.buried(suspect, key, settled.is_ok(), report);
+                self.dead_lettered(suspect, key, settled.is_ok(), report);
                 Ok(())
             }
             Err((failed, error)) => {
@@ -155,8 +164,8 @@ where
         }
     }
 
-    fn buried(&self, suspect: u64, key: Option<&str>, settled: bool, report: &mut Report) {
-        self.blame().forget(suspect);
+    fn dead_lettered(&self, suspect: u64, key: Option<&str>, settled: bool, report: &mut Report) {
+        self.attribution().forget(suspect);
         if let Some(key) = key {
             self.attempts().forget(key);
         }
@@ -164,7 +173,7 @@ where
         report.totals.receipts_lost += u64::from(!settled);
     }
 
-    fn dead_letter(&self, message: &Message, reason: &str, route: Route) -> Publish {
+    fn dead_letter_publish(&self, message: &Message, reason: &str, route: Route) -> Publish {
         const REASON_BYTES_MAX: usize = 1000;
         let cut = reason.floor_char_boundary(REASON_BYTES_MAX);
         let mut headers = message.headers.clone();

@@ -1,9 +1,9 @@
-//! Unknown outcomes: whom they are held against.
+//! When an unknown publish outcome counts as a failed attempt of the event.
 
 use std::time::Duration;
 
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::ports::Lane;
+use consign_core::ports::PublishMode;
 use consign_core::relay::{RelaySettings, Report};
 use consign_core::settle::Transition;
 
@@ -24,21 +24,21 @@ fn a_timeout_counts_when_the_destination_answered_others_meanwhile() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 2, "a"));
     harness.pass(seconds(1));
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     harness.settle_all();
 
-    harness.land("e1", timed_out());
+    harness.complete("e1", timed_out());
 
     assert!(counted(&harness.settle_one()));
 }
 
 #[test]
-fn a_timeout_in_company_does_not_count_while_the_destination_answers_nobody() {
+fn concurrent_timeouts_do_not_count_while_the_destination_is_silent() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 2, "a"));
 
-    harness.land("e0", timed_out());
-    harness.land("e1", timed_out());
+    harness.complete("e0", timed_out());
+    harness.complete("e1", timed_out());
 
     let settled = harness.settle_all();
     assert!(settled.iter().all(|(_, to)| !counted(to)), "{settled:?}");
@@ -48,70 +48,73 @@ fn a_timeout_in_company_does_not_count_while_the_destination_answers_nobody() {
 fn an_answer_from_before_the_publish_is_no_sign_of_health() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("before", 1, "a"));
-    harness.land("before0", confirmed());
+    harness.complete("before0", confirmed());
     harness.settle_all();
     harness.claimed(rows("e", 2, "a"));
 
-    harness.land("e0", timed_out());
+    harness.complete("e0", timed_out());
 
     assert!(!counted(&harness.settle_one()));
 }
 
 #[test]
-fn a_lone_timeout_counts_while_nothing_speaks_against_the_destination() {
+fn a_lone_timeout_counts_while_the_destination_is_healthy() {
     let mut harness = Harness::with_defaults();
 
     assert!(counted(&harness.publish_one(row("e", "a"), timed_out())));
 }
 
-/// A broker with an alarm takes the bytes, then reports itself blocked and confirms nothing.
+/// A broker with a resource alarm accepts the bytes, then reports that it is blocked and confirms nothing.
 #[test]
 fn a_timeout_does_not_count_while_the_destination_is_unavailable() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("alone", 1, "a"));
     harness.unavailable("a");
-    harness.land("alone0", timed_out());
+    harness.complete("alone0", timed_out());
     assert!(!counted(&harness.settle_one()));
 
     harness.accepting("a");
     harness.claimed(rows("e", 2, "a"));
     harness.pass(seconds(1));
-    harness.land("e0", confirmed());
+    harness.complete("e0", confirmed());
     harness.settle_all();
     harness.unavailable("a");
-    harness.land("e1", timed_out());
+    harness.complete("e1", timed_out());
 
-    assert!(!counted(&harness.settle_one()), "an answer from before the outage is no sign of health");
+    assert!(
+        !counted(&harness.settle_one()),
+        "a response from before the outage does not show that the broker is healthy"
+    );
 }
 
 #[test]
-fn a_lone_lost_connection_counts_and_one_in_company_does_not() {
+fn a_lost_connection_counts_only_against_a_lone_publish() {
     let mut harness = Harness::with_defaults();
     assert!(counted(&harness.publish_one(row("e", "a"), connection_lost())));
 
     harness.claimed(rows("e", 3, "a"));
-    // Not even an answer to a neighbour makes a message guilty of the end of the connection.
+    // Even a confirm for another message does not attribute the lost connection to this one.
     harness.pass(seconds(1));
-    harness.land("e0", confirmed());
-    harness.land("e1", connection_lost());
-    harness.land("e2", connection_lost());
+    harness.complete("e0", confirmed());
+    harness.complete("e1", connection_lost());
+    harness.complete("e2", connection_lost());
 
     let settled = harness.settle_all();
     assert!(settled[1..].iter().all(|(_, to)| !counted(to)), "{settled:?}");
 }
 
-/// An outage of hours leaves every row deliverable: confirms that never come burn a handful of attempts at most.
+/// A long outage must use up only a few attempts, so that every row stays deliverable.
 #[test]
-fn an_hour_without_confirms_kills_no_row() {
+fn an_hour_without_confirms_dead_letters_no_row() {
     let mut harness = Harness::with_defaults();
     let end = harness.now.plus(Duration::from_hours(1));
     let mut attempt = 1;
     while harness.now < end {
-        // A claim that was asked for before the last timeout has too little of its lease left.
+        // Discard the claim from before the last timeout, whose lease is nearly over.
         harness.claimed([]);
         harness.claimed([row("e", "a").attempt(attempt).age(Duration::from_hours(2))]);
         harness.pass(seconds(15));
-        harness.land("e", timed_out());
+        harness.complete("e", timed_out());
         let to = harness.settle_one();
         assert!(!matches!(to, Transition::Dead { .. }), "{to:?} after {attempt} attempts");
         attempt += u32::from(counted(&to));
@@ -121,41 +124,41 @@ fn an_hour_without_confirms_kills_no_row() {
 }
 
 #[test]
-fn the_death_of_a_channel_puts_everything_in_flight_on_it_through_quarantine_one_at_a_time() {
+fn messages_on_a_closed_channel_are_retried_one_at_a_time() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 4, "a"));
 
     for number in 0..4 {
-        harness.land_on_window(&format!("e{number}"), channel_closed());
+        harness.complete_on_window(&format!("e{number}"), channel_closed());
     }
 
     let mut tried = Vec::new();
-    while let Some(flight) = harness.flights.first() {
-        assert_eq!(harness.flights.len(), 1, "one at a time");
-        assert_eq!(flight.lane, Lane::Quarantine);
-        let event = flight.event().to_owned();
-        harness.land(&event, confirmed());
+    while let Some(entry) = harness.in_flight.first() {
+        assert_eq!(harness.in_flight.len(), 1, "one at a time");
+        assert_eq!(entry.mode, PublishMode::Quarantine);
+        let event = entry.event().to_owned();
+        harness.complete(&event, confirmed());
         tried.push(event);
     }
     assert_eq!(tried, ["e0", "e1", "e2", "e3"]);
     let quarantined = harness.reports.iter().filter(|one| matches!(one, Report::Quarantined(..))).count();
-    assert_eq!(quarantined, 1, "told once");
+    assert_eq!(quarantined, 1, "the quarantine is reported once");
 }
 
-/// I15: exactly the poison goes DEAD, and its neighbours reach SENT on the same claim.
+/// Only the poison message becomes DEAD, and the others are SENT under the same claim.
 #[test]
-fn only_the_culprit_of_a_channel_death_is_judged() {
+fn only_the_message_that_closed_the_channel_is_dead_lettered() {
     let mut harness = Harness::with_defaults();
-    let poison = harness.accused(row("e2", "a"));
+    let poison = harness.suspected(row("e2", "a"));
     let innocent = |number: &str| row(number, "a");
     harness.claimed([innocent("e0"), innocent("e1"), poison, innocent("e3")]);
     for number in 0..4 {
-        harness.land_on_window(&format!("e{number}"), channel_closed());
+        harness.complete_on_window(&format!("e{number}"), channel_closed());
     }
 
     for number in 0..4 {
         let poison = Outcome::Rejected { reason: "406 too large".into() };
-        harness.land(&format!("e{number}"), if number == 2 { poison } else { confirmed() });
+        harness.complete(&format!("e{number}"), if number == 2 { poison } else { confirmed() });
     }
 
     let settled = harness.settle_all();
@@ -170,25 +173,25 @@ fn only_the_culprit_of_a_channel_death_is_judged() {
 fn a_message_that_closes_its_own_channel_is_counted() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
-    harness.land("e", channel_closed());
-    assert_eq!(harness.lane("e"), Lane::Quarantine);
+    harness.complete("e", channel_closed());
+    assert_eq!(harness.mode("e"), PublishMode::Quarantine);
 
-    harness.land("e", channel_closed());
+    harness.complete("e", channel_closed());
 
     assert!(counted(&harness.settle_one()));
 }
 
-/// A channel that dies under its only message speaks about the message, and must not close the door to its neighbours.
+/// The closed channel is caused by the message, so it must not block other messages.
 #[test]
 fn messages_that_close_their_own_channels_do_not_open_the_breaker() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 8, "a"));
     for number in 0..8 {
-        harness.land_on_window(&format!("e{number}"), channel_closed());
+        harness.complete_on_window(&format!("e{number}"), channel_closed());
     }
 
     for number in 0..8 {
-        harness.land(&format!("e{number}"), channel_closed());
+        harness.complete(&format!("e{number}"), channel_closed());
     }
 
     assert!(!harness.reports.iter().any(|one| matches!(one, Report::CircuitOpened(..))));
@@ -199,34 +202,35 @@ fn messages_that_close_their_own_channels_do_not_open_the_breaker() {
 fn other_destinations_are_claimed_for_during_a_quarantine() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
     harness.claimed_of_more(rows("e", 2, "a"));
-    harness.land_on_window("e0", channel_closed());
-    harness.land_on_window("e1", channel_closed());
+    harness.complete_on_window("e0", channel_closed());
+    harness.complete_on_window("e1", channel_closed());
 
     harness.claimed_of_more([row("free", "b")]);
 
-    assert_eq!(harness.flying(), ["e0", "free"]);
+    assert_eq!(harness.in_flight_ids(), ["e0", "free"]);
     assert_eq!(harness.claims.len(), 1);
 }
 
-/// A broker answers some messages by closing the whole connection (AMQP hard errors): a suspect flies alone.
+/// Some messages make the broker close the whole connection (AMQP hard errors), so a suspect is published
+/// alone.
 #[test]
 fn the_window_of_a_destination_is_held_while_its_suspects_are_tried() {
     let settings = RelaySettings { window: 2, ..RelaySettings::default() };
     let mut harness = Harness::new(settings, &["a"]);
     harness.claimed_of_more(rows("e", 4, "a"));
     harness.claimed_of_more([]);
-    harness.land_on_window("e0", channel_closed());
-    harness.land_on_window("e1", channel_closed());
+    harness.complete_on_window("e0", channel_closed());
+    harness.complete_on_window("e1", channel_closed());
 
-    assert_eq!(harness.flying(), ["e0"]);
-    harness.land("e0", confirmed());
-    assert_eq!(harness.flying(), ["e1"]);
+    assert_eq!(harness.in_flight_ids(), ["e0"]);
+    harness.complete("e0", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["e1"]);
     harness.pass(seconds(1));
-    assert!(harness.claims.is_empty(), "rows for the only destination would only wait");
+    assert!(harness.claims.is_empty(), "nothing is claimed while the only destination is quarantined");
 
-    harness.land("e1", confirmed());
-    assert_eq!(harness.flying(), ["e2", "e3"]);
-    assert_eq!(harness.lane("e2"), Lane::Window);
+    harness.complete("e1", confirmed());
+    assert_eq!(harness.in_flight_ids(), ["e2", "e3"]);
+    assert_eq!(harness.mode("e2"), PublishMode::Window);
     assert_eq!(harness.claims.len(), 1);
 }
 
@@ -235,14 +239,14 @@ fn suspects_respect_a_destination_that_became_unavailable() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("e", 3, "a"));
     for number in 0..3 {
-        harness.land_on_window(&format!("e{number}"), channel_closed());
+        harness.complete_on_window(&format!("e{number}"), channel_closed());
     }
-    assert_eq!(harness.flying(), ["e0"]);
+    assert_eq!(harness.in_flight_ids(), ["e0"]);
 
     harness.unavailable("a");
-    harness.land("e0", connection_lost());
+    harness.complete("e0", connection_lost());
 
-    assert!(harness.flights.is_empty(), "{:?}", harness.flights);
+    assert!(harness.in_flight.is_empty(), "{:?}", harness.in_flight);
     let settled = harness.settle_all();
     assert_eq!(settled.len(), 3);
     assert!(settled.iter().all(|(_, to)| matches!(to, Transition::Release { .. })), "{settled:?}");
@@ -255,60 +259,60 @@ fn suspects_keep_their_lease_and_are_not_published_beyond_it() {
     harness.claimed(rows("e", 3, "a"));
     harness.pass(seconds(14));
     for number in 0..3 {
-        harness.land_on_window(&format!("e{number}"), channel_closed());
+        harness.complete_on_window(&format!("e{number}"), channel_closed());
     }
-    assert_eq!(harness.flights[0].publish.deadline, asked.plus(seconds(25)));
+    assert_eq!(harness.in_flight[0].publish.deadline, asked.plus(seconds(25)));
 
     harness.pass(seconds(11));
-    harness.land("e0", timed_out());
+    harness.complete("e0", timed_out());
 
-    assert!(harness.flights.is_empty());
+    assert!(harness.in_flight.is_empty());
     let settled = harness.settle_all();
     assert_eq!(settled.len(), 3);
     assert!(settled[1..].iter().all(|(_, to)| matches!(to, Transition::Release { .. })), "{settled:?}");
 }
 
-/// A probe of an open breaker whose channel died, so that it is tried alone.
+/// Opens the breaker and closes the probe's channel, so that the probe is retried alone.
 fn quarantined_probe() -> Harness {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("fail", 5, "a"));
     for number in 0..5 {
-        harness.land(&format!("fail{number}"), timed_out());
+        harness.complete(&format!("fail{number}"), timed_out());
     }
     harness.settle_all();
     harness.claimed([]);
     harness.claimed([row("probe", "a")]);
-    assert_eq!(harness.lane("probe"), Lane::Window);
-    harness.land("probe", channel_closed());
-    assert_eq!(harness.lane("probe"), Lane::Quarantine);
+    assert_eq!(harness.mode("probe"), PublishMode::Window);
+    harness.complete("probe", channel_closed());
+    assert_eq!(harness.mode("probe"), PublishMode::Quarantine);
     harness
 }
 
-/// The probe may be the very message that kills channels: the breaker must still find its way.
+/// The probe itself may be the message that closes channels, and the breaker must still recover.
 #[test]
-fn a_probe_whose_channel_dies_is_tried_alone_and_closes_the_breaker_when_it_is_confirmed() {
+fn a_quarantined_probe_closes_the_breaker_when_it_is_confirmed() {
     let mut harness = quarantined_probe();
 
-    harness.land("probe", confirmed());
+    harness.complete("probe", confirmed());
 
     assert!(matches!(harness.settle_one(), Transition::Sent(_)));
     assert_eq!(harness.claim_request().limit, 500);
 }
 
 #[test]
-fn a_probe_whose_channel_dies_is_tried_alone_and_opens_the_breaker_again_when_it_fails() {
+fn a_quarantined_probe_reopens_the_breaker_when_it_fails() {
     let mut harness = quarantined_probe();
 
-    harness.land("probe", timed_out());
+    harness.complete("probe", timed_out());
     harness.settle_all();
 
     let failed = harness.now;
     assert_eq!(harness.claim_request().limit, 1);
-    assert!(harness.now.since(failed) >= seconds(1), "the pause grew");
+    assert!(harness.now.since(failed) >= seconds(1), "the backoff grew");
 }
 
 #[test]
-fn an_abandoned_publish_is_not_held_against_anybody() {
+fn an_abandoned_publish_does_not_count_as_a_failure() {
     let mut harness = Harness::with_defaults();
 
     let to = harness.publish_one(old(row("e", "a")), Outcome::Unknown(UnknownReason::Abandoned));

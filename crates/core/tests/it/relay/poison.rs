@@ -1,57 +1,57 @@
-//! Rows that were swept twice: published with empty hands.
+//! A row whose lease expired twice is a suspected poison message, and is published alone.
 
-use consign_core::ports::Lane;
+use consign_core::ports::PublishMode;
 use consign_core::relay::RelaySettings;
 use consign_core::settle::{Settled, Transition};
 
 use crate::harness::{Harness, confirmed, refused, row, rows, seconds, timed_out};
 
 #[test]
-fn a_twice_swept_row_is_published_alone_on_the_quarantine_lane() {
+fn a_twice_swept_row_is_published_alone_in_quarantine() {
     let mut harness = Harness::with_defaults();
 
     harness.claimed([row("killer", "a").swept_twice()]);
 
-    assert_eq!(harness.flying(), ["killer"]);
-    assert_eq!(harness.lane("killer"), Lane::Quarantine);
+    assert_eq!(harness.in_flight_ids(), ["killer"]);
+    assert_eq!(harness.mode("killer"), PublishMode::Quarantine);
 }
 
 #[test]
-fn a_twice_swept_row_waits_until_the_hands_are_empty() {
+fn a_twice_swept_row_waits_until_no_other_row_is_held() {
     let mut harness = Harness::with_defaults();
     harness.claimed_of_more([row("e", "a")]);
 
     harness.claimed([row("killer", "a").swept_twice()]);
-    assert_eq!(harness.flying(), ["e"]);
-    assert_eq!(harness.relay.held(), 2, "the one that waits is held as well");
+    assert_eq!(harness.in_flight_ids(), ["e"]);
+    assert_eq!(harness.relay.held(), 2, "the waiting row counts as held");
 
-    harness.land("e", confirmed());
-    assert!(harness.flights.is_empty(), "a row whose settle is open is still at risk");
+    harness.complete("e", confirmed());
+    assert!(harness.in_flight.is_empty(), "an unsettled row would still be lost in a crash");
 
     harness.pass(seconds(1));
     harness.settled(Settled::Applied);
-    assert_eq!(harness.flying(), ["killer"]);
+    assert_eq!(harness.in_flight_ids(), ["killer"]);
 }
 
 #[test]
-fn nothing_is_claimed_while_a_twice_swept_row_waits_or_flies() {
+fn nothing_is_claimed_while_a_twice_swept_row_is_held() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
     harness.claimed_of_more([row("e", "a")]);
     harness.claimed_of_more([row("killer", "a").swept_twice()]);
     harness.pass(seconds(1));
-    assert!(harness.claims.is_empty(), "it waits");
+    assert!(harness.claims.is_empty(), "nothing is claimed while the row waits");
 
-    harness.land("e", confirmed());
+    harness.complete("e", confirmed());
     harness.settle_all();
-    assert_eq!(harness.flying(), ["killer"]);
+    assert_eq!(harness.in_flight_ids(), ["killer"]);
     harness.pass(seconds(10));
-    assert!(harness.claims.is_empty(), "it flies");
+    assert!(harness.claims.is_empty(), "nothing is claimed while the row is in flight");
 
-    harness.land("killer", confirmed());
+    harness.complete("killer", confirmed());
     assert_eq!(harness.claims.len(), 1);
 }
 
-/// A store that hands out two must not make one of them vanish until its lease ends.
+/// If a store returns two such rows, the second must not be stuck until its lease expires.
 #[test]
 fn a_second_twice_swept_row_is_given_back() {
     let mut harness = Harness::with_defaults();
@@ -60,7 +60,7 @@ fn a_second_twice_swept_row_is_given_back() {
 
     let settled = harness.settle_all();
     assert!(matches!(&settled[..], [(id, Transition::Release { .. })] if id == "second"), "{settled:?}");
-    assert_eq!(harness.flying(), ["first"]);
+    assert_eq!(harness.in_flight_ids(), ["first"]);
 }
 
 #[test]
@@ -70,10 +70,10 @@ fn a_twice_swept_row_that_waited_out_its_lease_is_given_back() {
     harness.claimed([row("killer", "a").swept_twice()]);
 
     harness.pass(seconds(26));
-    harness.land("slow", timed_out());
+    harness.complete("slow", timed_out());
     let settled = harness.settle_all();
 
-    assert!(harness.flights.is_empty());
+    assert!(harness.in_flight.is_empty());
     assert_eq!(settled.len(), 2, "{settled:?}");
     assert!(matches!(&settled[1], (id, Transition::Release { .. }) if id == "killer"), "{settled:?}");
 }
@@ -86,7 +86,7 @@ fn a_twice_swept_row_for_an_unavailable_destination_is_given_back() {
     harness.claimed([row("killer", "a").swept_twice()]);
 
     assert!(matches!(harness.settle_one(), Transition::Release { .. }));
-    assert!(harness.flights.is_empty());
+    assert!(harness.in_flight.is_empty());
 }
 
 #[test]
@@ -94,14 +94,14 @@ fn a_twice_swept_row_can_be_the_probe_of_an_open_breaker() {
     let mut harness = Harness::with_defaults();
     harness.claimed(rows("fail", 5, "a"));
     for number in 0..5 {
-        harness.land(&format!("fail{number}"), refused());
+        harness.complete(&format!("fail{number}"), refused());
     }
     harness.settle_all();
     harness.claimed([]);
 
     harness.claimed([row("killer", "a").swept_twice()]);
-    assert_eq!(harness.flying(), ["killer"]);
-    harness.land("killer", refused());
+    assert_eq!(harness.in_flight_ids(), ["killer"]);
+    harness.complete("killer", refused());
     harness.settle_all();
 
     let failed = harness.now;

@@ -1,8 +1,9 @@
-//! Messages that other producers wrote, and statements that other servers count in their own way.
+//! Messages from other producers, and databases that count affected rows differently.
 
 use super::*;
 
-/// T17, debezium/debezium-server#13: a delete has no row after it, and may be nobody's business.
+/// A Debezium delete event has no `after` row, and the consumer may not need it
+/// (debezium/debezium-server#13).
 #[test]
 fn a_message_to_skip_needs_its_key_only_and_runs_nothing() {
     const DELETED: &str = r#"{"orderId":43,"op":"d","after":null}"#;
@@ -40,11 +41,17 @@ fn a_message_to_skip_needs_its_key_only_and_runs_nothing() {
         deleted.headers = vec![(AGGREGATE_VERSION_HEADER.into(), "3".into())];
         guarded.operation(&deleted).unwrap().0.guard.is_some()
     };
-    assert!(guarded(DeclaredRule::Sequential { version: VersionSource::Header, first: 1 }), "it is awaited");
-    assert!(!guarded(DeclaredRule::ApplyIfNewer(VersionSource::Header)), "an older one may have an effect");
+    assert!(
+        guarded(DeclaredRule::Sequential { version: VersionSource::Header, first: 1 }),
+        "the next version waits for this one"
+    );
+    assert!(
+        !guarded(DeclaredRule::ApplyIfNewer(VersionSource::Header)),
+        "an older version must still be applied"
+    );
 }
 
-/// M4: MySQL counts the row that an upsert finds twice, and SQLite once.
+/// MySQL counts a row that an upsert updates twice; SQLite counts it once.
 #[test]
 fn a_row_that_an_upsert_found_is_one_row() {
     const UPSERT: &str = "INSERT INTO t (u, n) VALUES (:user_id, 1) ON DUPLICATE KEY UPDATE n = n + 1";
@@ -59,14 +66,15 @@ fn a_row_that_an_upsert_found_is_one_row() {
     assert_eq!([0, 1, 2].map(|rows| run(UPSERT, rows)), [false, true, true]);
     assert!(
         run("REPLACE INTO t (u, n) VALUES (:user_id, 1)", 3),
-        "one row that stood in the way of two keys"
+        "a REPLACE that conflicts on two unique keys counts as one row"
     );
     assert!(!run("UPDATE t SET n = n + 1 WHERE u = :user_id", 2));
 }
 
-/// T07, Particular/docs.particular.net#4132, vyuldashev/laravel-queue-rabbitmq#520: the database speaks of its own column.
+/// The database's error names only its own column (Particular/docs.particular.net#4132,
+/// vyuldashev/laravel-queue-rabbitmq#520).
 #[test]
-fn a_refusal_for_want_of_an_id_says_that_the_message_has_none() {
+fn a_not_null_error_mentions_the_missing_message_id() {
     let consumer = points_award(columns(&[]));
     let explained = |id, reason: &str| {
         let (_, change) = consumer.operation(&message(id, PAID)).unwrap();

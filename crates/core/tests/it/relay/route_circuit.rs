@@ -1,4 +1,4 @@
-//! Whose fault a failure is: the event's, or that of the way it takes.
+//! Route circuits: whether a failure is attributed to the event or to its route.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
 use crate::harness::{Harness, Row, confirmed, millis, routes, row, rows, seconds};
 
-const WAY: &str = "a a {event_type}";
+const ROUTE: &str = "a a {event_type}";
 const HOUR: Duration = Duration::from_hours(1);
 
 fn unroutable() -> Outcome {
@@ -24,17 +24,17 @@ fn rejected() -> Outcome {
     Outcome::Rejected { reason: "no permission".into() }
 }
 
-/// A relay that gives up at once whatever can be given up at once.
-fn hasty() -> Harness {
+/// A relay that dead-letters unroutable events as early as possible.
+fn strict() -> Harness {
     let retry = RetryPolicy { unroutable: UnroutablePolicy::Dead, ..RetryPolicy::default() };
     Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"])
 }
 
-/// A relay that can ask others.
-fn in_company() -> Harness {
-    let mut harness = hasty();
+/// A relay that shares systemic failures with other relays.
+fn sharing() -> Harness {
+    let mut harness = strict();
     harness.pass(seconds(61));
-    // Its lease would be over.
+    // Discard the pending claim, whose lease would have expired.
     harness.claimed([]);
     harness
 }
@@ -48,32 +48,32 @@ fn paused(harness: &Harness) -> usize {
     harness.reports.iter().filter(|report| matches!(report, Report::Paused(..))).count()
 }
 
-/// Publishes rows that all end alike; gives what became of them.
+/// Publishes rows that all get the same outcome, and returns their transitions.
 fn fail(harness: &mut Harness, rows: Vec<Row>, outcome: fn() -> Outcome) -> Vec<(String, Transition)> {
     harness.claimed(rows);
-    while let Some(event) = harness.flying().first().map(|event| (*event).to_owned()) {
-        harness.land(&event, outcome());
+    while let Some(event) = harness.in_flight_ids().first().map(|event| (*event).to_owned()) {
+        harness.complete(&event, outcome());
     }
     harness.settle_all()
 }
 
-/// Lets the pause run out and one event of the way come by until it flies.
+/// Offers the event repeatedly until it is published as the probe.
 fn probe(harness: &mut Harness, id: &str) {
     for _ in 0..20 {
         harness.claimed([row(id, "a")]);
-        if !harness.flying().is_empty() {
+        if !harness.in_flight_ids().is_empty() {
             return;
         }
         harness.settle_all();
         harness.pass(seconds(1));
     }
-    panic!("nobody tries the way");
+    panic!("the route was never probed");
 }
 
 #[test]
-fn nobody_dies_while_nobody_succeeds_whatever_the_outcome_is_called() {
+fn nothing_is_dead_lettered_while_nothing_succeeds() {
     for outcome in [unroutable as fn() -> Outcome, rejected as fn() -> Outcome] {
-        let mut harness = hasty();
+        let mut harness = strict();
         let mut published = 0;
 
         for round in 1..=50 {
@@ -84,14 +84,14 @@ fn nobody_dies_while_nobody_succeeds_whatever_the_outcome_is_called() {
             published = harness.relay.totals().published;
         }
 
-        assert!(published < 600, "the way pauses: {published} publishes");
-        assert!((1..=6).contains(&paused(&harness)), "told once a minute");
+        assert!(published < 600, "the circuit should open, but there were {published} publishes");
+        assert!((1..=6).contains(&paused(&harness)), "an open circuit is reported once a minute");
     }
 }
 
 #[test]
-fn an_event_at_fault_dies_when_it_fails_again_after_another_one_succeeded() {
-    let mut harness = hasty();
+fn an_event_is_dead_lettered_when_it_fails_again_after_another_succeeded() {
+    let mut harness = strict();
     let first = harness.publish_one(row("bad", "a"), rejected());
     let again = harness.publish_one(row("bad", "a").attempt(2), rejected());
     assert!(matches!((&first, &again), (Transition::Retry { .. }, Transition::Retry { .. })), "{again:?}");
@@ -104,7 +104,7 @@ fn an_event_at_fault_dies_when_it_fails_again_after_another_one_succeeded() {
 }
 
 #[test]
-fn a_success_of_another_type_judges_nobody() {
+fn a_success_of_another_type_is_not_evidence() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
     harness.publish_one(row("bad", "a"), rejected());
 
@@ -114,10 +114,10 @@ fn a_success_of_another_type_judges_nobody() {
     assert!(matches!(to, Transition::Retry { .. }), "{to:?}");
 }
 
-/// As when the way was closed a moment ago, and another relay has seen the event fail before.
+/// The route may have just failed, and another relay may have seen the event's earlier failure.
 #[test]
-fn a_success_from_before_the_first_failure_judges_nobody() {
-    let mut harness = hasty();
+fn a_success_before_the_first_failure_is_not_evidence() {
+    let mut harness = strict();
     harness.others_succeed("a");
     harness.pass(seconds(1));
 
@@ -129,8 +129,8 @@ fn a_success_from_before_the_first_failure_judges_nobody() {
 }
 
 #[test]
-fn an_event_that_people_requeued_begins_anew() {
-    let mut harness = hasty();
+fn a_requeued_event_starts_without_failures() {
+    let mut harness = strict();
     harness.publish_one(row("bad", "a"), rejected());
     harness.others_succeed("a");
 
@@ -140,8 +140,8 @@ fn an_event_that_people_requeued_begins_anew() {
 }
 
 #[test]
-fn the_events_of_one_aggregate_make_nobody_else_wait() {
-    let mut harness = hasty();
+fn failures_of_one_aggregate_do_not_open_the_circuit() {
+    let mut harness = strict();
     let stuck = rows("e", 20, "a").into_iter().map(|row| row.of("customer")).collect();
 
     fail(&mut harness, stuck, unroutable);
@@ -151,113 +151,116 @@ fn the_events_of_one_aggregate_make_nobody_else_wait() {
 }
 
 #[test]
-fn one_event_at_a_time_tries_a_way_that_pauses_and_its_success_lets_all_go() {
-    let mut harness = hasty();
+fn one_event_probes_an_open_route_and_its_success_closes_the_circuit() {
+    let mut harness = strict();
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
     probe(&mut harness, "first");
     harness.claimed(rows("late", 3, "a"));
-    assert_eq!(harness.flying(), ["first"], "the others wait for what comes of it");
+    assert_eq!(harness.in_flight_ids(), ["first"], "the other events wait for the probe's result");
     harness.settle_all();
-    harness.land("first", confirmed());
+    harness.complete("first", confirmed());
     harness.settle_all();
 
-    assert!(harness.reports.contains(&Report::Resumed(WAY.into())), "{:?}", harness.reports);
+    assert!(harness.reports.contains(&Report::Resumed(ROUTE.into())), "{:?}", harness.reports);
     harness.claimed(rows("e", 10, "a"));
-    assert_eq!(harness.flights.len(), 10);
+    assert_eq!(harness.in_flight.len(), 10);
 }
 
 #[test]
-fn other_types_go_on_while_one_pauses() {
+fn an_open_route_does_not_block_other_event_types() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
     harness.claimed([row("held", "a"), row("free", "b")]);
 
-    assert_eq!(harness.flying(), ["free"]);
+    assert_eq!(harness.in_flight_ids(), ["free"]);
 }
 
 #[test]
-fn new_routes_end_a_pause_at_once() {
-    let mut harness = hasty();
+fn reconfiguring_closes_route_circuits() {
+    let mut harness = strict();
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
     harness.feed(Input::Reconfigure(Box::default(), routes(&["a"])));
     harness.claimed(rows("e", 10, "a"));
 
-    assert_eq!(harness.flights.len(), 10);
+    assert_eq!(harness.in_flight.len(), 10);
 }
 
 #[test]
-fn the_others_hear_of_a_pause_and_one_of_all_relays_tries() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn an_open_circuit_is_shared_and_only_one_relay_probes() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     fail(&mut harness, rows("e", 10, "a"), unroutable);
-    let told = harness.heard(vec![trouble(Some(seconds(1)), false)]);
+    let told = harness.exchange(vec![failure(Some(seconds(1)), false)]);
     assert!(
-        matches!(&told[..], [SystemicFailureNote::Failed { scope, pause: Some(_), .. }] if scope == WAY),
+        matches!(&told[..], [SystemicFailureNote::Failed { scope, pause: Some(_), .. }] if scope == ROUTE),
         "{told:?}"
     );
 
-    harness.heard(vec![trouble(Some(Duration::ZERO), false)]);
+    harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
     harness.claimed([row("asks", "a")]);
     harness.settle_all();
-    let told = harness.heard(vec![trouble(Some(seconds(20)), false)]);
+    let told = harness.exchange(vec![failure(Some(seconds(20)), false)]);
     assert!(matches!(&told[..], [SystemicFailureNote::Probe { .. }]), "{told:?}");
     harness.claimed([row("waits", "a")]);
-    assert!(harness.flying().is_empty(), "another relay tries");
+    assert!(harness.in_flight_ids().is_empty(), "another relay sends the probe");
     harness.settle_all();
 
-    harness.heard(vec![trouble(Some(seconds(20)), true)]);
+    harness.exchange(vec![failure(Some(seconds(20)), true)]);
     harness.claimed([row("tries", "a"), row("waits", "a")]);
-    assert_eq!(harness.flying(), ["tries"]);
+    assert_eq!(harness.in_flight_ids(), ["tries"]);
 }
 
 #[test]
-fn a_relay_that_starts_waits_with_the_others_and_goes_on_with_them() {
-    let mut harness = in_company();
+fn a_new_relay_follows_the_shared_circuit_state() {
+    let mut harness = sharing();
 
-    harness.heard(vec![trouble(Some(seconds(3)), false)]);
+    harness.exchange(vec![failure(Some(seconds(3)), false)]);
     harness.claimed(rows("e", 3, "a"));
-    assert!(harness.flying().is_empty());
+    assert!(harness.in_flight_ids().is_empty());
     harness.settle_all();
 
-    harness.heard(vec![SystemicFailure { succeeded: Some(millis(1)), ..trouble(None, false) }]);
+    harness.exchange(vec![SystemicFailure { succeeded: Some(millis(1)), ..failure(None, false) }]);
     harness.claimed(rows("e", 3, "a"));
-    assert_eq!(harness.flights.len(), 3);
+    assert_eq!(harness.in_flight.len(), 3);
 }
 
 #[test]
-fn what_succeeds_at_another_relay_judges_an_event_too() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn a_success_at_another_relay_is_evidence() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     harness.publish_one(row("bad", "a"), rejected());
-    let told = harness.heard(vec![trouble(None, false)]);
+    let told = harness.exchange(vec![failure(None, false)]);
     assert!(matches!(&told[..], [SystemicFailureNote::Failed { pause: None, .. }]), "{told:?}");
     harness.pass(seconds(10));
 
-    harness.heard(vec![SystemicFailure { succeeded: Some(millis(500)), ..trouble(None, false) }]);
+    harness.exchange(vec![SystemicFailure { succeeded: Some(millis(500)), ..failure(None, false) }]);
     let to = harness.publish_one(row("bad", "a").attempt(2), rejected());
 
     assert!(matches!(to, Transition::Dead { .. }), "{to:?}");
 }
 
 #[test]
-fn a_relay_tells_of_its_successes_where_others_fail() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn a_relay_shares_its_successes_on_a_failing_route() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     harness.others_succeed("a");
 
-    harness.heard(vec![SystemicFailure { since: seconds(6), ..trouble(None, false) }]);
-    let told = harness.heard(vec![]);
+    harness.exchange(vec![SystemicFailure { since: seconds(6), ..failure(None, false) }]);
+    let told = harness.exchange(vec![]);
 
-    assert!(matches!(&told[..], [SystemicFailureNote::Succeeded { scope, .. }] if scope == WAY), "{told:?}");
+    assert!(
+        matches!(&told[..], [SystemicFailureNote::Succeeded { scope, .. }] if scope == ROUTE),
+        "{told:?}"
+    );
 }
 
-fn trouble(paused: Option<Duration>, probe: bool) -> SystemicFailure {
+fn failure(paused: Option<Duration>, probe: bool) -> SystemicFailure {
     let since = Duration::from_secs(5);
     SystemicFailure {
-        scope: WAY.into(),
+        scope: ROUTE.into(),
         since,
         paused,
         reason: "312 NO_ROUTE".into(),
@@ -266,7 +269,7 @@ fn trouble(paused: Option<Duration>, probe: bool) -> SystemicFailure {
     }
 }
 
-/// As when `headers` is mapped to a column of another kind.
+/// This happens when `headers` is mapped to a column of the wrong type.
 #[test]
 fn a_table_that_cannot_be_read_loses_a_few_rows_at_most() {
     let mut harness = Harness::with_defaults();
@@ -284,120 +287,120 @@ fn a_table_that_cannot_be_read_loses_a_few_rows_at_most() {
 
     harness.others_succeed("a");
     claim(&mut harness);
-    assert_eq!(dead(&harness.settle_all()).len(), 200, "others can be read");
+    assert_eq!(dead(&harness.settle_all()).len(), 200, "other rows are readable");
 }
 
-/// Found by the simulator: each answer of the others put the next try off.
+/// Exchanges with other relays must not keep postponing the probe.
 #[test]
-fn a_way_is_tried_though_only_events_are_left_that_failed_before() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn a_route_is_probed_even_if_all_its_events_have_failed() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
     for _ in 0..10 {
-        let told = harness.heard(vec![trouble(Some(Duration::ZERO), false)]);
+        let told = harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
         if matches!(told[..], [SystemicFailureNote::Probe { .. }]) {
             return;
         }
         harness.claimed([row("e0", "a").attempt(2)]);
         harness.settle_all();
     }
-    panic!("nobody asks to try it");
+    panic!("the relay never requested a probe");
 }
 
-/// Found by the simulator: events at fault took every turn, and a good one that had failed during an outage waited for ever.
+/// Poison messages must not take every probe from a healthy event that failed during an outage.
 #[test]
-fn each_event_of_a_way_that_pauses_has_its_turn() {
-    let mut harness = hasty();
+fn events_take_turns_as_the_probe() {
+    let mut harness = strict();
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
     let mut tried = BTreeSet::new();
     for _ in 0..10 {
-        while harness.flying().is_empty() {
+        while harness.in_flight_ids().is_empty() {
             harness.settle_all();
             harness.pass(seconds(1));
             harness.claimed(rows("e", 10, "a").into_iter().map(|row| row.attempt(2)));
         }
-        let event = harness.flying()[0].to_owned();
-        harness.land(&event, unroutable());
+        let event = harness.in_flight_ids()[0].to_owned();
+        harness.complete(&event, unroutable());
         tried.insert(event);
     }
 
     assert_eq!(tried.len(), 10, "{tried:?}");
 }
 
-/// Found by the simulator: the turn was over when no event was back in time.
+/// The permission to probe must not expire while all events wait for their retry.
 #[test]
-fn a_relay_keeps_its_turn_until_an_event_is_there() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn a_relay_keeps_its_probe_permission_until_an_event_is_due() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     fail(&mut harness, rows("e", 10, "a"), unroutable);
-    harness.heard(vec![trouble(Some(Duration::ZERO), true)]);
+    harness.exchange(vec![failure(Some(Duration::ZERO), true)]);
 
-    harness.heard(vec![trouble(Some(Duration::ZERO), false)]);
+    harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
     harness.pass(seconds(5));
     harness.claimed([row("e0", "a").attempt(2)]);
 
-    assert_eq!(harness.flying(), ["e0"]);
+    assert_eq!(harness.in_flight_ids(), ["e0"]);
 }
 
-/// Found by the simulator: a pause is dated by an event that may have failed first before the last success.
+/// An open circuit is dated by an event whose first failure may precede the last success.
 #[test]
-fn a_way_is_tried_though_its_trouble_is_older_than_the_last_success() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn a_route_is_probed_even_if_its_failure_predates_the_last_success() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     harness.others_succeed("a");
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
-    harness.heard(vec![SystemicFailure { since: HOUR, ..trouble(Some(Duration::ZERO), true) }]);
+    harness.exchange(vec![SystemicFailure { since: HOUR, ..failure(Some(Duration::ZERO), true) }]);
     harness.claimed([row("new", "a")]);
 
-    assert_eq!(harness.flying(), ["new"]);
+    assert_eq!(harness.in_flight_ids(), ["new"]);
 }
 
-/// Found by the simulator: a success that was told late was dated late, and events were given up that had failed after it.
+/// A success that is shared late must keep its time, or events that failed after it would be dead-lettered.
 #[test]
-fn news_is_dated_by_when_it_happened_not_by_when_it_is_told() {
-    let mut harness = in_company();
+fn a_shared_success_keeps_its_original_time() {
+    let mut harness = sharing();
     while harness.shares.is_empty() {
         harness.pass_to_timer();
     }
     harness.publish_one(row("bad", "a"), rejected());
     harness.pass(seconds(5));
 
-    harness.heard(vec![]);
-    let told = harness.heard(vec![]);
+    harness.exchange(vec![]);
+    let told = harness.exchange(vec![]);
 
     assert!(matches!(&told[..], [SystemicFailureNote::Failed { ago, .. }] if *ago >= seconds(5)), "{told:?}");
 }
 
-/// Found by the simulator: events at fault paused a way on which another relay had sent others in between.
+/// Poison messages must not open the circuit of a route on which another relay succeeds in between.
 #[test]
-fn events_that_fail_before_and_after_a_success_elsewhere_do_not_fail_alike() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn a_success_at_another_relay_resets_the_run_of_failures() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     fail(&mut harness, rows("before", 4, "a"), unroutable);
-    harness.heard(vec![trouble(None, false)]);
+    harness.exchange(vec![failure(None, false)]);
     harness.pass(seconds(5));
 
-    harness.heard(vec![SystemicFailure { succeeded: Some(seconds(1)), ..trouble(None, false) }]);
+    harness.exchange(vec![SystemicFailure { succeeded: Some(seconds(1)), ..failure(None, false) }]);
     fail(&mut harness, rows("after", 4, "a"), unroutable);
 
     assert_eq!(paused(&harness), 0);
 }
 
-/// Found by the simulator: a relay that had not heard of the success which ended its pause began it again for all.
+/// A relay that has not yet seen the success that closed its circuit must not reopen it for all relays.
 #[test]
-fn a_pause_is_dated_by_its_beginning_however_long_it_lasts() {
-    let mut harness = in_company();
-    harness.heard(vec![]);
+fn an_open_circuit_keeps_its_start_time() {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     fail(&mut harness, rows("e", 10, "a"), unroutable);
-    harness.heard(vec![trouble(Some(Duration::ZERO), false)]);
+    harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
     harness.pass(seconds(5));
-    harness.heard(vec![trouble(Some(Duration::ZERO), true)]);
+    harness.exchange(vec![failure(Some(Duration::ZERO), true)]);
 
     harness.publish_one(row("tries", "a"), unroutable());
-    let told = harness.heard(vec![]);
+    let told = harness.exchange(vec![]);
 
     let ago = |note: &SystemicFailureNote| matches!(note, SystemicFailureNote::Failed { ago, .. } if *ago >= seconds(5));
     assert!(matches!(&told[..], [note] if ago(note)), "{told:?}");

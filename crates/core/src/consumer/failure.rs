@@ -1,51 +1,51 @@
-//! What becomes of a delivery that is refused or comes too early: another try, a wait, or its end.
+//! Decides whether a failed or out-of-order delivery is retried, parked or dead-lettered.
 
 use std::time::Duration;
 
-use super::blame::{Admission, Fault, Pausing, Round, Suspect, type_of};
+use super::attribution::{Admission, CircuitReport, DeliveryId, Fault, Round, type_of};
 use super::worker::{Report, Worker};
 use super::{AnyReceipt, News, Surroundings};
 use crate::delivery::{Message, Receipt};
-use crate::filter::RepeatFilter;
+use crate::filter::DuplicateFilter;
 use crate::guard::Step;
 use crate::inbox::{Cause, Committed, Failed, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkDelivery, ParkReason, Parking, StoreError};
 use crate::safeguard::{Safeguard, stands};
 
-/// How long a delivery waits that nothing speaks against: not for long, since it may show that all is well again.
+/// Retry delay while a failure's cause is unknown. It is short because the retry may detect a recovery.
 pub(super) const HELD_FOR: Duration = Duration::from_secs(3);
 
-/// How a delivery waits.
+/// How a failed delivery waits for its next attempt.
 #[derive(Clone, Copy)]
-pub(super) struct Wait {
+pub(super) struct RetryPlan {
     pub(super) reason: ParkReason,
-    /// How often it was refused, as far as that counts.
+    /// Number of failed attempts that count towards the limit.
     pub(super) attempts: u32,
     pub(super) delay: Duration,
-    /// Where it cannot be parked it stays in hand, and is not handed back to a broker that would count that.
-    pub(super) in_hand: bool,
+    /// If parking fails, keep the delivery in memory: returning it would raise the broker's delivery count.
+    pub(super) in_memory: bool,
 }
 
 impl<S, D, F, E> Worker<S, D, F, E>
 where
     S: InboxStore + Parking,
     D: Destination,
-    F: RepeatFilter,
+    F: DuplicateFilter,
     E: Surroundings,
 {
-    /// Lets those pass that may be tried now. While the consumer pauses that is one at a time, and the others are parked.
+    /// Returns the deliveries that the circuit breaker admits, and parks the others.
     pub(super) async fn admitted<R: Receipt, H>(
         &self,
         units: Vec<Unit<AnyReceipt<R, S>, H>>,
         report: &mut Report,
     ) -> Vec<Unit<AnyReceipt<R, S>, H>> {
-        if !self.blame().pauses() {
+        if !self.attribution().any_open() {
             return units;
         }
         let (mut admitted, now) = (Vec::with_capacity(units.len()), self.surroundings.now());
         for unit in units {
-            let admission = self.blame().admits(type_of(&unit.delivery.message), now);
+            let admission = self.attribution().admits(type_of(&unit.delivery.message), now);
             let Admission::Waits(delay, reason) = admission else {
                 admitted.push(unit);
                 continue;
@@ -57,35 +57,35 @@ where
                 continue;
             }
             let attempts = self.refusals(&failed, Some(&operation.key));
-            let wait = Wait { reason: ParkReason::Held, attempts, delay, in_hand: true };
+            let wait = RetryPlan { reason: ParkReason::Held, attempts, delay, in_memory: true };
             if let Err((failed, _)) = self.park(failed, Some(&operation), wait, report).await {
-                // It can wait in hand only, and is tried there.
+                // Parking failed, so the delivery is attempted after all.
                 admitted.push(Unit { delivery: failed.again(), operation, handler });
             }
         }
         admitted
     }
 
-    /// A delivery came to something: what waited for that is tried again.
+    /// Records a committed result, and wakes the deliveries that were waiting for a success.
     pub(super) fn concluded<R>(&self, committed: &Committed<R>, key: &str, round: &mut Round) {
         let (now, processed) = (self.surroundings.now(), committed.processed);
         let (ended, releases) = {
-            let mut blame = self.blame();
+            let mut attribution = self.attribution();
             if processed == Processed::Applied {
-                blame.applied_in(round, type_of(&committed.message));
+                attribution.applied_in(round, type_of(&committed.message));
             }
-            let ended = blame.concluded(Suspect::new(&committed.message, Some(key)), processed, now);
-            (ended, blame.releases(processed))
+            let ended = attribution.concluded(DeliveryId::new(&committed.message, Some(key)), processed, now);
+            (ended, attribution.releases(processed))
         };
         if ended.is_some() || releases {
             self.surroundings.wake_held();
         }
-        if let Some(Pausing { event_type, since, .. }) = ended {
+        if let Some(CircuitReport { event_type, since, .. }) = ended {
             self.tell(&News::GoingOn { event_type: &event_type, after: now.since(since) });
         }
     }
 
-    /// A delivery that was refused, or came before its turn. Gives it back when the worker has to keep it.
+    /// Handles a failed or out-of-order delivery. Returns it if the worker must keep it in memory.
     pub(super) async fn failed<R: Receipt>(
         &self,
         failed: Failed<R>,
@@ -98,46 +98,50 @@ where
         self.tell(&News::Refused { operation, error: &failed.error, message: &failed.message });
         let mut failed = self.counted(failed, Some(&operation.key));
         if failed.cause == Cause::BeforeCutoff {
-            // Always in the table, whatever the consumer's dead-letter destination: only there can an operator release it.
+            // Always use the dead-letter table: an operator can release the message only from there.
             return self.record(failed, Some(&operation.key), report).await.err();
         }
         let (attempt, now) = (failed.message.delivery_count, self.surroundings.now());
         if matches!(failed.error, ProcessError::Gap { .. }) {
-            let left = self.blame().step_may_come_for(self.settings.gap_wait, now);
+            let left = self.attribution().step_may_come_for(self.settings.gap_wait, now);
             if overdue && left.is_zero() && stands(Safeguard::GapEnds) {
-                return self.give_up(failed, operation, report).await;
+                return self.dead_letter_or_retry(failed, operation, report).await;
             }
             return self.wait(failed, operation, self.for_step(attempt), report).await;
         }
         let fault = self.fault(&mut failed, &operation.key, round);
         let last = attempt >= self.settings.attempts_max && stands(Safeguard::LastAttempt);
-        // An error of the store counts no attempt: the delivery waits for the database, a migration or another release. That
-        // wait does not grow, since this process may well be the one that takes it again.
+        // A database error does not count as an attempt: the delivery waits for a recovery, a migration or a
+        // new release. The delay does not grow, because this same process may receive the delivery again.
         let refused = matches!(failed.error, ProcessError::Handler(_));
         let attempts = attempt - u32::from(!refused);
-        let held = Wait { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_hand: !refused };
+        let held = RetryPlan { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_memory: !refused };
         let wait = match fault {
-            Fault::Own if last && refused => return self.give_up(failed, operation, report).await,
-            // Those behind it wait for it and cannot show whose fault it is, and in the end its broker would drop it.
+            Fault::Own if last && refused => {
+                return self.dead_letter_or_retry(failed, operation, report).await;
+            }
+            // Later messages are blocked behind this one and cannot provide evidence, and the broker would
+            // eventually drop it.
             Fault::Unknown if last && refused && failed.stays_with_broker() => {
-                return self.give_up(failed, operation, report).await;
+                return self.dead_letter_or_retry(failed, operation, report).await;
             }
             Fault::Own | Fault::Unknown if !last && refused => self.for_next_try(attempt),
             Fault::Own => held,
             Fault::Unknown => {
-                self.blame().hold();
+                self.attribution().hold();
                 held
             }
-            Fault::Common => Wait { attempts: attempt - 1, in_hand: true, ..held },
+            Fault::Common => RetryPlan { attempts: attempt - 1, in_memory: true, ..held },
         };
         self.wait(failed, operation, wait, report).await
     }
 
-    /// Decides whose fault a refusal is. An error of the store becomes a refusal once the delivery is proved to cause it.
+    /// Attributes a failure. A database error becomes a handler failure once the message is proven to cause
+    /// it.
     fn fault<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Fault {
-        let (suspect, now) = (Suspect::new(&failed.message, Some(key)), self.surroundings.now());
-        let mut blame = self.blame();
-        let fault = blame.refused(suspect, round.applied, &failed.error.to_string(), now);
+        let (id, now) = (DeliveryId::new(&failed.message, Some(key)), self.surroundings.now());
+        let mut attribution = self.attribution();
+        let fault = attribution.failed(id, round.applied, &failed.error.to_string(), now);
         let (
             Cause::Statement,
             ProcessError::Store(
@@ -147,7 +151,7 @@ where
         else {
             return fault;
         };
-        let disproved = blame.outage_is_disproved(suspect, round);
+        let disproved = attribution.outage_is_disproved(id, round);
         if fault == Fault::Own && disproved || !stands(Safeguard::OutageNeedsLaterSuccess) {
             failed.error = ProcessError::Handler(format!(
                 "the database rejects this message and accepts others: {text}"
@@ -157,40 +161,50 @@ where
         if fault == Fault::Own { Fault::Unknown } else { fault }
     }
 
-    /// Puts a delivery aside, or lets it wait for another try when that is not possible now.
-    pub(super) async fn give_up<R: Receipt>(
+    /// Dead-letters a delivery, or schedules a retry if dead-lettering fails.
+    pub(super) async fn dead_letter_or_retry<R: Receipt>(
         &self,
         failed: Failed<R>,
         operation: &Operation,
         report: &mut Report,
     ) -> Option<Failed<R>> {
-        let failed = self.bury(failed, Some(&operation.key), report).await.err()?;
+        let failed = self.dead_letter(failed, Some(&operation.key), report).await.err()?;
         let attempt = failed.message.delivery_count;
         let early = matches!(failed.error, ProcessError::Gap { .. });
         let wait = if early { self.for_step(attempt) } else { self.for_next_try(attempt) };
         self.wait(failed, operation, wait, report).await
     }
 
-    /// The wait for a step is no attempt.
-    const fn for_step(&self, attempt: u32) -> Wait {
-        Wait { reason: ParkReason::Gap, attempts: attempt - 1, delay: self.settings.gap_wait, in_hand: false }
+    /// Waiting for an earlier version does not count as an attempt.
+    const fn for_step(&self, attempt: u32) -> RetryPlan {
+        RetryPlan {
+            reason: ParkReason::Gap,
+            attempts: attempt - 1,
+            delay: self.settings.gap_wait,
+            in_memory: false,
+        }
     }
 
-    fn for_next_try(&self, attempt: u32) -> Wait {
-        Wait { reason: ParkReason::Retry, attempts: attempt, delay: self.pause(attempt), in_hand: false }
+    fn for_next_try(&self, attempt: u32) -> RetryPlan {
+        RetryPlan {
+            reason: ParkReason::Retry,
+            attempts: attempt,
+            delay: self.pause(attempt),
+            in_memory: false,
+        }
     }
 
-    /// Lets a delivery wait. Gives it back when it has to stay in hand.
+    /// Parks a delivery or returns it to the broker. Returns it to the caller if it must stay in memory.
     async fn wait<R: Receipt>(
         &self,
         failed: Failed<R>,
         operation: &Operation,
-        wait: Wait,
+        wait: RetryPlan,
         report: &mut Report,
     ) -> Option<Failed<R>> {
         let key = operation.key.as_str();
         if failed.stays_with_broker() && wait.reason != ParkReason::Gap {
-            if wait.in_hand {
+            if wait.in_memory {
                 return Some(failed);
             }
             self.attempts().count(key);
@@ -198,16 +212,18 @@ where
             return None;
         }
         let detail = failed.error.to_string();
-        let Wait { reason, attempts, .. } = wait;
+        let RetryPlan { reason, attempts, .. } = wait;
         self.tell(&News::Parking { operation, reason, detail: &detail, attempts });
         match self.park(failed, Some(operation), wait, report).await {
             Ok(()) => None,
-            Err((failed, StoreError::Schema(_) | StoreError::Data(_))) if wait.in_hand => Some(failed),
+            Err((failed, StoreError::Schema(_) | StoreError::Data(_))) if wait.in_memory => Some(failed),
             Err((failed, StoreError::Schema(_) | StoreError::Data(_))) => {
-                // The database has no table for it, or it is too large: it waits in hand, and is counted in memory.
+                // The parking table is missing or the message is too large. Count the attempt in memory
+                // instead.
                 let counted = self.attempts().count(key);
                 let ends = counted >= self.settings.attempts_max && wait.reason != ParkReason::Retry;
-                let failed = if ends { self.bury(failed, Some(key), report).await.err()? } else { failed };
+                let failed =
+                    if ends { self.dead_letter(failed, Some(key), report).await.err()? } else { failed };
                 self.hand_back(failed, self.pause(counted), report).await;
                 None
             }
@@ -224,7 +240,7 @@ where
         &self,
         failed: Failed<R>,
         operation: Option<&Operation>,
-        wait: Wait,
+        wait: RetryPlan,
         report: &mut Report,
     ) -> Result<(), (Failed<R>, StoreError)> {
         let (detail, message) = (failed.error.to_string(), Message::default());
@@ -232,7 +248,7 @@ where
         let delivery = ParkDelivery {
             consumer: &self.name,
             business_key: key,
-            // The failed delivery brings its own.
+            // A placeholder: `Failed::park` substitutes the real message.
             message: &message,
             reason: wait.reason,
             detail: &detail,
@@ -251,7 +267,7 @@ where
     }
 }
 
-/// The step that an operation takes, for which others may wait.
+/// Returns the aggregate and version of an operation that has a sequential guard.
 fn step(operation: &Operation) -> Option<(&str, i64)> {
     let guard = operation.guard.as_ref()?;
     match guard.step {

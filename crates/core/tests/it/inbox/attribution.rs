@@ -1,4 +1,4 @@
-//! Blame goes to the common cause: what is refused alike waits, and what is refused alone ends.
+//! A systemic failure opens the circuit breaker, and only an isolated failure leads to a dead letter.
 
 use consign_core::consumer::AnyReceipt;
 use consign_core::consumer::Batch;
@@ -17,22 +17,22 @@ fn missing_column() -> Award {
     Award(Err(HandlerError::Store(StoreError::Schema("unknown column".into()))))
 }
 
-/// Deliveries of many keys, each at its last attempt.
-fn refuse_many(consumer: &Consumer, award: fn() -> Award) -> (u64, u64) {
+/// Fails deliveries with many different keys, each on its last attempt.
+fn fail_many(consumer: &Consumer, award: fn() -> Award) -> (u64, u64) {
     let reports = (0..MANY)
         .map(|key| consumer.deliver_message(delivered(9), operation(&key.to_string(), 1), award(), false));
     reports.fold((0, 0), |sum, report| (sum.0 + report.totals.dead, sum.1 + report.totals.parked))
 }
 
 #[test]
-fn deliveries_that_are_refused_alike_wait_and_none_dies_whatever_the_refusal_is_called() {
+fn a_systemic_failure_of_any_kind_dead_letters_nothing() {
     for award in [refused as fn() -> Award, missing_column] {
         let consumer = Consumer::new(Memory::default());
 
-        let came_to = [(); 3].map(|()| refuse_many(&consumer, award));
+        let came_to = [(); 3].map(|()| fail_many(&consumer, award));
 
         assert_eq!(came_to, [(0, u64::from(MANY)); 3]);
-        assert!(consumer.worker.wants_one_at().is_some(), "it pauses");
+        assert!(consumer.worker.wants_one_at().is_some(), "the circuit is open");
         assert!(
             consumer.log().iter().any(|line| line.starts_with("pausing for 0ns: ")),
             "{:?}",
@@ -42,9 +42,9 @@ fn deliveries_that_are_refused_alike_wait_and_none_dies_whatever_the_refusal_is_
 }
 
 #[test]
-fn one_delivery_at_a_time_is_tried_during_a_pause_and_ends_it() {
+fn an_open_circuit_probes_one_delivery_at_a_time_until_one_succeeds() {
     let consumer = Consumer::new(Memory::default());
-    refuse_many(&consumer, refused);
+    fail_many(&consumer, refused);
     let batch = || {
         let unit = |key: u32| {
             let delivery = AnyReceipt::from_broker(delivery(&consumer.memory));
@@ -68,7 +68,7 @@ fn one_delivery_at_a_time_is_tried_during_a_pause_and_ends_it() {
 }
 
 #[test]
-fn a_delivery_that_is_refused_alone_waits_until_another_one_was_applied() {
+fn a_single_failing_delivery_waits_until_another_was_applied() {
     let consumer = Consumer::new(Memory::default());
     let refuse = || {
         let totals = consumer.deliver_message(delivered(9), operation("k", 1), refused(), false).totals;
@@ -82,23 +82,23 @@ fn a_delivery_that_is_refused_alone_waits_until_another_one_was_applied() {
 }
 
 #[test]
-fn a_repeat_during_a_pause_gets_the_others_their_turn_and_convicts_nobody() {
+fn a_duplicate_closes_the_circuit_but_dead_letters_nothing() {
     let consumer = Consumer::new(Memory::default());
     consumer.deliver(operation("old", 1), Award(Ok(())));
-    refuse_many(&consumer, refused);
+    fail_many(&consumer, refused);
     consumer.pass(seconds(1));
 
     let repeat = consumer.deliver(operation("old", 1), Award(Ok(())));
 
     assert_eq!((repeat.totals.duplicates, consumer.worker.wants_one_at()), (1, None));
-    assert_eq!(refuse_many(&consumer, refused).0, 0);
+    assert_eq!(fail_many(&consumer, refused).0, 0);
 }
 
-/// Its broker would count each return, and give it up in the end.
+/// The broker would count each return, and eventually drop the message.
 #[test]
-fn what_stays_with_its_broker_stays_in_hand_while_all_are_refused_alike() {
+fn an_unparkable_delivery_stays_in_memory_during_a_systemic_failure() {
     let mut consumer = Consumer::new(Memory::default());
-    refuse_many(&consumer, refused);
+    fail_many(&consumer, refused);
     consumer.worker.surroundings.pauses_max = 3;
     consumer.pass(seconds(1));
     let message = Message { source: STAYING.into(), ..Message::default() };
@@ -106,10 +106,10 @@ fn what_stays_with_its_broker_stays_in_hand_while_all_are_refused_alike() {
     let report = consumer.deliver_message(message, operation("k", 1), refused(), false);
 
     assert_eq!((report.totals.retried, report.totals.dead), (1, 0));
-    assert!(consumer.log().contains(&"in hand: 1 after 3 tries".into()), "{:?}", consumer.log());
+    assert!(consumer.log().contains(&"unacknowledged: 1 after 3 tries".into()), "{:?}", consumer.log());
 }
 
-/// The columns of one event's statement may be missing while others are applied: a batch must not tell them apart.
+/// One event's statement may need a missing column, while the others in its batch do not.
 #[test]
 fn a_schema_that_one_delivery_needs_stops_no_other_of_its_batch() {
     let consumer = Consumer::new(Memory::default());

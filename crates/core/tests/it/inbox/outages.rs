@@ -1,15 +1,15 @@
-//! What neither loses a delivery nor stops a consumer: restarts, outages, and places that do not take it.
+//! Restarts, outages and rejected dead letters must neither lose a delivery nor stop the consumer.
 
 use consign_core::delivery::{Delivery, Message};
 use consign_core::outcome::Outcome;
 use consign_core::ports::StoreError;
 
 use super::memory::{Award, Fault, Memory, Step, run};
-use super::worker::{Consumer, STAYING, away, delivered};
+use super::worker::{Consumer, STAYING, delivered, unavailable_store};
 use super::{contended, delivery, operation, refused};
 use crate::harness::timed_out;
 
-/// A message that its broker has handed out before, whoever saw it.
+/// A message that the broker redelivered without any failed attempt.
 fn redelivered(delivery_count: u32) -> Message {
     Message { delivery_count, redelivered: true, ..Message::default() }
 }
@@ -19,7 +19,7 @@ fn too_large(step: Step) -> Fault {
 }
 
 #[test]
-fn what_a_broker_delivered_and_nobody_refused_is_no_attempt() {
+fn a_redelivery_without_a_failure_is_not_an_attempt() {
     let consumer = Consumer::new(Memory::default());
 
     let report = consumer.deliver_message(redelivered(100), operation("k", 1), refused(), false);
@@ -28,16 +28,16 @@ fn what_a_broker_delivered_and_nobody_refused_is_no_attempt() {
     assert_eq!(consumer.memory.parked(), ["Retry None after 1 attempts for 2s: 0 rows matched, not 1"]);
 }
 
-/// Its broker would count it, and the store is only contended.
+/// Returning the delivery would raise its delivery count, although the database is only contended.
 #[test]
-fn a_delivery_that_cannot_be_parked_now_stays_in_hand_until_it_is() {
+fn a_delivery_stays_in_memory_until_parking_succeeds() {
     let consumer = Consumer::new(Memory::failing([Fault::Fails(Step::Park, contended())]));
 
     let report = consumer.deliver_message(delivered(2), operation("k", 1), refused(), false);
 
     assert_eq!((report.totals.retried, report.totals.parked), (0, 1));
     assert!(consumer.log().contains(&"not parked: the store is contended: deadlock".into()));
-    assert!(consumer.log().contains(&"in hand: 1 after 1 tries".into()));
+    assert!(consumer.log().contains(&"unacknowledged: 1 after 1 tries".into()));
     assert_eq!(consumer.memory.parked(), ["Retry None after 2 attempts for 4s: 0 rows matched, not 1"]);
 }
 
@@ -52,8 +52,8 @@ fn a_delivery_too_large_to_be_parked_is_counted_in_memory_and_ends() {
 }
 
 #[test]
-fn what_is_in_hand_for_long_is_parked_and_no_attempt_counts() {
-    let consumer = Consumer::new(Memory::failing(std::iter::repeat_with(away).take(12)));
+fn a_long_unacknowledged_delivery_is_parked_without_counting_an_attempt() {
+    let consumer = Consumer::new(Memory::failing(std::iter::repeat_with(unavailable_store).take(12)));
 
     let report = consumer.deliver_message(redelivered(9), operation("k", 1), Award(Ok(())), false);
 
@@ -65,9 +65,10 @@ fn what_is_in_hand_for_long_is_parked_and_no_attempt_counts() {
 }
 
 #[test]
-fn nothing_more_is_wanted_while_the_store_does_not_even_park() {
+fn fetching_stops_while_parking_fails_too() {
     let gone = || Fault::Fails(Step::Park, StoreError::Unavailable("down".into()));
-    let faults = std::iter::repeat_with(away).take(12).chain([gone(), away(), gone()]);
+    let faults =
+        std::iter::repeat_with(unavailable_store).take(12).chain([gone(), unavailable_store(), gone()]);
     let consumer = Consumer::new(Memory::failing(faults));
 
     let report = consumer.deliver(operation("k", 1), Award(Ok(())));
@@ -84,19 +85,21 @@ fn a_dead_letter_that_is_never_taken_is_recorded_with_both_reasons() {
     let unroutable = || Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() };
     for (answer, why) in [(rejected as fn() -> Outcome, "too many headers"), (unroutable, "NO_ROUTE")] {
         let consumer = Consumer::with_dead_letters(Memory::default(), answer);
-        consumer.accuse();
+        consumer.mark_as_poison();
 
         let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
 
         assert_eq!((report.totals.dead, report.totals.parked), (1, 0));
-        let reason = format!("points-award k: 0 rows matched, not 1; dead does not take it: {why}");
+        let reason = format!(
+            "points-award k: 0 rows matched, not 1; dead-letter destination dead rejected the message: {why}"
+        );
         assert_eq!(consumer.memory.dead(), [reason]);
     }
 }
 
-/// Nothing can be parked of it: what was wrong with it would be forgotten.
+/// It cannot be parked, because parking would lose the decoding error.
 #[test]
-fn an_undecodable_delivery_waits_in_hand_for_its_destination_and_is_recorded_in_the_end() {
+fn an_undecodable_delivery_falls_back_to_the_dead_letter_table() {
     let consumer = Consumer::with_dead_letters(Memory::default(), timed_out);
     let undecodable = Message { undecodable: Some("header 3".into()), ..Message::default() };
     let delivery = Delivery { message: undecodable, ..delivery(&consumer.memory) };
@@ -111,7 +114,7 @@ fn an_undecodable_delivery_waits_in_hand_for_its_destination_and_is_recorded_in_
 #[test]
 fn a_dead_letter_without_a_proof_waits_for_another_try() {
     let consumer = Consumer::with_dead_letters(Memory::default(), timed_out);
-    consumer.accuse();
+    consumer.mark_as_poison();
 
     let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
 
@@ -122,17 +125,17 @@ fn a_dead_letter_without_a_proof_waits_for_another_try() {
 #[test]
 fn a_dead_delivery_that_cannot_be_recorded_waits_for_another_try() {
     let consumer = Consumer::new(Memory::failing([Fault::Fails(Step::RecordDead, contended())]));
-    consumer.accuse();
+    consumer.mark_as_poison();
 
     let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
 
     assert_eq!((report.totals.dead, report.totals.parked), (0, 1));
 }
 
-/// It may be larger than what the server takes at once, and cost its handler the connection each time.
+/// The message may exceed the server's packet limit, and break the handler's connection on every attempt.
 #[test]
-fn what_is_neither_applied_for_long_nor_small_enough_to_be_parked_is_put_aside() {
-    let faults = std::iter::repeat_with(away).take(12).chain([too_large(Step::Park)]);
+fn a_stuck_delivery_that_is_too_large_to_park_is_dead_lettered() {
+    let faults = std::iter::repeat_with(unavailable_store).take(12).chain([too_large(Step::Park)]);
     let consumer = Consumer::new(Memory::failing(faults));
 
     let report = consumer.deliver(operation("k", 1), Award(Ok(())));
@@ -144,7 +147,9 @@ fn what_is_neither_applied_for_long_nor_small_enough_to_be_parked_is_put_aside()
 #[test]
 fn deliveries_that_stay_with_their_broker_are_not_parked_and_an_outage_is_noticed_all_the_same() {
     for (answer, rests) in [(StoreError::Unavailable("down".into()), true), (contended(), false)] {
-        let faults = std::iter::repeat_with(away).take(12).chain([Fault::Fails(Step::ReadMarker, answer)]);
+        let faults = std::iter::repeat_with(unavailable_store)
+            .take(12)
+            .chain([Fault::Fails(Step::ReadMarker, answer)]);
         let consumer = Consumer::new(Memory::failing(faults));
         let message = Message { source: STAYING.into(), ..Message::default() };
 

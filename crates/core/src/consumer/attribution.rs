@@ -1,0 +1,342 @@
+//! Failure attribution: decides whether a failure is caused by the message or is systemic.
+//!
+//! A message that fails while others succeed is a poison message. If messages with many keys fail and none
+//! succeeds, the cause is shared: a missing column or privilege, a broken handler, or a new producer release.
+//! The circuit breaker then opens, probes with one message at a time, and nothing is dead-lettered.
+//!
+//! Each event type is tracked separately, because a handler or producer may be broken for one type only. Each
+//! process uses only its own observations, so a broken or newly started instance never dead-letters messages
+//! that other instances could process.
+
+use std::collections::{HashMap, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use crate::delivery::Message;
+use crate::inbox::Processed;
+use crate::safeguard::{Safeguard, stands};
+use crate::time::Monotonic;
+
+/// The circuit opens after this many distinct keys fail in a row.
+const FAILURES_TO_OPEN: usize = 10;
+/// Interval between probes while the circuit is open.
+const PROBE_EVERY: Duration = Duration::from_secs(1);
+/// Maximum delay of a delivery that an open circuit holds back. Closing the circuit ends the delay early.
+const UNTRIED_MAX: Duration = Duration::from_mins(1);
+/// Interval between log lines about an open circuit.
+const LOG_EVERY: Duration = Duration::from_mins(1);
+/// Maximum number of failed deliveries tracked. Further ones are not dead-lettered until there is space.
+const REMEMBERED_MAX: usize = 100_000;
+/// A full table is cleared after this long, because other instances may have processed its deliveries.
+const CLEAR_AFTER: Duration = Duration::from_mins(10);
+/// Maximum number of event types tracked separately. Further types share one record.
+const TYPES_MAX: usize = 1_000;
+
+/// The cause of a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    /// The message: another delivery was applied since its first failure, and no others are failing.
+    Own,
+    /// Not known yet: nothing was applied since the first failure, or others are failing too.
+    Unknown,
+    /// A systemic failure: the circuit is open.
+    Common,
+}
+
+/// Identifies a delivery across its attempts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct DeliveryId<'a> {
+    event_type: &'a str,
+    pub(super) name: u64,
+}
+
+/// The successes and failures that this process has seen for one consumer.
+#[derive(Debug)]
+pub(super) struct Attribution {
+    /// Number of deliveries applied so far. It serves as a logical clock.
+    applied: u64,
+    types: HashMap<String, Record>,
+    /// For each failed delivery, the value of `applied` at its first failure.
+    failed: HashMap<u64, u64>,
+    /// For each delivery whose error looks like an outage, the sequence number of its first such failure. Set
+    /// to 0 once a later delivery in the same batch is applied.
+    outages: HashMap<u64, u64>,
+    /// The last sequence number used in `outages`.
+    outages_seen: u64,
+    emptied_at: Monotonic,
+    /// When a circuit last closed, or else when this process started.
+    steady_since: Monotonic,
+    /// Whether any parked delivery is waiting for another delivery to succeed.
+    held: bool,
+}
+
+/// The recent results of one event type.
+#[derive(Debug, Default)]
+struct Record {
+    /// The value of [`Attribution::applied`] at this type's last success; 0 if there was none.
+    applied: u64,
+    /// A delivery of this type was applied after all [`Attribution::outages`] entries up to this number.
+    applied_after_outage: u64,
+    /// Whether any delivery of this type was ever processed without an error.
+    works: bool,
+    /// Deliveries that failed since the last success and are not known to be poison messages.
+    in_a_row: HashSet<u64>,
+    circuit: Option<OpenCircuit>,
+}
+
+/// One attempt at a batch. Its results are recorded in the order in which they occurred.
+#[derive(Debug)]
+pub(super) struct Round {
+    /// The value of [`Attribution::applied`] when the attempt began.
+    pub(super) applied: u64,
+    /// The value of [`Attribution::outages_seen`] when the attempt began.
+    outages_seen: u64,
+    /// Event type and id of this attempt's deliveries whose error looks like an outage.
+    outages: Vec<(String, u64)>,
+}
+
+#[derive(Debug)]
+struct OpenCircuit {
+    since: Monotonic,
+    reason: String,
+    probe_at: Monotonic,
+    /// When to log the open circuit next; `None` before the first log line.
+    log_at: Option<Monotonic>,
+}
+
+/// Describes an open circuit for the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct CircuitReport {
+    pub(super) event_type: String,
+    pub(super) reason: String,
+    pub(super) since: Monotonic,
+}
+
+/// Whether the circuit lets a delivery through.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Admission {
+    Tried,
+    /// The delivery must wait this long. The text is the circuit's latest error.
+    Waits(Duration, String),
+}
+
+impl<'a> DeliveryId<'a> {
+    /// Identifies a delivery by its business key, or by its content if it has no key.
+    pub(super) fn new(message: &'a Message, key: Option<&str>) -> Self {
+        let event_type = type_of(message);
+        let mut hasher = DefaultHasher::new();
+        match key {
+            Some(key) => (event_type, key).hash(&mut hasher),
+            None => (event_type, &message.id, &message.body).hash(&mut hasher),
+        }
+        Self { event_type, name: hasher.finish() }
+    }
+}
+
+pub(super) fn type_of(message: &Message) -> &str {
+    message.message_type.as_deref().unwrap_or_default()
+}
+
+impl Attribution {
+    pub(super) fn new(now: Monotonic) -> Self {
+        Self {
+            applied: 0,
+            types: HashMap::new(),
+            failed: HashMap::new(),
+            outages: HashMap::new(),
+            outages_seen: 0,
+            emptied_at: now,
+            steady_since: now,
+            held: false,
+        }
+    }
+
+    pub(super) const fn round(&self) -> Round {
+        Round { applied: self.applied, outages_seen: self.outages_seen, outages: Vec::new() }
+    }
+
+    /// Records a failure that looks like an outage. Returns true if a delivery of the same type was applied
+    /// strictly after this delivery's first such failure: a concurrent success may have preceded a real
+    /// outage.
+    pub(super) fn outage_is_disproved(&mut self, id: DeliveryId<'_>, round: &mut Round) -> bool {
+        if !self.failed.contains_key(&id.name) {
+            return false;
+        }
+        round.outages.push((id.event_type.to_owned(), id.name));
+        let first = *self.outages.entry(id.name).or_insert_with(|| {
+            self.outages_seen += 1;
+            self.outages_seen
+        });
+        first <= self.record(id.event_type).applied_after_outage
+    }
+
+    /// Records a success as later than the failures of earlier rounds and those earlier in this round.
+    pub(super) fn applied_in(&mut self, round: &mut Round, event_type: &str) {
+        if self.outages.is_empty() {
+            return;
+        }
+        let record = self.record(event_type);
+        record.applied_after_outage = record.applied_after_outage.max(round.outages_seen);
+        for (_, name) in round.outages.extract_if(.., |(failed, _)| failed == event_type) {
+            self.outages.entry(name).and_modify(|first| *first = 0);
+        }
+    }
+
+    pub(super) const fn applied(&self) -> u64 {
+        self.applied
+    }
+
+    fn record(&mut self, event_type: &str) -> &mut Record {
+        let known = self.types.contains_key(event_type);
+        let name = if known || self.types.len() < TYPES_MAX { event_type } else { "" };
+        if !known {
+            self.types.entry(name.to_owned()).or_default();
+        }
+        self.types.get_mut(name).expect("the record was just inserted")
+    }
+
+    /// Records a failure and returns its cause. `begun` is the applied count when the attempt started.
+    pub(super) fn failed(&mut self, id: DeliveryId<'_>, begun: u64, reason: &str, now: Monotonic) -> Fault {
+        if !stands(Safeguard::OthersSucceed) {
+            return Fault::Own;
+        }
+        let (known, applied) = (self.failed.get(&id.name).copied(), self.applied);
+        let record = self.record(id.event_type);
+        let alone = record.in_a_row.iter().all(|other| *other == id.name);
+        let fault = if let Some(circuit) = &mut record.circuit {
+            reason.clone_into(&mut circuit.reason);
+            Fault::Common
+        } else if known.is_some_and(|first| first < record.applied) {
+            // If other deliveries are failing too, a systemic failure may be starting.
+            if alone { Fault::Own } else { Fault::Unknown }
+        } else {
+            record.in_a_row.insert(id.name);
+            if record.in_a_row.len() < FAILURES_TO_OPEN {
+                Fault::Unknown
+            } else {
+                let (reason, probe_at) = (reason.to_owned(), now.plus(PROBE_EVERY));
+                record.circuit = Some(OpenCircuit { since: now, reason, probe_at, log_at: None });
+                Fault::Common
+            }
+        };
+        if known.is_none() {
+            // A concurrent success is evidence against a single failing delivery. If several are failing, a
+            // shared dependency may have broken since that success.
+            self.remember(id.name, if alone { begun } else { applied }, now);
+        }
+        fault
+    }
+
+    fn remember(&mut self, name: u64, first: u64, now: Monotonic) {
+        if self.failed.len() >= REMEMBERED_MAX && now.since(self.emptied_at) >= CLEAR_AFTER {
+            self.failed.clear();
+            self.outages.clear();
+            self.emptied_at = now;
+        }
+        if self.failed.len() < REMEMBERED_MAX {
+            self.failed.insert(name, first);
+        }
+    }
+
+    /// Records that a parked delivery is waiting for another delivery to succeed.
+    pub(super) const fn hold(&mut self) {
+        self.held = true;
+    }
+
+    /// Returns true if this result should wake the deliveries that are waiting for a success.
+    pub(super) fn releases(&mut self, processed: Processed) -> bool {
+        processed == Processed::Applied && std::mem::take(&mut self.held)
+    }
+
+    /// Records a committed result. If its event type's circuit was open, closes the circuit and returns it.
+    pub(super) fn concluded(
+        &mut self,
+        id: DeliveryId<'_>,
+        processed: Processed,
+        now: Monotonic,
+    ) -> Option<CircuitReport> {
+        let had_failed = self.failed.remove(&id.name).is_some();
+        if had_failed {
+            self.outages.remove(&id.name);
+        }
+        let applied = self.applied + u64::from(processed == Processed::Applied);
+        self.applied = applied;
+        let record = self.record(id.event_type);
+        record.works = true;
+        record.in_a_row.clear();
+        if processed == Processed::Applied {
+            record.applied = applied;
+        }
+        let circuit = record.circuit.take()?;
+        self.steady_since = now;
+        if processed == Processed::Applied && had_failed {
+            // The shared cause is fixed, so the earlier failures say nothing about individual messages.
+            self.failed.clear();
+            self.outages.clear();
+        }
+        let OpenCircuit { since, reason, .. } = circuit;
+        Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since })
+    }
+
+    /// Stops tracking a dead-lettered delivery.
+    pub(super) fn forget(&mut self, name: u64) {
+        self.failed.remove(&name);
+        self.outages.remove(&name);
+        for record in self.types.values_mut() {
+            record.in_a_row.remove(&name);
+        }
+    }
+
+    pub(super) fn any_open(&self) -> bool {
+        self.types.values().any(|record| record.circuit.is_some())
+    }
+
+    /// Decides whether a delivery of this type is attempted now. An open circuit admits one probe at a time.
+    pub(super) fn admits(&mut self, event_type: &str, now: Monotonic) -> Admission {
+        let Some(record) = self.types.get_mut(event_type) else { return Admission::Tried };
+        match &mut record.circuit {
+            None => Admission::Tried,
+            Some(circuit) if circuit.probe_at <= now => {
+                circuit.probe_at = now.plus(PROBE_EVERY);
+                Admission::Tried
+            }
+            Some(circuit) => {
+                let wait = now.since(circuit.since).clamp(PROBE_EVERY, UNTRIED_MAX);
+                Admission::Waits(wait, circuit.reason.clone())
+            }
+        }
+    }
+
+    /// Returns when the next probe is due, if the circuit is open for every type that has ever worked. While
+    /// any type works, the consumer must keep fetching.
+    pub(super) fn probe_at(&self) -> Option<Monotonic> {
+        let any_open = self.types.values().filter_map(|record| record.circuit.as_ref());
+        let works = self.types.values().any(|record| record.works && record.circuit.is_none());
+        any_open.map(|circuit| circuit.probe_at).min().filter(|_| !works)
+    }
+
+    /// Returns an open circuit that is due to be logged: once when it opens, then every minute.
+    pub(super) fn due_report(&mut self, now: Monotonic) -> Option<CircuitReport> {
+        self.types.iter_mut().find_map(|(event_type, record)| {
+            let circuit = record.circuit.as_mut()?;
+            if circuit.log_at.is_some_and(|log_at| log_at > now) {
+                return None;
+            }
+            circuit.log_at = Some(now.plus(LOG_EVERY));
+            let (event_type, reason) = (event_type.clone(), circuit.reason.clone());
+            Some(CircuitReport { event_type, reason, since: circuit.since })
+        })
+    }
+
+    /// Returns how much longer to wait for a missing version after `gap_wait` has elapsed. Time with an open
+    /// circuit, or before this process started, does not count: the version could not be applied then.
+    pub(super) fn step_may_come_for(&self, gap_wait: Duration, now: Monotonic) -> Duration {
+        if self.any_open() {
+            return gap_wait;
+        }
+        gap_wait.saturating_sub(now.since(self.steady_since))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,181 @@
+use super::*;
+
+const START: Monotonic = Monotonic::new(Duration::from_secs(100));
+
+fn at(seconds: u64) -> Monotonic {
+    START.plus(Duration::from_secs(seconds))
+}
+
+fn of_type<'a>(event_type: &'a str, key: &str) -> DeliveryId<'a> {
+    let mut hasher = DefaultHasher::new();
+    (event_type, key).hash(&mut hasher);
+    DeliveryId { event_type, name: hasher.finish() }
+}
+
+fn id(key: &str) -> DeliveryId<'static> {
+    of_type("OrderPaid", key)
+}
+
+fn fail(attribution: &mut Attribution, key: &str, second: u64) -> Fault {
+    let begun = attribution.applied();
+    attribution.failed(id(key), begun, "0 rows", at(second))
+}
+
+fn apply(attribution: &mut Attribution, key: &str, second: u64) -> Option<Monotonic> {
+    attribution.concluded(id(key), Processed::Applied, at(second)).map(|circuit| circuit.since)
+}
+
+fn fail_many(attribution: &mut Attribution, second: u64) -> Vec<Fault> {
+    (0..=FAILURES_TO_OPEN).map(|number| fail(attribution, &number.to_string(), second)).collect()
+}
+
+/// Returns a state whose circuit is open.
+fn open_circuit() -> Attribution {
+    let mut attribution = Attribution::new(START);
+    let faults = fail_many(&mut attribution, 0);
+    let (few, many) = faults.split_at(FAILURES_TO_OPEN - 1);
+    assert!(few.iter().all(|fault| *fault == Fault::Unknown), "{faults:?}");
+    assert_eq!(many, [Fault::Common; 2]);
+    attribution
+}
+
+#[test]
+fn a_failed_delivery_is_at_fault_once_another_was_applied() {
+    let mut attribution = Attribution::new(START);
+
+    let alone = [fail(&mut attribution, "bad", 0), fail(&mut attribution, "bad", 1)];
+    apply(&mut attribution, "good", 2);
+
+    assert_eq!(alone, [Fault::Unknown; 2]);
+    assert_eq!([fail(&mut attribution, "bad", 3), fail(&mut attribution, "bad", 4)], [Fault::Own; 2]);
+    assert_eq!(fail(&mut attribution, "another", 5), Fault::Unknown);
+}
+
+#[test]
+fn a_concurrent_success_counts_against_a_failed_delivery() {
+    let mut attribution = Attribution::new(START);
+    let begun = attribution.applied();
+    apply(&mut attribution, "neighbour", 0);
+
+    let first = attribution.failed(id("bad"), begun, "0 rows", at(0));
+
+    assert_eq!((first, fail(&mut attribution, "bad", 1)), (Fault::Unknown, Fault::Own));
+}
+
+#[test]
+fn a_duplicate_does_not_prove_that_the_handler_works() {
+    let mut attribution = Attribution::new(START);
+    fail(&mut attribution, "bad", 0);
+
+    for processed in [Processed::Duplicate, Processed::Stale, Processed::Conflict] {
+        attribution.concluded(id("repeat"), processed, at(1));
+    }
+
+    assert_eq!(fail(&mut attribution, "bad", 2), Fault::Unknown);
+}
+
+#[test]
+fn no_delivery_is_at_fault_while_others_start_failing() {
+    let mut attribution = Attribution::new(START);
+    fail(&mut attribution, "bad", 0);
+    apply(&mut attribution, "good", 1);
+
+    fail(&mut attribution, "another", 2);
+
+    assert_eq!(fail(&mut attribution, "bad", 3), Fault::Unknown);
+    apply(&mut attribution, "good", 4);
+    assert_eq!(fail(&mut attribution, "bad", 5), Fault::Own);
+}
+
+#[test]
+fn an_open_circuit_admits_one_probe_at_a_time() {
+    let mut attribution = open_circuit();
+    let mut admits = |second| attribution.admits("OrderPaid", at(second));
+    let waits = |seconds| Admission::Waits(Duration::from_secs(seconds), "0 rows".into());
+
+    assert_eq!([admits(0), admits(1), admits(1)], [waits(1), Admission::Tried, waits(1)]);
+    assert_eq!(
+        [admits(30), admits(30), admits(500), admits(500)],
+        [Admission::Tried, waits(30), Admission::Tried, waits(60)]
+    );
+    assert_eq!((attribution.probe_at(), fail(&mut attribution, "0", 500)), (Some(at(501)), Fault::Common));
+    apply(&mut attribution, "good", 502);
+    assert_eq!(attribution.admits("OrderPaid", at(502)), Admission::Tried);
+    assert_eq!(attribution.probe_at(), None);
+}
+
+#[test]
+fn each_event_type_has_its_own_circuit() {
+    let mut attribution = Attribution::new(START);
+    attribution.concluded(of_type("OrderShipped", "1"), Processed::Applied, at(0));
+    fail_many(&mut attribution, 1);
+    attribution.concluded(of_type("OrderShipped", "2"), Processed::Applied, at(2));
+
+    assert_eq!(fail(&mut attribution, "0", 3), Fault::Common);
+    assert_eq!(attribution.admits("OrderShipped", at(1)), Admission::Tried);
+    assert_eq!(attribution.probe_at(), None, "another event type still works");
+}
+
+#[test]
+fn known_poison_messages_do_not_open_the_circuit() {
+    let mut attribution = open_circuit();
+    apply(&mut attribution, "good", 1);
+
+    assert_eq!(fail_many(&mut attribution, 2), [Fault::Own; FAILURES_TO_OPEN + 1]);
+}
+
+#[test]
+fn a_successful_retry_clears_the_other_failures() {
+    let mut attribution = open_circuit();
+
+    apply(&mut attribution, "0", 1);
+
+    assert_eq!(fail(&mut attribution, "1", 2), Fault::Unknown);
+}
+
+#[test]
+fn an_open_circuit_is_logged_at_once_and_then_every_minute() {
+    let mut attribution = open_circuit();
+
+    let logged = [0, 1, 59, 60].map(|second| attribution.due_report(at(second)).is_some());
+
+    assert_eq!(logged, [true, false, false, true]);
+    assert_eq!(apply(&mut attribution, "good", 61), Some(at(0)));
+    assert_eq!((attribution.due_report(at(500)), apply(&mut attribution, "good", 500)), (None, None));
+}
+
+#[test]
+fn the_gap_wait_runs_only_while_the_circuit_is_closed() {
+    let wait = Duration::from_secs(10);
+    let mut attribution = open_circuit();
+
+    let open_circuit = attribution.step_may_come_for(wait, at(1000));
+    apply(&mut attribution, "good", 1000);
+
+    assert_eq!(open_circuit, wait);
+    assert_eq!(attribution.step_may_come_for(wait, at(1004)), Duration::from_secs(6));
+    assert_eq!(attribution.step_may_come_for(wait, at(1010)), Duration::ZERO);
+}
+
+#[test]
+fn the_failure_table_is_bounded_and_cleared_when_old() {
+    let mut attribution = Attribution::new(START);
+    for name in 0..=REMEMBERED_MAX {
+        attribution.remember(name as u64, 0, at(0));
+    }
+    assert_eq!(attribution.failed.len(), REMEMBERED_MAX);
+
+    attribution.remember(u64::MAX, 0, START.plus(CLEAR_AFTER));
+
+    assert_eq!(attribution.failed.len(), 1);
+}
+
+#[test]
+fn event_types_beyond_the_limit_share_one_record() {
+    let mut attribution = Attribution::new(START);
+    for number in 0..2 * TYPES_MAX {
+        attribution.concluded(of_type(&number.to_string(), "k"), Processed::Applied, at(0));
+    }
+
+    assert_eq!(attribution.types.len(), TYPES_MAX + 1);
+}

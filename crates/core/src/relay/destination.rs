@@ -1,0 +1,270 @@
+//! The relay's state for one destination: its circuit breaker, queued rows and in-flight publishes.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use crate::lease::{Claim, Pending, PublishId};
+use crate::ports::PublishMode;
+use crate::route::Route;
+use crate::settle::Settlement;
+use crate::time::Monotonic;
+
+use super::circuit::Circuit;
+use super::provider_queue::{Call, Group, ProviderState};
+use super::stagger::Stagger;
+
+const UNAVAILABLE: &str = "the destination is unavailable";
+
+#[derive(Debug)]
+pub(super) struct DestinationState {
+    pub(super) circuit: Circuit,
+    pub(super) provider: ProviderState,
+    /// The `last_error` of rows that are released because of the destination, with the latest cause.
+    pub(super) unavailable_reason: String,
+    /// Claimed rows that wait for a place in the window.
+    pub(super) waiting: VecDeque<(Claim, Route)>,
+    waiting_weight: usize,
+    /// Rows that were in flight when their channel closed. They are retried one at a time under the same
+    /// lease.
+    pub(super) suspects: VecDeque<(Pending, Route)>,
+    pub(super) in_flight: BTreeMap<PublishId, InFlight>,
+    pub(super) in_flight_weight: usize,
+    quarantined: usize,
+    stagger: Stagger,
+}
+
+#[derive(Debug)]
+pub(super) struct InFlight {
+    pub(super) pending: Pending,
+    pub(super) route: Route,
+    pub(super) mode: PublishMode,
+    pub(super) weight: usize,
+    pub(super) started: Monotonic,
+    /// Whether this publish overlapped with another one to the same destination.
+    pub(super) overlapped: bool,
+    /// Whether the circuit was closed when the publish started.
+    pub(super) healthy_start: bool,
+    pub(super) call: Call,
+}
+
+impl DestinationState {
+    pub(super) fn new(now: Monotonic) -> Self {
+        Self {
+            circuit: Circuit::new(now),
+            provider: ProviderState::new(now),
+            unavailable_reason: UNAVAILABLE.into(),
+            waiting: VecDeque::new(),
+            waiting_weight: 0,
+            suspects: VecDeque::new(),
+            in_flight: BTreeMap::new(),
+            in_flight_weight: 0,
+            quarantined: 0,
+            stagger: Stagger::default(),
+        }
+    }
+
+    pub(super) fn held(&self) -> usize {
+        self.waiting.len() + self.suspects.len() + self.in_flight.len()
+    }
+
+    pub(super) fn held_weight(&self) -> usize {
+        let suspects: usize = self.suspects.iter().map(|(pending, _)| pending.event.weight()).sum();
+        self.in_flight_weight + self.waiting_weight + suspects
+    }
+
+    /// Returns true if a full batch is already queued.
+    pub(super) fn crowded(&self, rows: usize, bytes: usize) -> bool {
+        self.waiting.len() >= rows || self.waiting_weight >= bytes
+    }
+
+    pub(super) fn queue(&mut self, claim: Claim, route: Route) {
+        self.waiting_weight += claim.weight();
+        self.waiting.push_back((claim, route));
+    }
+
+    pub(super) fn dequeue(&mut self) -> Option<(Claim, Route)> {
+        self.dequeue_at(0)
+    }
+
+    pub(super) fn dequeue_at(&mut self, position: usize) -> Option<(Claim, Route)> {
+        let (claim, route) = self.waiting.remove(position)?;
+        self.waiting_weight -= claim.weight();
+        Some((claim, route))
+    }
+
+    pub(super) fn circuit_of(&mut self, group: Group) -> &mut Circuit {
+        match group {
+            Group::New => &mut self.circuit,
+            Group::Backlog | Group::Retry => &mut self.provider.backlog_circuit,
+        }
+    }
+
+    pub(super) fn note_cause(&mut self, cause: &str) {
+        self.unavailable_reason = unsent_because(UNAVAILABLE, cause);
+    }
+
+    /// Releases a row unpublished because of the destination. A row that has failed at a provider keeps its own error.
+    pub(super) fn release_unsent(&mut self, now: Monotonic, claim: Claim, delay: Duration) -> Settlement {
+        let has_own_error = self.provider.evidence.last_failure(&claim.event.id, claim.attempt).is_some();
+        let why = if has_own_error { String::new() } else { self.unavailable_reason.clone() };
+        claim.release(self.return_delay(now, delay), why)
+    }
+
+    /// Returns the staggered delay, at least `delay`, for a row that is released because of the destination.
+    pub(super) fn return_delay(&mut self, now: Monotonic, delay: Duration) -> Duration {
+        self.stagger.next(now, delay)
+    }
+
+    /// Records that the destination is available again, and resets the staggering of released rows.
+    pub(super) fn accepting(&mut self, now: Monotonic) {
+        self.circuit.accepting(now);
+        self.stagger = Stagger::default();
+    }
+
+    /// Returns true while a suspected poison message is in flight on its own channel.
+    pub(super) fn quarantining(&self) -> bool {
+        self.quarantined > 0
+    }
+
+    pub(super) fn begin_publish(
+        &mut self,
+        id: PublishId,
+        pending: Pending,
+        route: Route,
+        (mode, call): (PublishMode, Call),
+        now: Monotonic,
+    ) {
+        let weight = pending.event.weight();
+        let overlapped = !self.in_flight.is_empty();
+        if self.in_flight.len() == 1 {
+            for publish in self.in_flight.values_mut() {
+                publish.overlapped = true;
+            }
+        }
+        self.in_flight_weight += weight;
+        self.quarantined += usize::from(mode == PublishMode::Quarantine);
+        let healthy_start = self.circuit.healthy();
+        let publish =
+            InFlight { pending, route, mode, weight, started: now, overlapped, healthy_start, call };
+        self.in_flight.insert(id, publish);
+    }
+
+    pub(super) fn complete(&mut self, id: PublishId) -> Option<InFlight> {
+        let publish = self.in_flight.remove(&id)?;
+        self.in_flight_weight -= publish.weight;
+        self.quarantined -= usize::from(publish.mode == PublishMode::Quarantine);
+        Some(publish)
+    }
+}
+
+/// Builds the `last_error` of a row that is released because of another event's failure. Removes `unknown: `
+/// from `cause`, because that text marks rows that may have been delivered.
+pub(super) fn unsent_because(what: &str, cause: &str) -> String {
+    format!("{what}: {}", cause.replace("unknown: ", ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::event::{Aggregate, Event, EventId};
+    use crate::lease::{ClaimRequest, PublishLimits};
+    use crate::route::DestinationName;
+
+    const NOW: Monotonic = Monotonic::new(Duration::from_secs(1000));
+
+    fn claim(payload_bytes: usize) -> (Claim, Route) {
+        let request = ClaimRequest::new(1, 1, Duration::from_secs(30), [1; 16], NOW);
+        let event = Event {
+            id: EventId::stored("e"),
+            aggregate: Aggregate::default(),
+            event_type: String::new(),
+            business_key: None,
+            payload: Some(Bytes::from(vec![b'x'; payload_bytes])),
+            headers: Vec::new(),
+            destination: None,
+            route_key: None,
+            created_at_micros: None,
+        };
+        let route = Route { destination: DestinationName::new("a"), key: String::new() };
+        (request.claim(event, 1, Duration::ZERO), route)
+    }
+
+    fn queued(payloads: &[usize]) -> DestinationState {
+        let mut destination = DestinationState::new(NOW);
+        for bytes in payloads {
+            let (claim, route) = claim(*bytes);
+            destination.queue(claim, route);
+        }
+        destination
+    }
+
+    fn start(destination: &mut DestinationState, id: u64, mode: PublishMode) {
+        let limits = PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) };
+        let (claim, route) = destination.dequeue().unwrap();
+        let (_, pending) = claim.start(NOW, limits, route.clone()).unwrap();
+        destination.begin_publish(PublishId(id), pending, route, (mode, Call::default()), NOW);
+    }
+
+    #[test]
+    fn rows_and_bytes_are_counted_from_queueing_to_completion() {
+        let bare = claim(0).0.weight();
+        let mut destination = queued(&[1_000, 20, 3]);
+        assert_eq!((destination.held(), destination.held_weight()), (3, 3 * bare + 1_023));
+
+        start(&mut destination, 1, PublishMode::Window);
+        start(&mut destination, 2, PublishMode::Window);
+        assert_eq!((destination.waiting.len(), destination.in_flight_weight), (1, 2 * bare + 1_020));
+        assert_eq!((destination.held(), destination.held_weight()), (3, 3 * bare + 1_023));
+
+        let publish = destination.complete(PublishId(1)).unwrap();
+        assert_eq!((destination.held(), destination.held_weight()), (2, 2 * bare + 23));
+        destination.suspects.push_back((publish.pending, publish.route));
+        assert_eq!((destination.held(), destination.held_weight()), (3, 3 * bare + 1_023));
+        assert!(destination.complete(PublishId(1)).is_none(), "the publish has already completed");
+    }
+
+    #[test]
+    fn a_destination_is_crowded_by_rows_or_by_bytes() {
+        let destination = queued(&[1_000, 1_000]);
+        let weight = destination.held_weight();
+
+        assert!(destination.crowded(2, weight + 1), "by rows");
+        assert!(destination.crowded(3, weight), "by bytes");
+        assert!(!destination.crowded(3, weight + 1));
+    }
+
+    #[test]
+    fn a_quarantine_lasts_until_its_publish_completes() {
+        let mut destination = queued(&[1, 1]);
+        start(&mut destination, 1, PublishMode::Window);
+        assert!(!destination.quarantining());
+
+        start(&mut destination, 2, PublishMode::Quarantine);
+        assert!(destination.quarantining());
+        destination.complete(PublishId(1)).unwrap();
+        assert!(destination.quarantining());
+
+        destination.complete(PublishId(2)).unwrap();
+        assert!(!destination.quarantining());
+    }
+
+    #[test]
+    fn a_publish_records_whether_it_overlapped_with_another() {
+        let mut destination = queued(&[1, 1, 1]);
+        start(&mut destination, 1, PublishMode::Window);
+        start(&mut destination, 2, PublishMode::Window);
+        assert!(
+            destination.complete(PublishId(1)).unwrap().overlapped,
+            "the second publish started during the first"
+        );
+        assert!(
+            destination.complete(PublishId(2)).unwrap().overlapped,
+            "the first publish was still in flight"
+        );
+
+        start(&mut destination, 3, PublishMode::Window);
+        assert!(!destination.complete(PublishId(3)).unwrap().overlapped);
+    }
+}

@@ -1,0 +1,15 @@
+//! Deliberately wrong relay behaviour, used by mutation tests that disable a safeguard.
+
+use crate::safeguard::made_up_proof;
+use crate::settle::Transition;
+use crate::time::{Draw, Monotonic};
+
+use super::Relay;
+use super::destination::InFlight;
+
+impl<D: Draw> Relay<D> {
+    /// Without `unknown-is-not-sent`: marks a row SENT although its outcome is unknown.
+    pub(super) fn take_for_sent(&mut self, now: Monotonic, publish: InFlight) {
+        self.push_settlement(now, publish.pending.settle(Transition::Sent(made_up_proof())));
+    }
+}

@@ -1,0 +1,258 @@
+//! The circuit breaker of one route (destination, event type and route key). It tracks which events succeeded
+//! and failed on the route, and decides whether the event or the route caused a failure.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use crate::event::{Event, EventId};
+use crate::safeguard::{Safeguard, stands};
+use crate::systemic::SystemicFailure;
+use crate::time::Monotonic;
+
+use super::destination::InFlight;
+
+/// The route's circuit opens after this many distinct aggregates fail in a row.
+pub(super) const FAILURES_TO_OPEN: usize = 5;
+/// Maximum number of failed events tracked per route.
+const FAILED_MAX: usize = 10_000;
+/// Minimum and maximum interval between probes.
+const PROBE_INTERVAL: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
+/// Average delay of a row that is released because the circuit is open.
+pub(super) const ROW_WAIT: Duration = Duration::from_secs(2);
+/// Minimum interval between log lines about an open circuit.
+const LOG_EVERY: Duration = Duration::from_mins(1);
+
+/// The cause of a failed publish.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The event: it failed before, and another event has succeeded since.
+    Event,
+    /// There is not enough evidence yet.
+    Undecided,
+    /// The route: its circuit is open.
+    Route,
+}
+
+#[derive(Debug)]
+pub(super) struct RouteCircuit {
+    /// The route's name in the table of systemic failures.
+    pub(super) scope: String,
+    /// This relay's last success.
+    pub(super) succeeded_at: Option<Monotonic>,
+    /// The last success that another relay reported.
+    succeeded_elsewhere: Option<Monotonic>,
+    failed: BTreeMap<EventId, Failed>,
+    /// Hashes of the aggregates that failed since the last known success, and when each attempt started.
+    failed_aggregates: BTreeMap<u64, Monotonic>,
+    pub(super) pause: Option<OpenCircuit>,
+    /// When the open circuit was last logged.
+    last_logged: Option<Monotonic>,
+}
+
+/// When an event's first and latest failed attempts started.
+#[derive(Clone, Copy, Debug)]
+struct Failed {
+    first: Monotonic,
+    last: Monotonic,
+}
+
+/// An open circuit, which admits only an occasional probe.
+#[derive(Clone, Debug)]
+pub(super) struct OpenCircuit {
+    pub(super) since: Monotonic,
+    /// The earliest time for the next probe.
+    until: Monotonic,
+    /// Whether this relay has requested the next probe from the other relays.
+    pub(super) asked: bool,
+    /// Since when this relay may send a probe.
+    pub(super) may_probe_since: Option<Monotonic>,
+    /// Start of the current round, in which each event may probe once.
+    round: Monotonic,
+    /// The latest error.
+    pub(super) why: String,
+    /// When this relay learned that the circuit is open.
+    learnt: Monotonic,
+}
+
+/// Whether the circuit admits an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RouteAdmission {
+    /// The event may be published.
+    Free,
+    /// The event must wait.
+    Closed,
+    /// A probe is due, but the relays must first agree on which of them sends it.
+    Due,
+}
+
+impl RouteCircuit {
+    pub(super) fn new(scope: String) -> Self {
+        Self {
+            scope,
+            succeeded_at: None,
+            succeeded_elsewhere: None,
+            failed: BTreeMap::new(),
+            failed_aggregates: BTreeMap::new(),
+            pause: None,
+            last_logged: None,
+        }
+    }
+
+    /// Records a successful publish. Returns true if it closed the circuit.
+    pub(super) fn succeeded(&mut self, now: Monotonic, event: &Event) -> bool {
+        self.succeeded_at = Some(now);
+        self.failed_aggregates.clear();
+        self.failed.remove(&event.id);
+        self.pause.take().is_some()
+    }
+
+    /// Records a failed publish and decides whether the event or its route caused it.
+    pub(super) fn failed(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> Cause {
+        let event = &publish.pending.event;
+        // A leader may hold a row twice. Ignore the older attempt, which would backdate the failure before
+        // other successes.
+        if self.failed.get(&event.id).is_some_and(|failed| publish.started < failed.last) {
+            return Cause::Undecided;
+        }
+        if self.failed.len() >= FAILED_MAX {
+            self.failed.clear();
+        }
+        // On a first attempt, any earlier failure predates a requeue by an operator and does not count.
+        let before = self.failed.remove(&event.id).filter(|_| publish.pending.attempt > 1);
+        let before = before.map(|failed| failed.first);
+        let failed = Failed { first: before.unwrap_or(publish.started), last: publish.started };
+        self.failed.insert(event.id.clone(), failed);
+        let others = self.succeeded_at.max(self.succeeded_elsewhere);
+        let event_at_fault = before.is_some_and(|before| others >= Some(before));
+        if let Some(pause) = &mut self.pause {
+            pause.failed_again(now, why);
+            return Cause::Route;
+        }
+        if event_at_fault || !stands(Safeguard::BlameNeedsSuccess) {
+            return Cause::Event;
+        }
+        // Another relay saw the earlier failure and has the evidence, so this failure adds nothing about the
+        // route.
+        let written = publish.started.minus(publish.pending.age);
+        if before.is_none() && publish.pending.attempt > 1 && others >= Some(written) {
+            return Cause::Undecided;
+        }
+        self.failed_aggregates.insert(aggregate(event), publish.started);
+        if self.failed_aggregates.len() < FAILURES_TO_OPEN {
+            return Cause::Undecided;
+        }
+        self.failed_aggregates.clear();
+        self.pause = Some(OpenCircuit::new(publish.started, now, why));
+        Cause::Route
+    }
+
+    /// Returns the open circuit's error if it is due to be logged.
+    pub(super) fn due_report(&mut self, now: Monotonic) -> Option<String> {
+        let pause = self.pause.as_ref()?;
+        if self.last_logged.is_some_and(|last_logged| now.since(last_logged) < LOG_EVERY) {
+            return None;
+        }
+        self.last_logged = Some(now);
+        Some(pause.why.clone())
+    }
+
+    pub(super) fn failed_first(&self, event: &EventId) -> Option<Monotonic> {
+        self.failed.get(event).map(|failed| failed.first)
+    }
+
+    /// Stops tracking a dead-lettered event.
+    pub(super) fn forget(&mut self, event: &EventId) {
+        self.failed.remove(event);
+    }
+
+    /// Decides whether an event may be published. Events that have not failed or probed yet are preferred as
+    /// probes, because a poison message reveals nothing about the route. The next probe waits for `probe_timeout`.
+    pub(super) fn admission(
+        &mut self,
+        now: Monotonic,
+        event: &EventId,
+        probe_timeout: Duration,
+    ) -> RouteAdmission {
+        let Some(pause) = &mut self.pause else { return RouteAdmission::Free };
+        let Some(may_probe_since) = pause.may_probe_since else {
+            return if now >= pause.until && !pause.asked {
+                RouteAdmission::Due
+            } else {
+                RouteAdmission::Closed
+            };
+        };
+        let failed = self.failed.get(event);
+        let again = failed.is_some_and(|failed| failed.last >= pause.round);
+        let wait = if again { 2 * ROW_WAIT } else { ROW_WAIT };
+        if failed.is_some() && now < may_probe_since.plus(wait) {
+            return RouteAdmission::Closed;
+        }
+        if again {
+            pause.round = now;
+        }
+        (pause.may_probe_since, pause.until) = (None, now.plus(probe_timeout));
+        RouteAdmission::Free
+    }
+
+    /// Merges the route's shared state, whose ages count from `asked_at`. Returns true if that closed the
+    /// circuit.
+    pub(super) fn merge(
+        &mut self,
+        now: Monotonic,
+        asked_at: Monotonic,
+        failure: Option<&SystemicFailure>,
+    ) -> bool {
+        let succeeded = failure.and_then(|failure| failure.succeeded).map(|ago| asked_at.minus(ago));
+        self.succeeded_elsewhere = self.succeeded_elsewhere.max(succeeded);
+        self.failed_aggregates.retain(|_, tried| Some(*tried) > self.succeeded_elsewhere);
+        let paused = failure.and_then(|failure| Some((failure, failure.paused?)));
+        let Some((failure, left)) = paused else {
+            // A circuit that opened after the query started cannot be in its result.
+            return self.pause.take_if(|pause| pause.learnt < asked_at).is_some();
+        };
+        let since = asked_at.minus(failure.since);
+        // This relay has a later success that it has not shared yet. A circuit that is open locally is
+        // exempt: it opened after the last local success, even if it is dated earlier.
+        if self.pause.is_none() && self.succeeded_at >= Some(since) {
+            return false;
+        }
+        let pause = self.pause.get_or_insert_with(|| OpenCircuit::new(since, now, &failure.reason));
+        // Zero means that the probe is due, and may have been for a long time.
+        pause.until = if left.is_zero() { pause.until.min(now) } else { now.plus(left) };
+        pause.since = pause.since.min(since);
+        pause.asked = false;
+        // Keep the permission to probe until an event uses it, because all rows may be waiting for their
+        // retry.
+        pause.may_probe_since = pause.may_probe_since.or(failure.probe.then_some(now));
+        false
+    }
+}
+
+impl OpenCircuit {
+    fn new(since: Monotonic, now: Monotonic, why: &str) -> Self {
+        let until = now.plus(PROBE_INTERVAL.0);
+        Self { since, until, asked: false, may_probe_since: None, round: now, why: why.into(), learnt: now }
+    }
+
+    /// Records another failure. The probe interval grows with the age of the outage, within bounds.
+    fn failed_again(&mut self, now: Monotonic, why: &str) {
+        self.until = now.plus(now.since(self.since).clamp(PROBE_INTERVAL.0, PROBE_INTERVAL.1));
+        self.why = why.into();
+        (self.asked, self.may_probe_since) = (false, None);
+    }
+
+    pub(super) fn left(&self, now: Monotonic) -> Duration {
+        self.until.since(now)
+    }
+}
+
+/// Hashes the event's aggregate. An event without an aggregate counts as its own.
+fn aggregate(event: &Event) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    match &event.aggregate.id {
+        Some(id) => (&event.aggregate.kind, id).hash(&mut hasher),
+        None => event.id.as_str().hash(&mut hasher),
+    }
+    hasher.finish()
+}

@@ -1,0 +1,249 @@
+//! All route circuits of a relay, and their exchange with other relays through the table of systemic
+//! failures.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::event::Event;
+use crate::ports::StoreError;
+use crate::route::{DestinationName, RouteTable};
+use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
+use crate::time::Monotonic;
+
+use super::destination::InFlight;
+use super::route_circuit::{Cause, RouteAdmission, RouteCircuit};
+
+/// Maximum number of routes tracked per destination, since a producer can use any number of event types.
+const ROUTES_MAX: usize = 1_000;
+/// How long notes are collected before an exchange.
+const LINGER: Duration = Duration::from_millis(20);
+/// Exchange intervals: during a failure, in normal operation, and when the store cannot share failures.
+const EXCHANGE_EVERY: (Duration, Duration, Duration) =
+    (Duration::from_secs(1), Duration::from_secs(5), Duration::from_mins(1));
+
+#[derive(Debug)]
+pub(super) struct RouteCircuits {
+    known: BTreeMap<DestinationName, BTreeMap<String, RouteCircuit>>,
+    /// When the last exchange started, and the shared failures that it returned, by scope.
+    shared: (Monotonic, BTreeMap<String, SystemicFailure>),
+    /// Notes for the next exchange and their creation times, by scope.
+    notes: BTreeMap<String, (Monotonic, SystemicFailureNote)>,
+    /// When the exchange in progress started.
+    asked_at: Option<Monotonic>,
+    due: Monotonic,
+    /// Whether the last exchange failed, so that this relay decides alone.
+    alone: bool,
+    /// Whether any route's circuit may be open.
+    maybe_open: bool,
+}
+
+/// Like [`SystemicFailure::is_open`], but also true if a success closely followed the first failure. Relays
+/// backdate times by their query latency, so another relay may see that success as earlier.
+fn may_seem_open(failure: &SystemicFailure) -> bool {
+    const CLOSE: Duration = Duration::from_millis(100);
+    failure.succeeded.is_none_or(|ago| ago + CLOSE > failure.since)
+}
+
+impl RouteCircuits {
+    pub(super) fn new(now: Monotonic) -> Self {
+        Self {
+            known: BTreeMap::new(),
+            shared: (now, BTreeMap::new()),
+            notes: BTreeMap::new(),
+            asked_at: None,
+            due: now,
+            alone: false,
+            maybe_open: false,
+        }
+    }
+
+    /// Resets all circuits after a route change, which may have fixed the failure.
+    pub(super) fn forget(&mut self) {
+        self.known.clear();
+    }
+
+    fn circuit(
+        &mut self,
+        routes: &RouteTable,
+        destination: &DestinationName,
+        event: &Event,
+    ) -> &mut RouteCircuit {
+        let circuits = self.known.entry(destination.clone()).or_default();
+        let name = match &event.route_key {
+            Some(_) => Cow::Owned(format!("{} {}", event.event_type, routes.address(event))),
+            None => Cow::Borrowed(event.event_type.as_str()),
+        };
+        if !circuits.contains_key(&*name) {
+            if circuits.len() >= ROUTES_MAX {
+                circuits.retain(|_, circuit| circuit.pause.is_some());
+            }
+            let mut circuit = RouteCircuit::new(scope(&format!(
+                "{destination} {} {}",
+                event.event_type,
+                routes.address(event)
+            )));
+            let (asked_at, shared) = &self.shared;
+            if let Some(failure) = shared.get(&circuit.scope) {
+                circuit.merge(*asked_at, *asked_at, Some(failure));
+            }
+            circuits.insert(name.clone().into_owned(), circuit);
+        }
+        circuits.get_mut(&*name).expect("the circuit was just inserted")
+    }
+
+    /// Records a successful publish. Returns the route's name if that closed its circuit.
+    pub(super) fn succeeded(
+        &mut self,
+        now: Monotonic,
+        routes: &RouteTable,
+        publish: &InFlight,
+    ) -> Option<String> {
+        let circuit = self.circuit(routes, &publish.route.destination, &publish.pending.event);
+        if !circuit.succeeded(now, &publish.pending.event) {
+            return None;
+        }
+        let scope = circuit.scope.clone();
+        let ago = Duration::ZERO;
+        self.queue_note(now, SystemicFailureNote::Succeeded { scope: scope.clone(), ago });
+        Some(scope)
+    }
+
+    /// Records a failed publish. `last` is true on the event's final attempt. Returns the cause, and the
+    /// route's name and error if an open circuit is due to be logged.
+    pub(super) fn failed(
+        &mut self,
+        now: Monotonic,
+        routes: &RouteTable,
+        publish: &InFlight,
+        why: &str,
+        last: bool,
+    ) -> (Cause, Option<(String, String)>) {
+        let event = &publish.pending.event;
+        let circuit = self.circuit(routes, &publish.route.destination, event);
+        let cause = circuit.failed(now, publish, why);
+        let failed_first = circuit.failed_first(&event.id).unwrap_or(publish.started);
+        if last && cause == Cause::Event {
+            circuit.forget(&event.id);
+        }
+        let due_report = circuit.due_report(now).map(|why| (circuit.scope.clone(), why));
+        let pause = circuit.pause.as_ref().map(|pause| pause.left(now));
+        let scope = circuit.scope.clone();
+        // Any success after this time closes the circuit, or shows that the event is the cause.
+        let ago = now.since(circuit.pause.as_ref().map_or(failed_first, |pause| pause.since));
+        self.maybe_open |= pause.is_some();
+        // Share an undecided final attempt too, so that other relays report their successes on this route.
+        if pause.is_some() || (last && cause == Cause::Undecided) {
+            self.queue_note(now, SystemicFailureNote::Failed { scope, ago, reason: why.into(), pause });
+        }
+        (cause, due_report)
+    }
+
+    /// Returns true if the event may be published now.
+    pub(super) fn is_free(
+        &mut self,
+        now: Monotonic,
+        routes: &RouteTable,
+        destination: &DestinationName,
+        event: &Event,
+        probe_timeout: Duration,
+    ) -> bool {
+        if !self.maybe_open {
+            return true;
+        }
+        let alone = self.alone;
+        let circuit = self.circuit(routes, destination, event);
+        let admission = circuit.admission(now, &event.id, probe_timeout);
+        if let (RouteAdmission::Due, Some(pause)) = (admission, &mut circuit.pause) {
+            (pause.may_probe_since, pause.asked) = (alone.then_some(now), !alone);
+            if alone {
+                return circuit.admission(now, &event.id, probe_timeout) == RouteAdmission::Free;
+            }
+            let scope = circuit.scope.clone();
+            self.queue_note(now, SystemicFailureNote::Probe { scope, lease: probe_timeout });
+        }
+        admission == RouteAdmission::Free
+    }
+
+    /// Returns the error that opened the circuit of the event's route; empty if the circuit is closed.
+    pub(super) fn open_cause(
+        &mut self,
+        routes: &RouteTable,
+        destination: &DestinationName,
+        event: &Event,
+    ) -> &str {
+        self.circuit(routes, destination, event).pause.as_ref().map_or("", |pause| &pause.why)
+    }
+
+    fn queue_note(&mut self, now: Monotonic, note: SystemicFailureNote) {
+        self.notes.insert(note.scope().to_owned(), (now, note));
+        self.exchange_by(now.plus(LINGER));
+    }
+
+    /// Moves the next exchange forward to `at`, unless the last one failed.
+    pub(super) fn exchange_by(&mut self, at: Monotonic) {
+        if !self.alone {
+            self.due = self.due.min(at);
+        }
+    }
+
+    /// Returns when the next exchange is due; `None` while one is in progress.
+    pub(super) fn exchange_at(&self) -> Option<Monotonic> {
+        self.asked_at.is_none().then_some(self.due)
+    }
+
+    /// Starts an exchange if one is due, and returns the notes to write.
+    pub(super) fn start_exchange(&mut self, now: Monotonic) -> Option<Vec<SystemicFailureNote>> {
+        self.exchange_at().filter(|due| now >= *due)?;
+        self.asked_at = Some(now);
+        let (asked_at, shared) = &self.shared;
+        for circuit in self.known.values().flat_map(BTreeMap::values).filter(|_| !shared.is_empty()) {
+            let open = shared.get(&circuit.scope).filter(|failure| may_seem_open(failure));
+            if let (Some(failure), Some(success)) = (open, circuit.succeeded_at)
+                && success >= asked_at.minus(failure.since)
+            {
+                let ago = now.since(success);
+                let note_at = SystemicFailureNote::Succeeded { scope: circuit.scope.clone(), ago };
+                self.notes.entry(circuit.scope.clone()).or_insert((now, note_at));
+            }
+        }
+        let notes = std::mem::take(&mut self.notes).into_values();
+        Some(notes.map(|(note_at, note)| note.older(now.since(note_at))).collect())
+    }
+
+    /// Merges the result of an exchange. Returns the names of the routes whose circuits closed.
+    pub(super) fn merge(&mut self, now: Monotonic, failures: Vec<SystemicFailure>) -> Vec<String> {
+        let asked_at = self.asked_at.take().unwrap_or(now);
+        let open = failures.iter().any(SystemicFailure::is_open);
+        self.alone = false;
+        self.shared = (asked_at, failures.into_iter().map(|one| (one.scope.clone(), one)).collect());
+        let mut over = Vec::new();
+        for circuit in self.known.values_mut().flat_map(BTreeMap::values_mut) {
+            if circuit.merge(now, asked_at, self.shared.1.get(&circuit.scope)) {
+                over.push(circuit.scope.clone());
+            }
+        }
+        self.maybe_open = self.shared.1.values().any(|failure| failure.paused.is_some()) || self.any_open();
+        let pause = if open || self.maybe_open { EXCHANGE_EVERY.0 } else { EXCHANGE_EVERY.1 };
+        self.due = now.plus(if self.notes.is_empty() { pause } else { LINGER });
+        over
+    }
+
+    /// Records a failed exchange. The relay decides alone until an exchange succeeds.
+    pub(super) fn exchange_failed(&mut self, now: Monotonic, error: &StoreError) {
+        self.asked_at = None;
+        self.alone = true;
+        self.notes.retain(|_, (_, note)| !matches!(note, SystemicFailureNote::Probe { .. }));
+        for circuit in self.known.values_mut().flat_map(BTreeMap::values_mut) {
+            if let Some(pause) = &mut circuit.pause {
+                pause.asked = false;
+            }
+        }
+        let lasting = matches!(error, StoreError::Schema(_));
+        self.due = now.plus(if lasting { EXCHANGE_EVERY.2 } else { EXCHANGE_EVERY.1 });
+    }
+
+    pub(super) fn any_open(&self) -> bool {
+        self.known.values().flat_map(BTreeMap::values).any(|circuit| circuit.pause.is_some())
+    }
+}
