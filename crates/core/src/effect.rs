@@ -16,7 +16,6 @@
 //!                          └ otherwise ──────────────────────────────► operator decides
 //! ```
 
-mod answer;
 mod fingerprint;
 
 use std::sync::Arc;
@@ -28,7 +27,7 @@ use crate::ports::StoreError;
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, stands};
 
-pub use answer::{Answer, Ending, LearntBy, Verdict, key_of};
+pub use crate::answer::{Answer, Ending, LearntBy, Verdict, key_of};
 pub use fingerprint::{Fingerprint, IdConflict};
 
 // Earlier names, kept so that existing programs compile.

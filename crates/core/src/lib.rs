@@ -25,6 +25,7 @@
 
 #![warn(missing_docs)]
 
+mod answer;
 pub mod consumer;
 pub mod declared;
 pub mod delivery;

@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::effect::Ending;
+use crate::answer::Ending;
 
 // Earlier names, kept so that existing programs compile.
 #[doc(hidden)]

@@ -19,6 +19,7 @@ mod log_limiter;
 mod mutants;
 mod provider_judge;
 mod provider_queue;
+mod provider_state;
 mod publisher;
 mod report;
 mod route_circuit;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::effect::Ending;
+use crate::answer::Ending;
 use crate::event::EventId;
 use crate::lease::{Lease, LeaseToken};
 use crate::outcome::Proof;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::attribution::{DeliveryId, Fault};
-use super::failure::{HELD_FOR, RetryPlan};
+use super::failure::HELD_FOR;
 #[cfg(feature = "mutants")]
 use super::mutants;
-use super::worker::{Report, TRIES_IN_MEMORY, Worker};
+use super::worker::{Report, RetryPlan, TRIES_IN_MEMORY, Worker};
 use super::{DeadLetters, News, Surroundings};
 use crate::delivery::{Delivery, Message, Receipt};
 use crate::event::{Aggregate, Event, EventId};

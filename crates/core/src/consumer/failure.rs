@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::attribution::{Admission, CircuitReport, DeliveryId, Fault, Round, type_of};
-use super::worker::{Report, Worker};
+use super::worker::{Report, RetryPlan, Worker};
 use super::{AnyReceipt, News, Surroundings};
 use crate::delivery::{Message, Receipt};
 use crate::filter::DuplicateFilter;
@@ -15,17 +15,6 @@ use crate::safeguard::{Safeguard, stands};
 
 /// Retry delay while a failure's cause is unknown. It is short because the retry may detect a recovery.
 pub(super) const HELD_FOR: Duration = Duration::from_secs(3);
-
-/// How a failed delivery waits for its next attempt.
-#[derive(Clone, Copy)]
-pub(super) struct RetryPlan {
-    pub(super) reason: ParkReason,
-    /// Number of failed attempts that count towards the limit.
-    pub(super) attempts: u32,
-    pub(super) delay: Duration,
-    /// If parking fails, keep the delivery in memory: returning it would raise the broker's delivery count.
-    pub(super) in_memory: bool,
-}
 
 impl<S, D, F, E> Worker<S, D, F, E>
 where

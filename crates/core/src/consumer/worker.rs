@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::attempts::Attempts;
 use super::attribution::{Attribution, CircuitReport, Round};
-use super::failure::RetryPlan;
 #[cfg(feature = "mutants")]
 use super::mutants;
 use super::{
@@ -27,6 +26,17 @@ pub(super) const TRIES_IN_MEMORY: u32 = 12;
 /// If the database is reachable, deliveries that have failed for this long are parked after one more attempt,
 /// so that `consign status` shows their error within a minute.
 const STUCK_AFTER: Duration = Duration::from_secs(20);
+
+/// How a failed delivery waits for its next attempt.
+#[derive(Clone, Copy)]
+pub(super) struct RetryPlan {
+    pub(super) reason: ParkReason,
+    /// Number of failed attempts that count towards the limit.
+    pub(super) attempts: u32,
+    pub(super) delay: Duration,
+    /// If parking fails, keep the delivery in memory: returning it would raise the broker's delivery count.
+    pub(super) in_memory: bool,
+}
 
 /// Processes the batches of one consumer. All of the consumer's tasks share one worker.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use crate::settle::Settlement;
 use crate::time::Monotonic;
 
 use super::circuit::Circuit;
-use super::provider_queue::{Call, Group, ProviderState};
+use super::provider_state::{Call, Group, ProviderState};
 use super::stagger::Stagger;
 
 const UNAVAILABLE: &str = "the destination is unavailable";

@@ -18,15 +18,12 @@ use crate::time::{Draw, Monotonic};
 
 use super::circuit::granted;
 use super::destination::InFlight;
-use super::provider_judge::{Failure, is_explicit, is_final};
+use super::provider_judge::{Failure, IN_DOUBT_POLL, is_explicit, is_final};
 use super::route_circuit::Cause;
 use super::{Phase, Relay, Report};
 
 /// Delay before retrying an event that was rejected for the first time.
 const FIRST_RETRY: Duration = Duration::from_millis(100);
-
-/// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
-pub(super) const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
 
 /// When to dead-letter an event that caused its own failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::effect::Ending;
+use crate::answer::Ending;
 use crate::outcome::{Outcome, UnknownReason, is_answer};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
@@ -14,7 +14,7 @@ use crate::time::{Draw, Monotonic};
 use super::circuit::granted;
 use super::destination::InFlight;
 use super::evidence::FailedCall;
-use super::provider_queue::Group;
+use super::provider_state::Group;
 use super::{Relay, Report};
 
 /// Delay after a strike for an event that has exhausted its retry policy but needs more strikes.
@@ -22,6 +22,9 @@ const NEXT_PROOF: Duration = Duration::from_secs(1);
 /// The backlog's circuit often opens while new events succeed, so it is logged only this long after a
 /// success.
 const LOGGED_WITHOUT_SUCCESS: Duration = Duration::from_mins(1);
+
+/// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
+pub(super) const IN_DOUBT_POLL: Duration = Duration::from_mins(1);
 
 /// A failure that either the event or the provider may have caused.
 #[derive(Debug)]
@@ -134,9 +137,7 @@ impl<D: Draw> Relay<D> {
             }
             (true, true) => Transition::Release { delay: wait(backoff.min(NEXT_PROOF)), why },
             (true, false) => Transition::Retry { delay: wait(backoff), why },
-            (false, _) if busy => {
-                Transition::Release { delay: wait(backoff.min(super::judge::IN_DOUBT_POLL)), why }
-            }
+            (false, _) if busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
             (false, _) => Transition::Release { delay: asked.unwrap_or(backoff), why },
         };
         let settlement = publish.pending.settle(to);

@@ -11,7 +11,7 @@ use crate::time::{Draw, Monotonic};
 
 use super::circuit::Admission;
 use super::destination::unsent_because;
-use super::provider_queue::{Call, Group};
+use super::provider_state::{Call, Group};
 use super::route_circuit::ROW_WAIT;
 use super::{Command, Relay, Report};
 
