@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn ttl_shorter_than_the_horizon_is_refused_with_both_and_the_fix() {
+    fn ttl_shorter_than_the_horizon_is_rejected_with_both_and_the_fix() {
         let error = check_ttl(Duration::from_mins(1), Duration::from_millis(86_400_500)).unwrap_err();
 
         assert_eq!(

@@ -214,7 +214,7 @@ pub struct EachFailed {
 ///     committed.receipt
 /// }
 /// ```
-#[must_use = "an unacknowledged delivery comes again"]
+#[must_use = "an unacknowledged delivery is redelivered"]
 #[derive(Debug)]
 pub struct Committed<R> {
     /// The committed result.
@@ -379,7 +379,7 @@ impl<S: InboxStore> Inbox<S> {
 }
 
 /// The result of one delivery in a batch, with everything needed to retry it.
-#[must_use = "a delivery that is neither acknowledged nor handed back waits for ever"]
+#[must_use = "a delivery that is neither acknowledged nor retried stays unacknowledged"]
 #[derive(Debug)]
 pub struct Concluded<R, H> {
     /// The delivery's result.

@@ -246,7 +246,7 @@ pub struct PublishLimits {
 ///
 /// ```compile_fail,E0624
 /// # use consign_core::{lease::Pending, settle::{Settlement, Transition}};
-/// fn bury(pending: Pending) -> Settlement {
+/// fn dead_letter(pending: Pending) -> Settlement {
 ///     pending.settle(Transition::Dead { reason: String::new() })
 /// }
 /// ```

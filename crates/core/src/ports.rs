@@ -167,9 +167,9 @@ pub enum Mark {
 /// Why a COMMIT did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CommitError {
-    /// Certainly rolled back.
+    /// The transaction was certainly rolled back.
     RolledBack(StoreError),
-    /// The answer was lost: it may have been applied.
+    /// The response was lost, so the transaction may have committed.
     Unknown(StoreError),
 }
 

@@ -265,7 +265,7 @@ mod tests {
 
     /// Databases disagree on where these strings and comments end, and so on what is a parameter.
     #[test]
-    fn sql_that_databases_read_differently_is_refused() {
+    fn sql_that_databases_read_differently_is_rejected() {
         for sql in [
             r"INSERT INTO t VALUES ('it\'s', :amount)",
             r"INSERT INTO t VALUES ('\', :amount, ' ')",
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn open_quotes_and_comments_are_refused() {
+    fn open_quotes_and_comments_are_rejected() {
         for (sql, what) in [
             ("UPDATE t SET a = 'x", "single quote"),
             ("UPDATE t SET a = \"x", "double quote"),
@@ -318,7 +318,7 @@ mod tests {
     /// DDL and transaction statements commit implicitly, which would store the marker without its business
     /// change.
     #[test]
-    fn statements_that_may_commit_by_themselves_are_refused() {
+    fn statements_that_may_commit_by_themselves_are_rejected() {
         for word in ["COMMIT", "BEGIN", "SET", "CREATE", "TRUNCATE", "CALL", "LOCK", "SELECT"] {
             let refused = parse(&format!("{} x", word.to_lowercase()));
 

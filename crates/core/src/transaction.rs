@@ -59,7 +59,7 @@ pub enum End {
 }
 
 /// The answer to a check-back.
-#[must_use = "a question without an answer is asked again, and counts"]
+#[must_use = "an unanswered check-back is repeated and counts towards the broker's limit"]
 #[derive(Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The broker delivers the message.

@@ -275,7 +275,7 @@ mod tests {
 
     /// Numbers must not be rounded through a float (serde-rs/json#1170).
     #[test]
-    fn numbers_are_read_exactly_or_refused() {
+    fn numbers_are_read_exactly_or_rejected() {
         for (body, value_type, expected) in [
             ("9007199254740993", ValueType::Integer, Some(Value::Integer(9_007_199_254_740_993))),
             ("18446744073709551617", ValueType::Integer, Some(Value::Integer(18_446_744_073_709_551_617))),
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_required_value_that_is_absent_or_null_is_refused_and_an_optional_one_is_null() {
+    fn a_required_value_that_is_absent_or_null_is_rejected_and_an_optional_one_is_null() {
         for body in ["{}", "{\"x\":null}"] {
             let refusal = pointed("/x", ValueType::Integer).read(&message(body)).unwrap_err();
             let optional = one(BindingSource::Pointer("/x".into()), ValueType::Integer, false);
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_payload_that_is_not_json_is_refused_only_when_something_reads_it() {
+    fn a_payload_that_is_not_json_is_rejected_only_when_something_reads_it() {
         let reads = pointed("/x", ValueType::Integer);
         let ignores = Bindings::default();
 
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_that_does_not_read_as_its_type_is_refused_with_its_name() {
+    fn a_header_that_does_not_read_as_its_type_is_rejected_with_its_name() {
         let mut message = message("{}");
         message.headers = vec![("tries".into(), "many".into()), ("at".into(), "2026-01-31T23:59:59Z".into())];
         let header = |name: &str, value_type| one(BindingSource::Header(name.into()), value_type, true);
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_pointers_that_cannot_work_are_refused_at_start() {
+    fn names_and_pointers_that_cannot_work_are_rejected_at_start() {
         let pointer = |pointer: &str| Binding {
             source: BindingSource::Pointer(pointer.into()),
             value_type: ValueType::Integer,

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn guards_that_do_not_fit_the_bindings_are_refused_with_the_fix() {
+    fn guards_that_do_not_fit_the_bindings_are_rejected_with_the_fix() {
         for (guard, problem) in [
             (newer("vresion"), "\"vresion\" is not bound: did you mean \"version\"?"),
             (
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_header_is_the_version_and_a_message_without_it_is_refused() {
+    fn the_version_header_is_the_version_and_a_message_without_it_is_rejected() {
         let guard = guard(DeclaredRule::ApplyIfNewer(VersionSource::Header));
         let fields = fields(Value::Null);
 
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_and_aggregates_that_do_not_fit_are_refused_and_never_cut() {
+    fn versions_and_aggregates_that_do_not_fit_are_rejected_and_never_cut() {
         let beyond = fields(Value::Integer(i128::from(i64::MAX) + 1));
         let mut long = fields(Value::Integer(1));
         long.insert("order_id".into(), Value::Text("x".repeat(250)));

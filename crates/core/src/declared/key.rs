@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_does_not_fit_is_refused_with_its_length_and_never_cut() {
+    fn a_key_that_does_not_fit_is_rejected_with_its_length_and_never_cut() {
         let fitting = render("{id}", &[("id", text(&"é".repeat(128)))]);
         let refusal = render("{id}", &[("id", text(&"é".repeat(129)))]).unwrap_err();
 
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_templates_are_refused() {
+    fn malformed_templates_are_rejected() {
         for template in ["", "order", "order:{id", "order:id}", "{{id}}", "{a}{b}", "{a}}{b}", "{a{b}"] {
             assert!(KeyTemplate::parse(template).is_err(), "{template:?} was accepted");
         }

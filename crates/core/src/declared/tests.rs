@@ -216,7 +216,7 @@ fn the_fingerprint_is_the_sha_256_of_the_canonical_object() {
 }
 
 #[test]
-fn messages_that_cannot_become_an_operation_are_refused_with_the_field() {
+fn messages_that_cannot_become_an_operation_are_rejected_with_the_field() {
     let consumer = points_award(columns(&["user_id", "amount"]));
     for (body, reason) in [
         ("", "the payload is not valid JSON at byte 0: the text is empty"),
@@ -241,7 +241,7 @@ fn messages_that_cannot_become_an_operation_are_refused_with_the_field() {
 }
 
 #[test]
-fn envelopes_that_cannot_be_trusted_are_refused() {
+fn envelopes_that_cannot_be_trusted_are_rejected() {
     let consumer = points_award(columns(&["user_id"]));
     let undecodable = Message { undecodable: Some("a table in a table".into()), ..message("e-1", PAID) };
     let long_id = message(&"e".repeat(256), PAID);
@@ -272,7 +272,7 @@ fn statements_run_in_order_with_the_message_s_values() {
 }
 
 #[test]
-fn a_wrong_row_count_refuses_the_operation_and_stops_before_the_next_statement() {
+fn a_wrong_row_count_fails_the_operation_and_stops_before_the_next_statement() {
     for (rows, reason) in [
         (0, "statement 1 of points-award changed 0 rows, expected exactly 1"),
         (2, "statement 1 of points-award changed 2 rows, expected exactly 1"),
@@ -419,7 +419,7 @@ fn invalid_comparison_histories_are_rejected() {
 }
 
 #[test]
-fn a_guarded_operation_carries_its_guard_and_a_message_without_a_version_is_refused() {
+fn a_guarded_operation_carries_its_guard_and_a_message_without_a_version_is_rejected() {
     let guard = DeclaredGuard {
         aggregate: KeyTemplate::parse("order:{order_id}").unwrap(),
         rule: DeclaredRule::ApplyIfNewer(VersionSource::Header),

@@ -1,5 +1,5 @@
-//! The cut-off of a marker purge. For an event that is older than the cut-off, a missing marker no longer proves that the
-//! event is new, so an operator decides whether it is applied.
+//! The cut-off of a marker purge. For an event that is older than the cut-off, a missing marker no longer
+//! proves that the event is new, so an operator decides whether it is applied.
 
 use std::time::Duration;
 

@@ -105,7 +105,7 @@ fn white_space_is_allowed_between_all_tokens() {
 }
 
 #[test]
-fn hostile_nesting_is_refused_instead_of_exhausting_the_stack() {
+fn hostile_nesting_is_rejected_instead_of_exhausting_the_stack() {
     for (open, close) in [("[", "]"), ("{\"a\":", "}")] {
         let nested = |depth: usize| format!("{}1{}", open.repeat(depth), close.repeat(depth));
 
@@ -118,7 +118,7 @@ fn hostile_nesting_is_refused_instead_of_exhausting_the_stack() {
 }
 
 #[test]
-fn malformed_text_is_refused_with_its_place() {
+fn malformed_text_is_rejected_with_its_place() {
     for (text, at, problem) in [
         ("", 0, "the text is empty"),
         (" ", 1, "end of text"),

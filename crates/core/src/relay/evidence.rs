@@ -11,8 +11,8 @@ use crate::event::EventId;
 use crate::safeguard::{Safeguard, stands};
 use crate::time::Monotonic;
 
-/// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to be tried
-/// during four outages in a row, and never between them.
+/// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to
+/// be tried during four outages in a row, and never between them.
 const STRIKES_TO_PROVE: u32 = 3;
 /// Maximum number of failed events tracked per provider. Further events get no strikes until there is space.
 const FAILED_MAX: usize = 10_000;
@@ -89,8 +89,8 @@ impl Evidence {
         self.retries_in_doubt_calls |= call.in_doubt && before.is_some_and(|failed| failed.in_doubt);
         let recovered = self.recovered_after(now);
         self.delays_single_events |= call.strike && call.asks_to_wait && recovered.is_none();
-        // A recovery shows that this provider also fails for healthy events, as under a rate limit or while it flaps. The
-        // proof must then be much longer than any run of bad luck that was seen.
+        // A recovery shows that this provider also fails for healthy events, as under a rate limit or while
+        // it flaps. The proof must then be much longer than any run of bad luck that was seen.
         let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
         strikes >= needed || (strikes > 0 && !stands(Safeguard::RepeatedStrikes))
     }

@@ -118,8 +118,8 @@ impl ProviderState {
         }
     }
 
-    /// The youngest untried event is the least likely to share the cause of the failures. Every second probe takes an
-    /// arbitrary one instead, in case healthy events lie between two batches of failing ones.
+    /// The youngest untried event is the least likely to share the cause of the failures. Every second probe
+    /// takes an arbitrary one instead, in case healthy events lie between two batches of failing ones.
     pub(super) fn rank(&self, claim: &Claim, lease: Duration) -> Rank {
         match self.evidence.last_failure(&claim.event.id, claim.attempt) {
             Some(failed) => Rank::Retry(Reverse((failed.strikes, failed.at))),

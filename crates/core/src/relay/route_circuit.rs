@@ -45,7 +45,7 @@ pub(super) struct RouteCircuit {
     failed: BTreeMap<EventId, Failed>,
     /// Hashes of the aggregates that failed since the last known success, and when each attempt started.
     failed_aggregates: BTreeMap<u64, Monotonic>,
-    pub(super) pause: Option<OpenCircuit>,
+    pub(super) open: Option<OpenCircuit>,
     /// When the open circuit was last logged.
     last_logged: Option<Monotonic>,
 }
@@ -79,11 +79,11 @@ pub(super) struct OpenCircuit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RouteAdmission {
     /// The event may be published.
-    Free,
+    Admit,
     /// The event must wait.
-    Closed,
+    Wait,
     /// A probe is due, but the relays must first agree on which of them sends it.
-    Due,
+    ProbeDue,
 }
 
 impl RouteCircuit {
@@ -94,7 +94,7 @@ impl RouteCircuit {
             succeeded_elsewhere: None,
             failed: BTreeMap::new(),
             failed_aggregates: BTreeMap::new(),
-            pause: None,
+            open: None,
             last_logged: None,
         }
     }
@@ -104,7 +104,7 @@ impl RouteCircuit {
         self.succeeded_at = Some(now);
         self.failed_aggregates.clear();
         self.failed.remove(&event.id);
-        self.pause.take().is_some()
+        self.open.take().is_some()
     }
 
     /// Records a failed publish and decides whether the event or its route caused it.
@@ -125,8 +125,8 @@ impl RouteCircuit {
         self.failed.insert(event.id.clone(), failed);
         let others = self.succeeded_at.max(self.succeeded_elsewhere);
         let event_at_fault = before.is_some_and(|before| others >= Some(before));
-        if let Some(pause) = &mut self.pause {
-            pause.failed_again(now, why);
+        if let Some(open) = &mut self.open {
+            open.failed_again(now, why);
             return Cause::Route;
         }
         if event_at_fault || !stands(Safeguard::BlameNeedsSuccess) {
@@ -143,18 +143,18 @@ impl RouteCircuit {
             return Cause::Undecided;
         }
         self.failed_aggregates.clear();
-        self.pause = Some(OpenCircuit::new(publish.started, now, why));
+        self.open = Some(OpenCircuit::new(publish.started, now, why));
         Cause::Route
     }
 
     /// Returns the open circuit's error if it is due to be logged.
     pub(super) fn due_report(&mut self, now: Monotonic) -> Option<String> {
-        let pause = self.pause.as_ref()?;
+        let open = self.open.as_ref()?;
         if self.last_logged.is_some_and(|last_logged| now.since(last_logged) < LOG_EVERY) {
             return None;
         }
         self.last_logged = Some(now);
-        Some(pause.why.clone())
+        Some(open.why.clone())
     }
 
     pub(super) fn failed_first(&self, event: &EventId) -> Option<Monotonic> {
@@ -174,25 +174,25 @@ impl RouteCircuit {
         event: &EventId,
         probe_timeout: Duration,
     ) -> RouteAdmission {
-        let Some(pause) = &mut self.pause else { return RouteAdmission::Free };
-        let Some(may_probe_since) = pause.may_probe_since else {
-            return if now >= pause.until && !pause.asked {
-                RouteAdmission::Due
+        let Some(open) = &mut self.open else { return RouteAdmission::Admit };
+        let Some(may_probe_since) = open.may_probe_since else {
+            return if now >= open.until && !open.asked {
+                RouteAdmission::ProbeDue
             } else {
-                RouteAdmission::Closed
+                RouteAdmission::Wait
             };
         };
         let failed = self.failed.get(event);
-        let again = failed.is_some_and(|failed| failed.last >= pause.round);
+        let again = failed.is_some_and(|failed| failed.last >= open.round);
         let wait = if again { 2 * ROW_WAIT } else { ROW_WAIT };
         if failed.is_some() && now < may_probe_since.plus(wait) {
-            return RouteAdmission::Closed;
+            return RouteAdmission::Wait;
         }
         if again {
-            pause.round = now;
+            open.round = now;
         }
-        (pause.may_probe_since, pause.until) = (None, now.plus(probe_timeout));
-        RouteAdmission::Free
+        (open.may_probe_since, open.until) = (None, now.plus(probe_timeout));
+        RouteAdmission::Admit
     }
 
     /// Merges the route's shared state, whose ages count from `asked_at`. Returns true if that closed the
@@ -209,22 +209,22 @@ impl RouteCircuit {
         let paused = failure.and_then(|failure| Some((failure, failure.paused?)));
         let Some((failure, left)) = paused else {
             // A circuit that opened after the query started cannot be in its result.
-            return self.pause.take_if(|pause| pause.learnt < asked_at).is_some();
+            return self.open.take_if(|open| open.learnt < asked_at).is_some();
         };
         let since = asked_at.minus(failure.since);
         // This relay has a later success that it has not shared yet. A circuit that is open locally is
         // exempt: it opened after the last local success, even if it is dated earlier.
-        if self.pause.is_none() && self.succeeded_at >= Some(since) {
+        if self.open.is_none() && self.succeeded_at >= Some(since) {
             return false;
         }
-        let pause = self.pause.get_or_insert_with(|| OpenCircuit::new(since, now, &failure.reason));
+        let open = self.open.get_or_insert_with(|| OpenCircuit::new(since, now, &failure.reason));
         // Zero means that the probe is due, and may have been for a long time.
-        pause.until = if left.is_zero() { pause.until.min(now) } else { now.plus(left) };
-        pause.since = pause.since.min(since);
-        pause.asked = false;
+        open.until = if left.is_zero() { open.until.min(now) } else { now.plus(left) };
+        open.since = open.since.min(since);
+        open.asked = false;
         // Keep the permission to probe until an event uses it, because all rows may be waiting for their
         // retry.
-        pause.may_probe_since = pause.may_probe_since.or(failure.probe.then_some(now));
+        open.may_probe_since = open.may_probe_since.or(failure.probe.then_some(now));
         false
     }
 }

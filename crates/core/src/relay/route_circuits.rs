@@ -76,7 +76,7 @@ impl RouteCircuits {
         };
         if !circuits.contains_key(&*name) {
             if circuits.len() >= ROUTES_MAX {
-                circuits.retain(|_, circuit| circuit.pause.is_some());
+                circuits.retain(|_, circuit| circuit.open.is_some());
             }
             let mut circuit = RouteCircuit::new(scope(&format!(
                 "{destination} {} {}",
@@ -127,10 +127,10 @@ impl RouteCircuits {
             circuit.forget(&event.id);
         }
         let due_report = circuit.due_report(now).map(|why| (circuit.scope.clone(), why));
-        let pause = circuit.pause.as_ref().map(|pause| pause.left(now));
+        let pause = circuit.open.as_ref().map(|open| open.left(now));
         let scope = circuit.scope.clone();
         // Any success after this time closes the circuit, or shows that the event is the cause.
-        let ago = now.since(circuit.pause.as_ref().map_or(failed_first, |pause| pause.since));
+        let ago = now.since(circuit.open.as_ref().map_or(failed_first, |open| open.since));
         self.maybe_open |= pause.is_some();
         // Share an undecided final attempt too, so that other relays report their successes on this route.
         if pause.is_some() || (last && cause == Cause::Undecided) {
@@ -154,15 +154,15 @@ impl RouteCircuits {
         let alone = self.alone;
         let circuit = self.circuit(routes, destination, event);
         let admission = circuit.admission(now, &event.id, probe_timeout);
-        if let (RouteAdmission::Due, Some(pause)) = (admission, &mut circuit.pause) {
-            (pause.may_probe_since, pause.asked) = (alone.then_some(now), !alone);
+        if let (RouteAdmission::ProbeDue, Some(open)) = (admission, &mut circuit.open) {
+            (open.may_probe_since, open.asked) = (alone.then_some(now), !alone);
             if alone {
-                return circuit.admission(now, &event.id, probe_timeout) == RouteAdmission::Free;
+                return circuit.admission(now, &event.id, probe_timeout) == RouteAdmission::Admit;
             }
             let scope = circuit.scope.clone();
             self.queue_note(now, SystemicFailureNote::Probe { scope, lease: probe_timeout });
         }
-        admission == RouteAdmission::Free
+        admission == RouteAdmission::Admit
     }
 
     /// Returns the error that opened the circuit of the event's route; empty if the circuit is closed.
@@ -172,7 +172,7 @@ impl RouteCircuits {
         destination: &DestinationName,
         event: &Event,
     ) -> &str {
-        self.circuit(routes, destination, event).pause.as_ref().map_or("", |pause| &pause.why)
+        self.circuit(routes, destination, event).open.as_ref().map_or("", |open| &open.why)
     }
 
     fn queue_note(&mut self, now: Monotonic, note: SystemicFailureNote) {
@@ -203,8 +203,8 @@ impl RouteCircuits {
                 && success >= asked_at.minus(failure.since)
             {
                 let ago = now.since(success);
-                let note_at = SystemicFailureNote::Succeeded { scope: circuit.scope.clone(), ago };
-                self.notes.entry(circuit.scope.clone()).or_insert((now, note_at));
+                let note = SystemicFailureNote::Succeeded { scope: circuit.scope.clone(), ago };
+                self.notes.entry(circuit.scope.clone()).or_insert((now, note));
             }
         }
         let notes = std::mem::take(&mut self.notes).into_values();
@@ -224,8 +224,8 @@ impl RouteCircuits {
             }
         }
         self.maybe_open = self.shared.1.values().any(|failure| failure.paused.is_some()) || self.any_open();
-        let pause = if open || self.maybe_open { EXCHANGE_EVERY.0 } else { EXCHANGE_EVERY.1 };
-        self.due = now.plus(if self.notes.is_empty() { pause } else { LINGER });
+        let interval = if open || self.maybe_open { EXCHANGE_EVERY.0 } else { EXCHANGE_EVERY.1 };
+        self.due = now.plus(if self.notes.is_empty() { interval } else { LINGER });
         over
     }
 
@@ -235,8 +235,8 @@ impl RouteCircuits {
         self.alone = true;
         self.notes.retain(|_, (_, note)| !matches!(note, SystemicFailureNote::Probe { .. }));
         for circuit in self.known.values_mut().flat_map(BTreeMap::values_mut) {
-            if let Some(pause) = &mut circuit.pause {
-                pause.asked = false;
+            if let Some(open) = &mut circuit.open {
+                open.asked = false;
             }
         }
         let lasting = matches!(error, StoreError::Schema(_));
@@ -244,6 +244,6 @@ impl RouteCircuits {
     }
 
     pub(super) fn any_open(&self) -> bool {
-        self.known.values().flat_map(BTreeMap::values).any(|circuit| circuit.pause.is_some())
+        self.known.values().flat_map(BTreeMap::values).any(|circuit| circuit.open.is_some())
     }
 }

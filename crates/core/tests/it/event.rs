@@ -8,7 +8,7 @@ use consign_core::route::DestinationName;
 use crate::harness::event;
 
 #[test]
-fn an_event_that_no_broker_could_carry_is_refused_with_its_field_and_length() {
+fn an_event_that_no_broker_could_carry_is_rejected_with_its_field_and_length() {
     let fits = "x".repeat(255);
     let long = "x".repeat(256);
     let too_long = |field| Err(InvalidEvent::TooLong { field, bytes: 256 });

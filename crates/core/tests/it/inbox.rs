@@ -233,7 +233,7 @@ fn a_failed_begin_is_a_store_failure() {
 
 /// A key that is too long fails on every delivery, so it must count as an attempt and end as a dead letter.
 #[test]
-fn a_value_that_the_store_refuses_is_the_deliverys_fault_at_every_step() {
+fn a_value_that_the_store_rejects_is_the_deliverys_fault_at_every_step() {
     let too_long = || StoreError::Data("business_key has 129 characters, at most 128 fit".into());
     for step in [Step::Mark, Step::Apply, Step::Commit] {
         let memory = Memory::failing([Fault::Fails(step.clone(), too_long())]);
@@ -254,7 +254,7 @@ fn a_value_that_the_store_refuses_is_the_deliverys_fault_at_every_step() {
 }
 
 #[test]
-fn a_failed_rollback_does_not_hide_the_handlers_refusal() {
+fn a_failed_rollback_does_not_hide_the_handlers_error() {
     let memory = Memory::failing([Fault::Fails(Step::Rollback, StoreError::Unavailable("gone".into()))]);
 
     let error = failure(&memory, &operation("k", 1), refused());

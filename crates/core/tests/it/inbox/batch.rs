@@ -277,7 +277,7 @@ fn an_old_version_is_stale_and_leaves_no_marker() {
 }
 
 #[test]
-fn a_refused_step_does_not_advance_its_aggregate() {
+fn a_failed_step_does_not_advance_its_aggregate() {
     let memory = Memory::default();
     let units = vec![
         unit(&memory, versioned("k1", "order:1", sequential(1)), refused()),
@@ -292,7 +292,7 @@ fn a_refused_step_does_not_advance_its_aggregate() {
 }
 
 #[test]
-fn a_forbidden_change_of_state_is_refused_with_both_states() {
+fn a_forbidden_change_of_state_is_rejected_with_both_states() {
     let memory = Memory::default();
     let allowed = Arc::new(Transitions::parse(["->NEW", "NEW->PAID"]).unwrap());
     let step = GuardStep::Transition { to: "PAID".into(), allowed };

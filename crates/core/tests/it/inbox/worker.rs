@@ -122,7 +122,7 @@ impl Surroundings for Process {
 /// A filter that always returns the same hint, and records the keys added to it.
 pub struct FixedFilter {
     hint: Hint,
-    told: Arc<Mutex<Vec<String>>>,
+    entries: Arc<Mutex<Vec<String>>>,
 }
 
 impl DuplicateFilter for FixedFilter {
@@ -131,7 +131,7 @@ impl DuplicateFilter for FixedFilter {
     }
 
     async fn remember(&self, operations: &[&Operation]) {
-        self.told.lock().unwrap().extend(operations.iter().map(|operation| operation.key.clone()));
+        self.entries.lock().unwrap().extend(operations.iter().map(|operation| operation.key.clone()));
     }
 }
 
@@ -141,7 +141,7 @@ pub struct Consumer {
     pub worker: Worker<Memory, RecordingDestination, FixedFilter, Process>,
     process: Process,
     pub kept: Arc<Mutex<Vec<Publish>>>,
-    told: Arc<Mutex<Vec<String>>>,
+    entries: Arc<Mutex<Vec<String>>>,
 }
 
 impl Consumer {
@@ -168,16 +168,16 @@ impl Consumer {
             DeadLetters::Destination(shelf, _) => Arc::clone(&shelf.kept),
             DeadLetters::Table => Arc::default(),
         };
-        let told = Arc::default();
+        let entries = Arc::default();
         let worker = Worker::new(
             "points-award",
             Arc::new(Inbox::new(memory.clone())),
             Arc::new(dead_letters),
-            Arc::new(FixedFilter { hint, told: Arc::clone(&told) }),
+            Arc::new(FixedFilter { hint, entries: Arc::clone(&entries) }),
             settings(),
             process.clone(),
         );
-        Self { memory, worker, process, kept, told }
+        Self { memory, worker, process, kept, entries }
     }
 
     pub fn deliver(&self, operation: Operation, award: Award) -> Report {
@@ -304,7 +304,7 @@ fn a_conflict_goes_to_the_dead_letters_where_the_policy_says_so() {
 }
 
 #[test]
-fn a_conflict_is_handed_back_and_stops_the_consumer_where_the_policy_says_so() {
+fn a_conflict_is_returned_and_stops_the_consumer_where_the_policy_says_so() {
     let mut consumer = Consumer::new(Memory::default());
     consumer.worker.settings.on_conflict = ConflictPolicy::Stop;
     consumer.deliver(operation("k", 1), Award(Ok(())));
@@ -483,7 +483,7 @@ fn an_invalid_message_is_dead_lettered_once_another_was_applied() {
 }
 
 #[test]
-fn a_delivery_that_was_never_processed_is_handed_back_at_once() {
+fn a_delivery_that_was_never_processed_is_returned_at_once() {
     let consumer = Consumer::new(Memory::default());
 
     run(consumer.worker.return_unprocessed(delivery(&consumer.memory)));
@@ -499,7 +499,7 @@ fn only_applied_operations_are_added_to_the_filter() {
     consumer.deliver(operation("applied", 2), Award(Ok(())));
     consumer.deliver(operation("refused", 1), refused());
 
-    assert_eq!(*consumer.told.lock().unwrap(), ["applied"]);
+    assert_eq!(*consumer.entries.lock().unwrap(), ["applied"]);
 }
 
 #[test]

@@ -139,8 +139,8 @@ fn an_unroutable_type_is_reported_once_a_minute() {
     harness.claimed([]);
     harness.publish_one(row("later", "a"), unroutable());
 
-    let told = harness.reports.iter().filter(|report| matches!(report, Report::Unroutable(..))).count();
-    assert_eq!((told, harness.relay.totals().unroutable), (2, 3));
+    let reported = harness.reports.iter().filter(|report| matches!(report, Report::Unroutable(..))).count();
+    assert_eq!((reported, harness.relay.totals().unroutable), (2, 3));
 }
 
 #[test]

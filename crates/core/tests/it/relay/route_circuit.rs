@@ -193,17 +193,17 @@ fn an_open_circuit_is_shared_and_only_one_relay_probes() {
     let mut harness = sharing();
     harness.exchange(vec![]);
     fail(&mut harness, rows("e", 10, "a"), unroutable);
-    let told = harness.exchange(vec![failure(Some(seconds(1)), false)]);
+    let notes = harness.exchange(vec![failure(Some(seconds(1)), false)]);
     assert!(
-        matches!(&told[..], [SystemicFailureNote::Failed { scope, pause: Some(_), .. }] if scope == ROUTE),
-        "{told:?}"
+        matches!(&notes[..], [SystemicFailureNote::Failed { scope, pause: Some(_), .. }] if scope == ROUTE),
+        "{notes:?}"
     );
 
     harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
     harness.claimed([row("asks", "a")]);
     harness.settle_all();
-    let told = harness.exchange(vec![failure(Some(seconds(20)), false)]);
-    assert!(matches!(&told[..], [SystemicFailureNote::Probe { .. }]), "{told:?}");
+    let notes = harness.exchange(vec![failure(Some(seconds(20)), false)]);
+    assert!(matches!(&notes[..], [SystemicFailureNote::Probe { .. }]), "{notes:?}");
     harness.claimed([row("waits", "a")]);
     assert!(harness.in_flight_ids().is_empty(), "another relay sends the probe");
     harness.settle_all();
@@ -232,8 +232,8 @@ fn a_success_at_another_relay_is_evidence() {
     let mut harness = sharing();
     harness.exchange(vec![]);
     harness.publish_one(row("bad", "a"), rejected());
-    let told = harness.exchange(vec![failure(None, false)]);
-    assert!(matches!(&told[..], [SystemicFailureNote::Failed { pause: None, .. }]), "{told:?}");
+    let notes = harness.exchange(vec![failure(None, false)]);
+    assert!(matches!(&notes[..], [SystemicFailureNote::Failed { pause: None, .. }]), "{notes:?}");
     harness.pass(seconds(10));
 
     harness.exchange(vec![SystemicFailure { succeeded: Some(millis(500)), ..failure(None, false) }]);
@@ -249,11 +249,11 @@ fn a_relay_shares_its_successes_on_a_failing_route() {
     harness.others_succeed("a");
 
     harness.exchange(vec![SystemicFailure { since: seconds(6), ..failure(None, false) }]);
-    let told = harness.exchange(vec![]);
+    let notes = harness.exchange(vec![]);
 
     assert!(
-        matches!(&told[..], [SystemicFailureNote::Succeeded { scope, .. }] if scope == ROUTE),
-        "{told:?}"
+        matches!(&notes[..], [SystemicFailureNote::Succeeded { scope, .. }] if scope == ROUTE),
+        "{notes:?}"
     );
 }
 
@@ -298,8 +298,8 @@ fn a_route_is_probed_even_if_all_its_events_have_failed() {
     fail(&mut harness, rows("e", 10, "a"), unroutable);
 
     for _ in 0..10 {
-        let told = harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
-        if matches!(told[..], [SystemicFailureNote::Probe { .. }]) {
+        let notes = harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
+        if matches!(notes[..], [SystemicFailureNote::Probe { .. }]) {
             return;
         }
         harness.claimed([row("e0", "a").attempt(2)]);
@@ -369,9 +369,12 @@ fn a_shared_success_keeps_its_original_time() {
     harness.pass(seconds(5));
 
     harness.exchange(vec![]);
-    let told = harness.exchange(vec![]);
+    let notes = harness.exchange(vec![]);
 
-    assert!(matches!(&told[..], [SystemicFailureNote::Failed { ago, .. }] if *ago >= seconds(5)), "{told:?}");
+    assert!(
+        matches!(&notes[..], [SystemicFailureNote::Failed { ago, .. }] if *ago >= seconds(5)),
+        "{notes:?}"
+    );
 }
 
 /// Poison messages must not open the circuit of a route on which another relay succeeds in between.
@@ -400,8 +403,8 @@ fn an_open_circuit_keeps_its_start_time() {
     harness.exchange(vec![failure(Some(Duration::ZERO), true)]);
 
     harness.publish_one(row("tries", "a"), unroutable());
-    let told = harness.exchange(vec![]);
+    let notes = harness.exchange(vec![]);
 
     let ago = |note: &SystemicFailureNote| matches!(note, SystemicFailureNote::Failed { ago, .. } if *ago >= seconds(5));
-    assert!(matches!(&told[..], [note] if ago(note)), "{told:?}");
+    assert!(matches!(&notes[..], [note] if ago(note)), "{notes:?}");
 }

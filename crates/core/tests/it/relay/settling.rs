@@ -214,7 +214,7 @@ fn fenced_rows_are_counted_and_reported_and_never_forced() {
 
 /// One row whose error text the database rejects must not block the other rows.
 #[test]
-fn a_refused_value_is_narrowed_down_to_its_row_which_is_settled_with_a_plain_reason() {
+fn a_rejected_value_is_narrowed_down_to_its_row_which_is_settled_with_a_plain_reason() {
     let mut harness = Harness::with_defaults();
     let bad = harness.suspected(row("e3", "a"));
     harness.claimed(rows("e", 3, "a").into_iter().chain([bad, row("e4", "a")]));
@@ -245,7 +245,7 @@ fn a_refused_value_is_narrowed_down_to_its_row_which_is_settled_with_a_plain_rea
 
 /// A row that can never be settled must not block the relay.
 #[test]
-fn a_row_that_is_refused_without_its_reason_too_is_left_to_the_sweep() {
+fn a_row_that_is_rejected_without_its_reason_too_is_left_to_the_sweep() {
     const TURNS_MAX: usize = 20;
     for outcome in [confirmed(), rejected("too large")] {
         let mut harness = Harness::with_defaults();
