@@ -143,8 +143,7 @@ impl Ending {
     }
 }
 
-/// A body must never prevent storing the result: MariaDB limits JSON to 32 levels, and MySQL numbers to
-/// 1e308.
+/// The result must be storable with any body. MariaDB limits JSON to 32 levels, and MySQL numbers to 1e308.
 fn fits_any_column(value: &Json, depth: usize) -> bool {
     const DEPTH_MAX: usize = 28;
     const DIGITS_MAX: usize = 300;

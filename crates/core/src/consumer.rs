@@ -164,9 +164,8 @@ pub trait Surroundings: Send + Sync {
     /// Stops the consumer with the given reason.
     fn halt(&self, reason: String);
 
-    /// Stops fetching deliveries until [`Surroundings::resume`], during a long database outage. This keeps
-    /// the source from reopening channels that the broker closed, which would raise each message's delivery
-    /// count.
+    /// Stops fetching until [`Surroundings::resume`], during a long database outage. This keeps the source
+    /// from reopening channels that the broker closed, which would raise each message's delivery count.
     fn rest(&self) {}
 
     /// Resumes fetching deliveries.

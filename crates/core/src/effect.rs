@@ -140,9 +140,8 @@ pub trait InDoubtLog: Send + Sync {
     /// Records the call as in doubt, unless an earlier one is. Returns the idempotency key and the history.
     fn depart(&self, call: &Departure) -> impl Future<Output = Result<(String, Past), StoreError>> + Send;
 
-    /// Like [`InDoubtLog::depart`], but detects records of a different request with the same event id. The
-    /// store either replaces them and assigns a new key, or reports the conflict. The default detects
-    /// nothing.
+    /// Like [`InDoubtLog::depart`], but detects records of a different request with the same id. The store
+    /// replaces them and assigns a new key, or reports the conflict. The default detects nothing.
     fn depart_checked(
         &self,
         call: &Departure,
@@ -151,8 +150,7 @@ pub trait InDoubtLog: Send + Sync {
         async { self.depart(call).await.map(Ok) }
     }
 
-    /// Records a retry of an in-doubt call. Returns false if `last` is no longer the latest token, or if an
-    /// answer has arrived.
+    /// Records a retry. Returns false if `last` is no longer the latest token, or if an answer has arrived.
     fn depart_again(
         &self,
         call: &Departure,
@@ -187,8 +185,7 @@ pub trait Conversation: Send {
     /// Builds the request and connects, without sending anything.
     fn connect(&mut self) -> impl Future<Output = Result<(), Outcome>> + Send;
 
-    /// Called before [`Conversation::send`] if an earlier call may have arrived. Some answers then refer to
-    /// that call.
+    /// Called before sending if an earlier call may have arrived. Some answers then refer to that call.
     fn follows_earlier_copy(&mut self) {}
 
     /// Sends the request at most once, with this idempotency key.
@@ -227,8 +224,7 @@ impl Attempt {
         provider: &mut impl Conversation,
         log: &impl InDoubtLog,
     ) -> Result<Outcome, Outcome> {
-        // Connect first, so that an unreachable provider leaves no in-doubt record even if this relay
-        // crashes.
+        // Connect first, so that an unreachable provider leaves no in-doubt record after a crash.
         provider.connect().await?;
         let call = Departure {
             id: self.event.id.clone(),

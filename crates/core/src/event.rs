@@ -11,12 +11,10 @@ pub const NAME_BYTES_MAX: usize = 255;
 /// A header with the value `1` that marks an event that may have been published before.
 pub const REPEAT: &str = "consign-repeat";
 
-/// W3C Trace Context asks participants to pass on at least 512 characters; many servers reject a header of 8
-/// KiB.
+/// W3C Trace Context asks for at least 512 characters, and many servers reject a header of 8 KiB.
 const TRACE_HEADER_BYTES_MAX: usize = 2048;
 
-/// An event's permanent id, used as the message id of every publish. Ids are compared byte by byte: `A`, `a`
-/// and `a ` are three different ids.
+/// An event's permanent id and message id. It is compared byte by byte: `A`, `a` and `a ` all differ.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventId(Box<str>);
 
@@ -96,9 +94,8 @@ impl Event {
         }
     }
 
-    /// Returns the W3C Trace Context headers, matched case-insensitively. A malformed `traceparent` is
-    /// omitted with its `tracestate`. A `tracestate` is omitted if it is not printable ASCII or exceeds 2,048
-    /// bytes.
+    /// Returns the W3C Trace Context headers, matched in any case. A malformed `traceparent` is omitted with
+    /// its `tracestate`. A `tracestate` is omitted if it is not printable ASCII or over 2,048 bytes.
     pub fn trace_context(&self) -> impl Iterator<Item = &(String, String)> {
         let find = |wanted: &str, is_valid: fn(&str) -> bool| {
             self.headers.iter().find(|(name, value)| {

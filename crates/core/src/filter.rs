@@ -114,8 +114,7 @@ fn value(hasher: &mut Sha256, value: &Value) {
     }
 }
 
-/// Hashes the kind and length before the text, so that different sequences of parts never yield the same
-/// bytes.
+/// Hashes the kind and length first, so that different sequences of parts never yield the same bytes.
 fn part(hasher: &mut Sha256, kind: u8, text: &str) {
     hasher.update([kind]);
     hasher.update((text.len() as u64).to_be_bytes());

@@ -89,8 +89,7 @@ pub enum InvalidTransition {
 pub struct Transitions(BTreeSet<(Option<String>, String)>);
 
 impl Transitions {
-    /// Parses `FROM->TO` texts. At least one must have the form `->TO`, which allows `TO` as an initial
-    /// state.
+    /// Parses `FROM->TO` texts. At least one must be `->TO`, which allows `TO` as an initial state.
     pub fn parse<'a>(texts: impl IntoIterator<Item = &'a str>) -> Result<Self, InvalidTransition> {
         let mut allowed = BTreeSet::new();
         for text in texts {
@@ -153,8 +152,7 @@ impl Guard {
                     return Verdict::Apply(Progress { version: None, state: Some(to.clone()) });
                 }
                 match from {
-                    // The aggregate has already reached or passed the requested state, so the message is
-                    // late.
+                    // The aggregate has reached or passed the requested state, so the message is late.
                     Some(from) if from == to || allowed.leads(to, from) => Verdict::Stale,
                     Some(_) | None => Verdict::Forbidden { from: from.map(str::to_owned), to: to.clone() },
                 }

@@ -34,8 +34,7 @@ pub enum Processed {
     Applied,
     /// The same operation was applied before: nothing was changed.
     Duplicate,
-    /// The key was applied before with different content. The conflict was recorded, and nothing else
-    /// changed.
+    /// The key was applied before with different content. Only the conflict record was written.
     Conflict,
     /// A newer version was already applied to the aggregate: nothing was changed.
     Stale,
@@ -65,7 +64,6 @@ pub enum ProcessError {
     CommitUnknown(StoreError),
 }
 
-/// Extra information for attributing a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     /// The error needs no special handling.
@@ -230,8 +228,7 @@ impl<R: Receipt> Committed<R> {
         self.receipt.ack(AckPermit(())).await.map(|()| self.processed)
     }
 
-    /// Converts the result into a failure, for a conflict that must be dead-lettered or must stop the
-    /// consumer.
+    /// Converts the result into a failure, for a conflict that is dead-lettered or stops the consumer.
     pub fn refuse(self, reason: impl Into<String>) -> Failed<R> {
         let Self { message, receipt, .. } = self;
         Failed::refused(Delivery { message, receipt }, reason)

@@ -59,8 +59,7 @@ pub struct InvalidJson {
 }
 
 impl Json {
-    /// Parses UTF-8 JSON (RFC 8259). Rejects nesting deeper than 128 and exponents that do not fit in 64
-    /// bits.
+    /// Parses UTF-8 JSON (RFC 8259). Rejects nesting deeper than 128 and exponents beyond 64 bits.
     pub fn parse(text: &[u8]) -> Result<Self, InvalidJson> {
         Self::read(text).map_err(|error| match signature::recognize(text) {
             Some(problem) => InvalidJson { at: 0, problem },
@@ -98,8 +97,7 @@ impl Json {
         Some(value)
     }
 
-    /// Returns the first value along `pointer` that cannot contain the next segment, together with its own
-    /// pointer.
+    /// Returns the pointer and value of the first place along `pointer` that cannot hold the next segment.
     pub fn obstacle<'p>(&self, pointer: &'p str) -> Option<(&'p str, &Self)> {
         pointer.match_indices('/').find_map(|(at, _)| {
             let (place, rest) = pointer.split_at(at);

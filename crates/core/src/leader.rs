@@ -54,8 +54,7 @@ pub enum Taking {
     Read,
     /// Claim them, because other relays are claiming too.
     Claim,
-    /// Claim them as possible duplicates. The previous leader may have published them, or crashed on one of
-    /// them.
+    /// Claim them as possible duplicates: the previous leader may have published them or crashed on one.
     Inherit,
 }
 
@@ -111,8 +110,7 @@ impl Leader {
         }
     }
 
-    /// Returns true if a due NEW row may be fetched. Check before reading the row: its settle may commit at
-    /// any time.
+    /// Returns true if a due row may be fetched. Check before reading: its settle may commit at any time.
     pub fn is_free(&self, id: &str) -> bool {
         let held = self.held.contains_key(id) && stands(Safeguard::HeldIsNotRead);
         !held && !self.locked.contains_key(id)

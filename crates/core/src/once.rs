@@ -27,9 +27,8 @@ pub const TOKEN_BYTES_MAX: usize = 255;
 pub struct Fingerprint(pub [u8; 32]);
 
 impl Fingerprint {
-    /// Returns the SHA-256 of the method, a line feed, the path with its query, a line feed, and the body. A
-    /// valid JSON body with a JSON media type is hashed in canonical form. `docs/guides/idempotent-apis.md`
-    /// has test vectors.
+    /// Returns the SHA-256 of the method, a line feed, the path and query, a line feed, and the body. Valid
+    /// JSON with a JSON media type is hashed in canonical form. See `docs/guides/idempotent-apis.md`.
     pub fn of(method: &str, target: &str, content_type: &str, body: &[u8]) -> Self {
         let media = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let is_json = media == "application/json" || media.ends_with("+json");
@@ -42,8 +41,7 @@ impl Fingerprint {
     }
 }
 
-/// Hashes the canonical form incrementally. `1e999` expands to 1,000 digits, and an attacker could send many
-/// of them.
+/// Hashes the canonical form incrementally, because an attacker's `1e999` expands to 1,000 digits.
 fn feed(digest: &mut Sha256, json: &Json) {
     match json {
         Json::Array(items) => {

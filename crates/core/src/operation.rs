@@ -15,15 +15,13 @@ use crate::value::Value;
 pub struct Operation {
     /// The consumer's name.
     pub consumer: String,
-    /// The business key. It is equal for all messages that describe the same fact, even under different event
-    /// ids.
+    /// The business key, which is equal for all messages about the same fact, whatever their event ids.
     pub key: String,
     /// The id of the event that carried the operation.
     pub event_id: Option<EventId>,
     /// The values that must be equal for a second message with this key to be a duplicate.
     pub comparison: Comparison,
-    /// The comparison's version, from 1. It is stored with the marker; raise it whenever the compared fields
-    /// change.
+    /// The comparison's version, from 1, stored with the marker. Raise it when the compared fields change.
     pub comparison_version: u32,
     /// The comparisons of earlier versions, so that adding a field does not turn old markers into conflicts.
     pub earlier: Vec<EarlierComparison>,
@@ -104,8 +102,7 @@ impl Default for Operation {
 }
 
 impl Operation {
-    /// Returns true if the marker records this same operation, using the comparison version that wrote the
-    /// marker.
+    /// Returns true if the marker records this operation, under the comparison version that wrote it.
     pub fn same_as(&self, stored: &StoredMarker) -> Result<bool, UnknownComparison> {
         let version = stored.comparison_version.unwrap_or(1);
         if version == self.comparison_version {
@@ -232,7 +229,6 @@ mod tests {
         assert!(!one.matches(&StoredMarker::default()));
     }
 
-    /// Adding a field must not turn existing markers into conflicts.
     #[test]
     fn a_marker_is_judged_by_the_version_that_wrote_it() {
         let both = Comparison::Columns(vec![

@@ -11,8 +11,7 @@ use crate::answer::Ending;
 #[doc(hidden)]
 pub use self::UnknownReason as Doubt;
 
-/// The outcome of one publish. This is deliberately not a `Result`, so that `?` cannot skip classifying a
-/// failure.
+/// The outcome of one publish. It is not a `Result`, so that `?` cannot skip classifying a failure.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -48,8 +47,7 @@ pub enum Outcome {
         /// Whether the rejection is final, regardless of how other events fare.
         for_good: bool,
     },
-    /// An earlier call is in doubt, so no call may be made now. This counts against neither event nor
-    /// destination.
+    /// An earlier call is in doubt, so none may be made now. This does not count as a failure.
     Doubtful {
         /// The text for the row's `last_error`.
         reason: String,
@@ -174,14 +172,12 @@ pub fn without_body(reason: &str) -> &str {
     reason.split_once(BEFORE_BODY).map_or(reason, |(before, _)| before)
 }
 
-/// Returns true if the reason comes from [`answer_reason`], which means that the request reached the
-/// provider.
+/// Returns true if the reason comes from [`answer_reason`], so the request reached the provider.
 pub(crate) fn is_answer(reason: &str) -> bool {
     reason.starts_with(ANSWERED)
 }
 
-/// Identifies a broker channel. A reopened channel gets a new id, so old and new delivery tags cannot be
-/// confused.
+/// Identifies a broker channel. A reopened channel gets a new id, so its delivery tags stay distinct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ChannelId {
     /// The connection's sequence number within this process.

@@ -1,5 +1,4 @@
-//! The traits that database and broker adapters implement. The conformance suites test the rules documented
-//! here.
+//! The traits that database and broker adapters implement. Conformance suites test the rules stated here.
 
 use std::error::Error;
 use std::future::Future;
@@ -25,8 +24,7 @@ pub enum StoreError {
     /// The store cannot be reached, is read-only, or its connection broke before COMMIT was sent. Nothing changed.
     #[error("the store is unavailable: {0}")]
     Unavailable(String),
-    /// A deadlock, lock wait timeout or busy database. The transaction was rolled back and can be retried at
-    /// once.
+    /// A deadlock, lock wait timeout or busy database. The transaction rolled back; retry it at once.
     #[error("the store is contended: {0}")]
     Contended(String),
     /// COMMIT was sent but not answered, so it may or may not have been applied.
@@ -53,8 +51,7 @@ pub struct Claimed {
     pub malformed: Vec<Settlement>,
     /// True when more rows were due than the request allowed.
     pub more: bool,
-    /// Number of due rows that cannot be published yet and were postponed, so that they do not block later
-    /// rows.
+    /// Number of due rows that were postponed because they cannot be published yet.
     pub deferred: usize,
 }
 
@@ -74,14 +71,12 @@ pub trait OutboxStore: Send + Sync {
     fn settle(&self, batch: &SettleBatch) -> impl Future<Output = Result<Vec<Settled>, StoreError>> + Send;
 
     /// Returns rows with an expired lease to NEW, skipping locked rows. Any relay may call this. A row
-    /// becomes DEAD instead if it has reached the attempt limit and the minimum age, and (where the table
-    /// records it) its previous lease also expired. A relay crash therefore does not dead-letter unrelated
-    /// rows.
+    /// becomes DEAD instead if it has reached the attempt limit and the minimum age, and (if the table
+    /// records it) its previous lease also expired, so that one crash dead-letters nothing.
     fn sweep(&self, request: SweepRequest) -> impl Future<Output = Result<Swept, StoreError>> + Send;
 
-    /// Writes `notes` in order and returns the systemic failures known to all relays, in one transaction.
-    /// Entries expire an hour after their last update. Returns [`StoreError::Schema`] if the store cannot
-    /// share failures.
+    /// Writes `notes` in order and returns all relays' systemic failures, in one transaction. Entries expire
+    /// an hour after their last update. Returns [`StoreError::Schema`] if sharing is unsupported.
     fn share_trouble(
         &self,
         notes: &[SystemicFailureNote],
@@ -140,8 +135,7 @@ pub trait Source: Send {
     /// Returns the next delivery, reconnecting as needed. Returns `None` once drained after [`Source::stop`].
     fn next(&mut self) -> impl Future<Output = Option<crate::delivery::Delivery<Self::Receipt>>> + Send;
 
-    /// Returns true if unfetched deliveries block other consumers. The consumer then fetches even with an
-    /// open circuit.
+    /// Returns true if unfetched deliveries block other consumers, so that fetching must never pause.
     fn holds_up_others(&self) -> bool {
         false
     }
@@ -149,9 +143,8 @@ pub trait Source: Send {
     /// Stops new deliveries; receipts already handed out stay valid.
     fn stop(&mut self) -> impl Future<Output = ()> + Send;
 
-    /// Closes the source after its last receipt was used. Waits until the broker has received all
-    /// acknowledgements, or is unreachable for a few seconds. Exiting without this call may cause
-    /// redeliveries.
+    /// Closes the source after its last receipt was used. Waits until the broker has all acknowledgements, or
+    /// is unreachable for a few seconds. Exiting without this call may cause redeliveries.
     fn close(self) -> impl Future<Output = ()> + Send;
 }
 
@@ -189,8 +182,7 @@ pub struct Advance<'a> {
     pub aggregate: &'a str,
     /// The aggregate's new version or state.
     pub progress: Progress,
-    /// True if [`InboxTransaction::lock_progress`] found no row. The unique key then resolves concurrent
-    /// inserts.
+    /// True if [`InboxTransaction::lock_progress`] found no row. The unique key resolves a race to insert.
     pub first: bool,
 }
 
@@ -223,8 +215,7 @@ pub trait InboxTransaction: Send + Sized {
         aggregates: &[&str],
     ) -> impl Future<Output = Result<Vec<Option<Progress>>, StoreError>> + Send;
 
-    /// Writes progress in the given order. Returns [`StoreError::Contended`] if another transaction inserted
-    /// a row first.
+    /// Writes progress in the given order. A row that another inserted first is [`StoreError::Contended`].
     fn save_progress(
         &mut self,
         consumer: &str,
@@ -232,8 +223,7 @@ pub trait InboxTransaction: Send + Sized {
     ) -> impl Future<Output = Result<(), StoreError>> + Send;
 
     /// Runs a statement once per list of values, in order, and returns the matched row counts. An adapter may
-    /// merge the runs if the result is provably the same; it may then be unable to identify a failed
-    /// operation.
+    /// merge the runs if the result is provably the same, even if it then cannot locate an error.
     fn execute_each(
         &mut self,
         statement: &Statement,
@@ -368,15 +358,13 @@ pub trait Parking: Send + Sync {
     /// Deletes a processed delivery. Returns `false` if the lease was lost to another process.
     fn unpark(&self, id: i64, lease_token: &str) -> impl Future<Output = Result<bool, StoreError>> + Send;
 
-    /// Ends the lease of an unprocessed delivery early, if it is still held. A store may let the lease expire
-    /// instead.
+    /// Ends the lease of an unprocessed delivery, if it is still held. A store may let it expire instead.
     fn give_back(&self, id: i64, lease_token: &str) -> impl Future<Output = Result<(), StoreError>> + Send {
         let _ = (id, lease_token);
         async { Ok(()) }
     }
 
-    /// Makes a bounded number of [`ParkReason::Held`] deliveries due now. Returns true if more may remain.
-    /// Optional.
+    /// Makes some [`ParkReason::Held`] deliveries due now, and returns true if more may remain. Optional.
     fn release(&self, consumer: &str) -> impl Future<Output = Result<bool, StoreError>> + Send {
         let _ = consumer;
         async { Ok(false) }
@@ -423,8 +411,7 @@ pub trait InboxStore: Send + Sync {
         }
     }
 
-    /// Records a conflict and commits. A conflict with the same content increments the existing record's
-    /// count.
+    /// Records a conflict and commits. The same conflicting content again increments the record's count.
     fn record_conflict(
         &self,
         operation: &Operation,

@@ -97,8 +97,7 @@ pub enum Command {
     Settle(SettleBatch),
     /// Sweep; answer with [`Input::Swept`] or [`Input::SweepFailed`].
     Sweep(SweepRequest),
-    /// Exchange systemic failures with other relays; answer with [`Input::Trouble`] or
-    /// [`Input::TroubleUnshared`].
+    /// Share systemic failures; answer with [`Input::Trouble`] or [`Input::TroubleUnshared`].
     ShareTrouble(Vec<SystemicFailureNote>),
     /// Log this for operators.
     Report(Report),
@@ -293,8 +292,7 @@ impl<D: Draw> Relay<D> {
             + usize::from(self.alone.is_some())
     }
 
-    /// Applies new settings and routes at once. The ordering mode stays, because the store's claims depend on
-    /// it.
+    /// Applies new settings and routes. The ordering mode stays, because the store's claims depend on it.
     fn reconfigure(&mut self, settings: &RelaySettings, routes: RouteTable) {
         assert!(
             routes.destinations().iter().eq(self.routes.destinations()),

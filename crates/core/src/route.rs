@@ -150,8 +150,7 @@ impl RouteTable {
         self.rules.iter().any(|rule| rule.destination == *destination)
     }
 
-    /// Returns the retry policy of the event's rule, else of its destination. `None` means the relay's
-    /// policy.
+    /// Returns the retry policy of the event's rule, else of its destination; `None` for the relay's.
     pub fn retry(&self, event: &Event, destination: &DestinationName) -> Option<&RetryPolicy> {
         // A row that names its own destination bypasses the rule.
         let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
@@ -170,8 +169,7 @@ impl RouteTable {
         )
     }
 
-    /// Returns the pattern of the event's route key: the rule's template, or the row's key with its aggregate
-    /// id masked.
+    /// Returns the route key's pattern: the rule's template, or the row's key with its aggregate id masked.
     pub(crate) fn address(&self, event: &Event) -> String {
         let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
         match (&event.route_key, rule) {

@@ -91,8 +91,7 @@ impl Settlement {
         self.tries
     }
 
-    /// Replaces the error text with one that any database accepts. Returns false if there is nothing to
-    /// replace.
+    /// Replaces the error text with one that any database accepts. Returns false if nothing changed.
     pub(crate) fn forget_reason(&mut self) -> bool {
         const PLAIN: &str = "the database rejected the original error text";
         let reason = match &mut self.to {

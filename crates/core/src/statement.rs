@@ -315,8 +315,7 @@ mod tests {
         assert!(parse("UPDATE t SET a = 1 ; -- done").is_ok());
     }
 
-    /// DDL and transaction statements commit implicitly, which would store the marker without its business
-    /// change.
+    /// DDL and transaction statements commit implicitly, storing the marker without its business change.
     #[test]
     fn statements_that_may_commit_by_themselves_are_rejected() {
         for word in ["COMMIT", "BEGIN", "SET", "CREATE", "TRUNCATE", "CALL", "LOCK", "SELECT"] {

@@ -1,5 +1,4 @@
-//! Monotonic time and randomness, which the caller supplies to the engines. Only the database uses wall-clock
-//! time.
+//! Monotonic time and randomness, supplied by the caller. Only the database uses wall-clock time.
 
 use std::time::Duration;
 
@@ -48,7 +47,6 @@ pub trait Draw {
     }
 }
 
-/// A test source that always returns the same fraction.
 #[cfg(test)]
 pub(crate) struct Fixed(pub f64);
 

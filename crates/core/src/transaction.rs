@@ -146,8 +146,7 @@ impl Spans {
     /// Minimum time between the last possible check-back and the purge of its marker.
     const MARGIN: Duration = Duration::from_hours(1);
 
-    /// Checks that `longest` is below `horizon`, and that both retentions exceed `horizon` by at least an
-    /// hour.
+    /// Checks that `longest` is below `horizon`, and that both retentions exceed `horizon` by an hour.
     pub fn new(
         longest: Duration,
         horizon: Duration,
@@ -171,8 +170,7 @@ impl Spans {
         self.longest
     }
 
-    /// Returns how long the broker may send check-backs. After that, a missing marker is answered with
-    /// "unknown".
+    /// Returns how long the broker may send check-backs. Later, a missing marker yields "unknown".
     pub const fn horizon(self) -> Duration {
         self.horizon
     }

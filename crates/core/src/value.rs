@@ -134,8 +134,7 @@ impl Value {
                 let digits = stored
                     .split_once('.')
                     .map_or(0, |(_, fraction)| fraction.bytes().take_while(u8::is_ascii_digit).count());
-                // DATETIME and DATETIME(3) hold truncated values. Other lengths may just have lost trailing
-                // zeros.
+                // DATETIME and DATETIME(3) truncate. Other lengths may just have lost trailing zeros.
                 let kept = match digits {
                     0 => wanted.cut(0),
                     3 => wanted.cut(3),

@@ -2,8 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-/// Failed attempts per business key. Evicts the oldest key when full, which only costs that key extra
-/// attempts.
+/// Failed attempts per business key. When full, it evicts the oldest key, which then gets extra attempts.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     counts: HashMap<String, u32>,

@@ -19,11 +19,9 @@ use crate::time::Monotonic;
 
 /// The circuit opens after this many distinct keys fail in a row.
 const FAILURES_TO_OPEN: usize = 10;
-/// Interval between probes while the circuit is open.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
 /// Maximum delay of a delivery that an open circuit holds back. Closing the circuit ends the delay early.
 const UNTRIED_MAX: Duration = Duration::from_mins(1);
-/// Interval between log lines about an open circuit.
 const LOG_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of failed deliveries tracked. Further ones are not dead-lettered until there is space.
 const REMEMBERED_MAX: usize = 100_000;
@@ -32,7 +30,6 @@ const CLEAR_AFTER: Duration = Duration::from_mins(10);
 /// Maximum number of event types tracked separately. Further types share one record.
 const TYPES_MAX: usize = 1_000;
 
-/// The cause of a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     /// The message: another delivery was applied since its first failure, and no others are failing.
@@ -70,7 +67,6 @@ pub(super) struct Attribution {
     held: bool,
 }
 
-/// The recent results of one event type.
 #[derive(Debug, Default)]
 struct Record {
     /// The value of [`Attribution::applied`] at this type's last success; 0 if there was none.
@@ -104,7 +100,6 @@ struct OpenCircuit {
     log_at: Option<Monotonic>,
 }
 
-/// Describes an open circuit for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CircuitReport {
     pub(super) event_type: String,
@@ -112,7 +107,6 @@ pub(super) struct CircuitReport {
     pub(super) since: Monotonic,
 }
 
-/// Whether the circuit lets a delivery through.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     Tried,
@@ -156,8 +150,7 @@ impl Attribution {
     }
 
     /// Records a failure that looks like an outage. Returns true if a delivery of the same type was applied
-    /// strictly after this delivery's first such failure: a concurrent success may have preceded a real
-    /// outage.
+    /// strictly after the first such failure: a concurrent success may have preceded a real outage.
     pub(super) fn outage_is_disproved(&mut self, id: DeliveryId<'_>, round: &mut Round) -> bool {
         if !self.failed.contains_key(&id.name) {
             return false;
@@ -278,7 +271,6 @@ impl Attribution {
         Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since })
     }
 
-    /// Stops tracking a dead-lettered delivery.
     pub(super) fn forget(&mut self, name: u64) {
         self.failed.remove(&name);
         self.outages.remove(&name);

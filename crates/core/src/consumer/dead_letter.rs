@@ -27,9 +27,8 @@ where
     F: DuplicateFilter,
     E: Surroundings,
 {
-    /// Dead-letters an invalid message, but only after another message has succeeded: until then every
-    /// message may be invalid. The delivery stays unacknowledged until it is stored, because brokers drop a
-    /// message that is returned too often.
+    /// Dead-letters an invalid message once another has succeeded; until then all messages may be invalid. It
+    /// stays unacknowledged until stored, because brokers drop a message that is returned too often.
     pub async fn refuse<R: Receipt>(&self, delivery: Delivery<R>, reason: String) -> Report {
         let mut report = Report::default();
         let failed = self.counted(Failed::refused(delivery, reason), None);

@@ -109,8 +109,7 @@ where
             Fault::Own if last && refused => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
-            // Later messages are blocked behind this one and cannot provide evidence, and the broker would
-            // eventually drop it.
+            // Later messages wait behind this one and give no evidence, and the broker would drop it.
             Fault::Unknown if last && refused && failed.stays_with_broker() => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
@@ -125,8 +124,7 @@ where
         self.wait(failed, operation, wait, report).await
     }
 
-    /// Attributes a failure. A database error becomes a handler failure once the message is proven to cause
-    /// it.
+    /// Attributes a failure. A database error becomes a handler failure if the message provably causes it.
     fn fault<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Fault {
         let (id, now) = (DeliveryId::new(&failed.message, Some(key)), self.surroundings.now());
         let mut attribution = self.attribution();
@@ -150,7 +148,6 @@ where
         if fault == Fault::Own { Fault::Unknown } else { fault }
     }
 
-    /// Dead-letters a delivery, or schedules a retry if dead-lettering fails.
     pub(super) async fn dead_letter_or_retry<R: Receipt>(
         &self,
         failed: Failed<R>,
@@ -207,8 +204,7 @@ where
             Ok(()) => None,
             Err((failed, StoreError::Schema(_) | StoreError::Data(_))) if wait.in_memory => Some(failed),
             Err((failed, StoreError::Schema(_) | StoreError::Data(_))) => {
-                // The parking table is missing or the message is too large. Count the attempt in memory
-                // instead.
+                // The parking table is missing or the message is too large, so count in memory.
                 let counted = self.attempts().count(key);
                 let ends = counted >= self.settings.attempts_max && wait.reason != ParkReason::Retry;
                 let failed =
@@ -224,7 +220,6 @@ where
         }
     }
 
-    /// Parks a delivery in the consumer's own database and acknowledges it.
     pub(super) async fn park<R: Receipt>(
         &self,
         failed: Failed<R>,
@@ -256,7 +251,6 @@ where
     }
 }
 
-/// Returns the aggregate and version of an operation that has a sequential guard.
 fn step(operation: &Operation) -> Option<(&str, i64)> {
     let guard = operation.guard.as_ref()?;
     match guard.step {

@@ -16,8 +16,7 @@ pub(super) async fn acknowledge_early<R: Receipt, S: Parking, H>(units: &mut [Un
     }
 }
 
-/// Without `ack-by-delivery` or `dead-letter-proof`: acknowledges a failed delivery that was never
-/// dead-lettered.
+/// Without `ack-by-delivery` or `dead-letter-proof`: acknowledges a failed delivery without a dead letter.
 pub(super) async fn acknowledge_unproven<R: Receipt>(failed: Failed<R>) -> Result<(), ReceiptLost> {
     failed.dead_lettered(&made_up_proof()).await
 }

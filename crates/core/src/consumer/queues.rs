@@ -15,7 +15,6 @@ use crate::ports::ParkReason;
 const DUPLICATE_SHARE_TO_PREREAD: f64 = 0.02;
 /// Above this share of failed deliveries the batch size is halved, because each failure splits its batch.
 const FAILURE_SHARE_TO_SHRINK: f64 = 0.05;
-/// The batch size never shrinks below this.
 const BATCH_ROWS_MIN: usize = 8;
 
 /// The size limits of a batch.

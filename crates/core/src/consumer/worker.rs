@@ -87,8 +87,7 @@ where
         Self { name, inbox, dead_letters, filter, settings, surroundings, attempts, attribution }
     }
 
-    /// Returns when to fetch the next probe, if the circuit breaker is open. Other deliveries are then
-    /// parked.
+    /// Returns when to fetch the next probe, if the circuit breaker is open.
     pub fn wants_one_at(&self) -> Option<Monotonic> {
         self.attribution().probe_at()
     }
@@ -159,8 +158,7 @@ where
                 in_memory = self.park_stuck(in_memory, tries, report).await;
             }
             let Some((failed, operation, _)) = in_memory.first() else { return };
-            // The database is unavailable or contended. Keep the deliveries, so that their delivery count
-            // stays.
+            // Keep the deliveries in memory, so that the broker does not raise their delivery count.
             self.tell(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
             let probe = (!failed.stays_with_broker()).then(|| operation.clone());
             let left = stuck_at.since(self.surroundings.now());
@@ -211,8 +209,7 @@ where
                 continue;
             }
             let key = operation.key.as_str();
-            // A delivery that only shared a batch with a stuck one is retried soon. A second time, it waits
-            // longest.
+            // Retry soon if the delivery only shared a stuck batch, and late if it is stuck again.
             let parked_before = failed.refusals().is_some();
             let delay = self.pause(if parked_before { TRIES_IN_MEMORY } else { tries });
             let attempts = self.refusals(&failed, Some(key));
@@ -247,8 +244,7 @@ where
         kept
     }
 
-    /// Processes the deliveries. Those that the filter has seen run separately, and probably need only a
-    /// read.
+    /// Processes the deliveries. Likely duplicates run separately, because they may need only a read.
     async fn run<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         units: Vec<Unit<R, H>>,
@@ -282,8 +278,7 @@ where
         concluded
     }
 
-    /// Acknowledges a committed delivery or applies the conflict policy. Returns it if it must stay in
-    /// memory.
+    /// Acknowledges a delivery or applies the conflict policy. Returns it if it must stay in memory.
     async fn committed<R: Receipt>(
         &self,
         committed: Committed<R>,

@@ -156,7 +156,6 @@ impl Binding {
         }
     }
 
-    /// Reads the value; `None` when it is absent or null.
     fn read(&self, name: &str, message: &Message, payload: &Json) -> Result<Option<Value>, FieldRefusal> {
         let found = match &self.source {
             BindingSource::Pointer(pointer) => payload.pointer(pointer).cloned(),
@@ -215,7 +214,6 @@ impl Bindings {
         self.read_some(message, |_| true)
     }
 
-    /// Reads the built-in values and the bindings that `wanted` selects.
     pub(super) fn read_some(
         &self,
         message: &Message,

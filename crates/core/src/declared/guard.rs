@@ -132,7 +132,6 @@ impl DeclaredGuard {
         self.aggregate.uses(name) || binding.is_some_and(|binding| binding == name)
     }
 
-    /// Builds the guard for one message.
     pub(super) fn of(&self, fields: &Fields, header_version: Option<i64>) -> Result<Guard, GuardRefusal> {
         let version = |source: &VersionSource| match source {
             VersionSource::Header => header_version.ok_or(GuardRefusal::NoVersion),

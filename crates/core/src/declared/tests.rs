@@ -13,7 +13,6 @@ use crate::guard::{Progress, Step};
 use crate::ports::{Advance, CommitError, Mark, StoreError};
 use crate::value::ValueType;
 
-/// A consumer that awards points, with the key `order:{order_id}:paid`.
 fn points_award(comparison: DeclaredComparison) -> DeclaredConsumer {
     let award = "UPDATE points_account SET points = points + :amount WHERE user_id = :user_id";
     running(&[(award, ExpectRows::Exactly(1)), (NOTE, ExpectRows::Any)], comparison)
@@ -355,7 +354,6 @@ fn empty_fingerprints_and_repeated_columns_are_rejected() {
     assert_eq!(columns(&[]).check(&bindings), Ok(()));
 }
 
-/// Adding a field to the comparison must not turn existing markers into conflicts.
 #[test]
 fn an_operation_includes_the_earlier_comparisons() {
     let earlier = |version, comparison| EarlierDeclared { version, comparison };

@@ -63,8 +63,7 @@ pub enum IdConflict {
     /// A request with different content is in doubt.
     #[error("the event id was used before, for a request with other content that {0} may have carried out")]
     InDoubt(DestinationName),
-    /// The stored result belongs to an earlier row. Either it has no digest, or the table generated the id
-    /// twice.
+    /// The result belongs to an earlier row: it has no digest, or the table generated the id twice.
     #[error("the event id was used before, for an earlier row whose request {0} confirmed")]
     EarlierRow(DestinationName),
     /// The tables are keyed by the id alone, and this other outbox has a record under it.

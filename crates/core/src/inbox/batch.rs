@@ -16,7 +16,6 @@ use crate::inbox::{Failure, Handler, ProcessError, Processed, Work};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::{Safeguard, stands};
 
-/// Maximum attempts for a transaction that fails on lock contention.
 const CONTENDED_TRIES: u32 = 5;
 
 type Outcome = Result<Processed, Failure>;
@@ -47,8 +46,7 @@ where
     batch.results.into_iter().map(|result| result.expect("every operation has a result")).collect()
 }
 
-/// Puts operations with the same key into successive groups, so that the later ones find the first one's
-/// marker.
+/// Puts operations with the same key into successive groups, so that later ones find the first one's marker.
 fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
     let mut rounds: VecDeque<Group> = VecDeque::new();
     let mut seen: HashMap<&str, usize> = HashMap::new();
@@ -150,8 +148,7 @@ where
                 group.read_markers = true;
                 queue.push_front(group);
             }
-            // The key existed on every attempt, but no marker was found afterwards: its writer kept rolling
-            // back.
+            // The key existed on every attempt, but its writer rolled back before each read.
             Halt::Taken => {
                 let contended = StoreError::Contended(
                     "another transaction repeatedly inserted this deduplication record and rolled back"

@@ -6,17 +6,15 @@ use std::time::Duration;
 use crate::delivery::Message;
 use crate::value::Timestamp;
 
-/// The dead-letter reason for a delivery older than the cut-off. Commands match this text, so do not change
-/// it.
+/// The dead-letter reason for a delivery older than the cut-off. Do not change it: commands match this text.
 pub const REASON: &str = "the event is older than the cut-off of a marker purge, so it may have been applied before: \
      run `consign dead discard` if it was, or `consign dead requeue --force` to apply it";
 
 /// When an operator released the message, in microseconds since the Unix epoch.
 const RELEASED: &str = "consign-released-micros";
 
-/// Returns true if the message may be a duplicate whose marker was purged. `cutoff` counts from the Unix
-/// epoch. Returns false for a message without a timestamp, and for one that an operator released after the
-/// cut-off.
+/// Returns true if the message may be a duplicate whose marker was purged at `cutoff` (since the Unix epoch).
+/// Returns false if it has no timestamp, or if an operator released it after the cut-off.
 pub fn precedes(message: &Message, cutoff: Duration) -> bool {
     let released = || {
         let (_, micros) = message.headers.iter().find(|(name, _)| name == RELEASED)?;
@@ -25,15 +23,13 @@ pub fn precedes(message: &Message, cutoff: Duration) -> bool {
     event_time(message).is_some_and(|time| time < cutoff) && released().is_none_or(|time| time < cutoff)
 }
 
-/// Marks the message as released by an operator at `now` (since the Unix epoch). A header survives later
-/// retries.
+/// Marks the message as released by an operator at `now` (Unix time), in a header that survives retries.
 pub fn release(message: &mut Message, now: Duration) {
     message.headers.retain(|(name, _)| name != RELEASED);
     message.headers.push((RELEASED.into(), now.as_micros().to_string()));
 }
 
-/// Returns the CloudEvents `time` attribute, since the Unix epoch. The epoch and earlier times mean "not
-/// set".
+/// Returns the CloudEvents `time` attribute as Unix time. The epoch and earlier times mean "not set".
 pub fn event_time(message: &Message) -> Option<Duration> {
     // The attribute's names in the bindings for AMQP (two forms), RocketMQ and Kafka, and HTTP.
     const NAMES: [&str; 4] = ["cloudEvents:time", "cloudEvents_time", "ce_time", "ce-time"];

@@ -22,7 +22,6 @@ pub(super) enum Halt {
     Whole(ProcessError),
 }
 
-/// Applies every operation in one transaction, or none.
 pub(super) async fn apply<S, H>(store: &S, work: &[Work<'_, H>]) -> Result<(), Halt>
 where
     S: InboxStore,
@@ -195,8 +194,7 @@ fn isolated(operations: usize, at: Option<usize>, failure: Failure) -> Halt {
     }
 }
 
-/// Treats a value that the database rejects, such as an overlong key, as a failure of the message: every
-/// retry would be rejected too.
+/// A rejected value, such as an overlong key, counts against the message: every retry would fail too.
 pub(super) fn classify(error: StoreError) -> ProcessError {
     match error {
         StoreError::Data(reason) => ProcessError::Handler(reason),

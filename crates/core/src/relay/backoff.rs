@@ -1,5 +1,4 @@
-//! Backoff after database failures. Claims, settles and sweeps each have their own, so they do not reset each
-//! other.
+//! Backoff after database failures. Claims, settles and sweeps back off independently.
 
 use std::time::Duration;
 

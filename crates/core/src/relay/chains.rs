@@ -31,8 +31,7 @@ const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
 
 type AggregateKey = (Option<String>, String);
 
-/// The first claim of a chain. The token distinguishes it from an earlier claim of the same event that
-/// settles late.
+/// The first claim of a chain. Its token distinguishes it from an earlier claim that settles late.
 #[derive(Debug)]
 struct Head {
     aggregate: AggregateKey,
@@ -138,7 +137,6 @@ impl Chains {
         followers.into_iter().map(|claim| claim.release(delay, why)).collect()
     }
 
-    /// Releases all waiting rows and keeps the heads.
     pub(super) fn release_followers(&mut self) -> Vec<Settlement> {
         (self.rows, self.weight) = (0, 0);
         let all = self.followers.values_mut().flat_map(|followers| followers.drain(..));
@@ -152,7 +150,6 @@ impl Chains {
 }
 
 impl<D: Draw> Relay<D> {
-    /// Publishes the next event of an aggregate after the previous one was settled.
     pub(super) fn follow(&mut self, now: Monotonic, finished: &Settlement) {
         if let Some(claim) = self.chains.next(finished) {
             self.accept(now, claim);

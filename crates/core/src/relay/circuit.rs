@@ -5,7 +5,6 @@ use std::time::Duration;
 use crate::safeguard::{Safeguard, stands};
 use crate::time::{Draw, Monotonic};
 
-/// The circuit opens after this many consecutive failures.
 const FAILURES_TO_OPEN: u32 = 5;
 /// How long the circuit first stays open.
 const PAUSE_BASE: Duration = Duration::from_secs(1);
@@ -15,7 +14,6 @@ const PAUSE_CAP: Duration = Duration::from_secs(30);
 const ROW_WAIT_CAP: Duration = Duration::from_secs(5);
 /// A circuit that has been due for a probe this long is no longer reported as open.
 const UNPROBED_MAX: Duration = Duration::from_mins(1);
-/// Maximum `Retry-After` that the relay honours.
 const RETRY_AFTER_CAP: Duration = Duration::from_hours(1);
 
 pub(super) fn granted(asked: Duration) -> Duration {
@@ -43,7 +41,6 @@ enum State {
     Probing,
 }
 
-/// What may be published now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     /// As many events as the window allows.
@@ -148,8 +145,7 @@ impl Circuit {
         self.unavailable_since.get_or_insert(now);
     }
 
-    /// Records that the adapter is connected and unblocked, and allows a probe at once. A `Retry-After` stays
-    /// in force.
+    /// Records that the adapter is ready, and allows a probe at once. A `Retry-After` stays in force.
     pub(super) fn accepting(&mut self, now: Monotonic) {
         self.unavailable_since = None;
         match self.state {
@@ -205,7 +201,6 @@ mod tests {
         circuit
     }
 
-    /// Fails until the circuit opens, and returns how long it stays open.
     fn pause(circuit: &mut Circuit, retry_after: Option<Duration>, fraction: f64) -> Duration {
         let mut failures = 0..FAILURES_TO_OPEN;
         assert!(

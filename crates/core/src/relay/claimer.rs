@@ -14,7 +14,6 @@ use super::destination::DestinationState;
 use super::settings::{DeadHead, Order};
 use super::{Command, Phase, Relay, Report};
 
-/// Maximum delay of a row that has no route.
 const NO_ROUTE_DELAY: Duration = Duration::from_secs(30);
 /// Delay of an unreadable row when the table or its mapping may be the cause.
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
@@ -99,8 +98,7 @@ impl<D: Draw> Relay<D> {
     }
 
     /// Releases an unreadable row instead of marking it DEAD if all rows are unreadable. With
-    /// `DeadHead::Skip` the row always becomes DEAD, because later events of its aggregate have already been
-    /// published.
+    /// `DeadHead::Skip` it always becomes DEAD, because later events of its aggregate were published.
     fn postpone_if_systemic(&mut self, now: Monotonic, settlement: Settlement) -> Settlement {
         let skips = self.settings.order == Order::PerAggregate { dead: DeadHead::Skip };
         let why = match settlement.to() {
@@ -144,8 +142,7 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    /// Queues a row. With several destinations, a slow one's surplus is released so that it cannot starve the
-    /// others.
+    /// Queues a row. With several destinations, a slow one's surplus is released to avoid starvation.
     fn queue(&mut self, now: Monotonic, claim: Claim, route: Route) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
         let shared = self.destinations.len() > 1;

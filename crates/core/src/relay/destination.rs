@@ -24,8 +24,7 @@ pub(super) struct DestinationState {
     /// Claimed rows that wait for a place in the window.
     pub(super) waiting: VecDeque<(Claim, Route)>,
     waiting_weight: usize,
-    /// Rows that were in flight when their channel closed. They are retried one at a time under the same
-    /// lease.
+    /// Rows whose channel closed during their publish. They are retried one by one under the same lease.
     pub(super) suspects: VecDeque<(Pending, Route)>,
     pub(super) in_flight: BTreeMap<PublishId, InFlight>,
     pub(super) in_flight_weight: usize,

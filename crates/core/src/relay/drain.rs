@@ -1,5 +1,4 @@
-//! Graceful shutdown: stops claiming, waits for in-flight publishes until a deadline, and releases all other
-//! rows.
+//! Graceful shutdown: stops claiming, awaits in-flight publishes until a deadline, and releases other rows.
 
 use std::time::Duration;
 

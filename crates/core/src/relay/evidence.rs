@@ -105,7 +105,6 @@ impl Evidence {
         }
     }
 
-    /// Stops tracking a dead-lettered event.
     pub(super) fn forget(&mut self, event: &EventId) {
         self.failed.remove(event);
     }

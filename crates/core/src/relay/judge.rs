@@ -170,8 +170,7 @@ impl<D: Draw> Relay<D> {
             UnknownReason::ConfirmTimedOut | UnknownReason::Inconclusive(_) => {
                 ((answered || alone) && !unavailable) || !stands(Safeguard::OutageIsNoFault)
             }
-            // A lost connection fails all in-flight publishes, so it counts only against a row that was
-            // alone.
+            // A lost connection fails all publishes, so it counts only against a row that was alone.
             UnknownReason::ConnectionLost(_) => alone,
             UnknownReason::Abandoned | UnknownReason::Answered { .. } => false,
         };
@@ -205,8 +204,7 @@ impl<D: Draw> Relay<D> {
         self.push_settlement(now, publish.pending.settle(to));
     }
 
-    /// Queues a message from a closed channel to be retried alone under the same lease, since it may be the
-    /// cause.
+    /// Queues a message from a closed channel for a retry alone, since it may be the cause.
     fn quarantine(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, reason: &str) {
         let destination = self.destination(name);
         destination.circuit.probe_withdrawn(now);

@@ -19,8 +19,7 @@ use super::{Relay, Report};
 
 /// Delay after a strike for an event that has exhausted its retry policy but needs more strikes.
 const NEXT_PROOF: Duration = Duration::from_secs(1);
-/// The backlog's circuit often opens while new events succeed, so it is logged only this long after a
-/// success.
+/// The backlog's circuit often opens while new events succeed, so log it only this long after a success.
 const LOGGED_WITHOUT_SUCCESS: Duration = Duration::from_mins(1);
 
 /// Maximum interval between checks of an in-doubt call, unless the provider needs longer.
@@ -47,9 +46,8 @@ enum Kind {
     Rejected(Arc<Ending>),
 }
 
-/// Returns true if a rejection dead-letters its event without evidence from other events: 402 at once, and
-/// 400, 409, 413 and 422 on a retry. Other statuses, such as 415, may affect all events because of the
-/// config.
+/// Returns true if a rejection dead-letters its event without further evidence: 402 at once, and 400, 409,
+/// 413 and 422 on a retry. Other statuses, such as 415, may affect all events because of the config.
 pub(super) fn is_final(ending: &Ending, attempt: u32) -> bool {
     let repeated = attempt > 1;
     matches!((ending.answer.status, repeated), (Some(402), _) | (Some(400 | 409 | 413 | 422), true))
@@ -151,8 +149,7 @@ impl<D: Draw> Relay<D> {
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         let (state, was_closed) = (&mut destination.provider, destination.circuit.healthy());
         let pause = failure.retry_after.filter(|_| !(was_closed && state.evidence.delays_single_events()));
-        // A rejected first attempt leaves nothing in doubt, so the search for a healthy event need not slow
-        // down.
+        // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
         let searching = refused && publish.call.probe && publish.call.group == Group::Backlog;
         if searching {

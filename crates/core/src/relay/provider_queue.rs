@@ -31,7 +31,6 @@ impl DestinationState {
         }
     }
 
-    /// Returns the position of the queued row to send next.
     fn next_call(&self, now: Monotonic, window: usize, lease: Duration) -> Option<usize> {
         if self.in_flight.len() >= window || self.quarantining() {
             return None;

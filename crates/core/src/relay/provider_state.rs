@@ -30,7 +30,6 @@ pub(super) enum Group {
     Retry,
 }
 
-/// The circumstances in which a call started.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Call {
     pub(super) group: Group,
@@ -156,8 +155,7 @@ fn created(claim: &Claim, lease: Duration) -> i128 {
     nanos(claim.lease.ends.since_origin()) - nanos(lease) - nanos(claim.age)
 }
 
-/// Sorts younger events last. Events inserted by one statement share a timestamp, but their ids often count
-/// up.
+/// Sorts younger events last. Events of one INSERT share a timestamp, but their ids often count up.
 pub(super) fn insertion_order(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
     let (id, stored) = (claim.event.id.as_str(), claim.event.created_at_micros);
     (stored.map_or_else(|| created(claim, lease), i128::from), id.len(), id)

@@ -78,8 +78,7 @@ impl<D: Draw> Relay<D> {
             if matches!(admission, Admission::Wait(_)) && !stands(Safeguard::AwayGoesBack) {
                 return;
             }
-            // Hold back other publishes, or a failure that they cause could be attributed to the suspected
-            // message.
+            // Hold back other publishes, or their failures could be attributed to the suspect.
             let held_back = destination.quarantining() && !matches!(admission, Admission::Wait(_));
             if held_back || (full && admission == Admission::Full) {
                 return;
@@ -174,8 +173,7 @@ impl<D: Draw> Relay<D> {
         self.route_circuits.is_free(now, &self.routes, name, claim.event(), probe_timeout)
     }
 
-    /// Returns the delay of a row whose route's circuit is open. It is random, so that rows take turns as the
-    /// probe.
+    /// Returns a random delay for a row whose route's circuit is open, so that rows take turns to probe.
     pub(super) fn open_route_delay(&mut self, now: Monotonic, name: &DestinationName) -> Duration {
         let delay = ROW_WAIT.mul_f64(0.5 + self.draw.fraction());
         self.destination(name).return_delay(now, delay)

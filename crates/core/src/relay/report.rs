@@ -16,8 +16,7 @@ pub enum Report {
     /// A destination did not accept an event, and the event may be the cause. It is retried, and becomes a dead letter if it
     /// keeps failing while others succeed. Reported once a minute for each destination and event type.
     Accused(EventId, DestinationName, String),
-    /// The named route's circuit is open, because events of many aggregates failed on it. Reported once a
-    /// minute.
+    /// The named route's circuit is open, because many aggregates failed on it. Reported once a minute.
     Paused(String, String),
     /// The named route's circuit closed.
     Resumed(String),
@@ -33,8 +32,7 @@ pub enum Report {
     Fenced(EventId),
     /// A channel closed, so its in-flight messages are retried one at a time.
     Quarantined(DestinationName, String),
-    /// The database rejects the named status for this row. Reported once a minute per row, for up to 100
-    /// rows.
+    /// The database rejects the named status for this row. Reported once a minute, for up to 100 rows.
     Unsettled(EventId, &'static str, StoreError),
     /// The named database operation failed.
     Store(&'static str, StoreError),

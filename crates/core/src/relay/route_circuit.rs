@@ -16,14 +16,11 @@ use super::destination::InFlight;
 pub(super) const FAILURES_TO_OPEN: usize = 5;
 /// Maximum number of failed events tracked per route.
 const FAILED_MAX: usize = 10_000;
-/// Minimum and maximum interval between probes.
 const PROBE_INTERVAL: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
 /// Average delay of a row that is released because the circuit is open.
 pub(super) const ROW_WAIT: Duration = Duration::from_secs(2);
-/// Minimum interval between log lines about an open circuit.
 const LOG_EVERY: Duration = Duration::from_mins(1);
 
-/// The cause of a failed publish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
     /// The event: it failed before, and another event has succeeded since.
@@ -75,7 +72,6 @@ pub(super) struct OpenCircuit {
     learnt: Monotonic,
 }
 
-/// Whether the circuit admits an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RouteAdmission {
     /// The event may be published.
@@ -110,8 +106,7 @@ impl RouteCircuit {
     /// Records a failed publish and decides whether the event or its route caused it.
     pub(super) fn failed(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> Cause {
         let event = &publish.pending.event;
-        // A leader may hold a row twice. Ignore the older attempt, which would backdate the failure before
-        // other successes.
+        // A leader may hold a row twice. Ignore the older attempt, which would backdate the failure.
         if self.failed.get(&event.id).is_some_and(|failed| publish.started < failed.last) {
             return Cause::Undecided;
         }
@@ -132,8 +127,7 @@ impl RouteCircuit {
         if event_at_fault || !stands(Safeguard::BlameNeedsSuccess) {
             return Cause::Event;
         }
-        // Another relay saw the earlier failure and has the evidence, so this failure adds nothing about the
-        // route.
+        // Another relay saw the earlier failure and has the evidence, so this one adds nothing.
         let written = publish.started.minus(publish.pending.age);
         if before.is_none() && publish.pending.attempt > 1 && others >= Some(written) {
             return Cause::Undecided;
@@ -161,7 +155,6 @@ impl RouteCircuit {
         self.failed.get(event).map(|failed| failed.first)
     }
 
-    /// Stops tracking a dead-lettered event.
     pub(super) fn forget(&mut self, event: &EventId) {
         self.failed.remove(event);
     }
@@ -195,8 +188,7 @@ impl RouteCircuit {
         RouteAdmission::Admit
     }
 
-    /// Merges the route's shared state, whose ages count from `asked_at`. Returns true if that closed the
-    /// circuit.
+    /// Merges the shared state, whose ages count from `asked_at`. Returns true if the circuit closed.
     pub(super) fn merge(
         &mut self,
         now: Monotonic,
@@ -222,8 +214,7 @@ impl RouteCircuit {
         open.until = if left.is_zero() { open.until.min(now) } else { now.plus(left) };
         open.since = open.since.min(since);
         open.asked = false;
-        // Keep the permission to probe until an event uses it, because all rows may be waiting for their
-        // retry.
+        // Keep the permission to probe until it is used, because all rows may be waiting to retry.
         open.may_probe_since = open.may_probe_since.or(failure.probe.then_some(now));
         false
     }

@@ -1,5 +1,4 @@
-//! All route circuits of a relay, and their exchange with other relays through the table of systemic
-//! failures.
+//! All route circuits of a relay, shared with other relays through the table of systemic failures.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -139,7 +138,6 @@ impl RouteCircuits {
         (cause, due_report)
     }
 
-    /// Returns true if the event may be published now.
     pub(super) fn is_free(
         &mut self,
         now: Monotonic,

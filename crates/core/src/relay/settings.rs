@@ -14,8 +14,7 @@ pub struct RelaySettings {
     pub window: usize,
     /// Maximum in-flight payload bytes per destination. A larger event is published alone.
     pub window_bytes: usize,
-    /// Maximum rows held in memory. At least two batches are allowed, so that claiming overlaps with
-    /// publishing.
+    /// Maximum rows held in memory. Two batches always fit, so that claiming overlaps with publishing.
     pub held_rows: usize,
     /// Maximum payload bytes held in memory.
     pub held_bytes: usize,

@@ -105,8 +105,7 @@ impl<D: Draw> Relay<D> {
         batch.repeat |= matches!(error, StoreError::CommitUnknown(_)) && stands(Safeguard::RepeatIsKnown);
         let next_try = now.plus(self.settle_backoff.failed(&error, &mut self.draw));
         if self.phase == Phase::Abandoning {
-            // Leave these rows to expire and be swept. Results that were not attempted yet still get one
-            // attempt.
+            // Leave these rows to the sweep. Results that were not written yet still get one attempt.
             self.unsettled.clear();
             self.chains.clear();
         } else if matches!(error, StoreError::Data(_) | StoreError::Mismatch(_)) {
@@ -145,9 +144,8 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    /// Handles a row whose new status the database always rejects, for example because an ENUM lacks the
-    /// value. The row returns to NEW and is published again later, so its attempts count. If NEW is rejected
-    /// too, its lease expires.
+    /// Handles a row whose new status the database always rejects, as when an ENUM lacks the value. The row
+    /// returns to NEW and is published again, so its attempts count. If NEW fails too, its lease expires.
     fn put_back(&mut self, now: Monotonic, refused: Settlement, error: &StoreError) {
         let (status, tries) = (refused.to().status(), refused.tries());
         if self.unsettled_log_limiter.should_log(now, None, refused.id().as_str()) {
@@ -177,8 +175,7 @@ impl<D: Draw> Relay<D> {
         self.push_settlement(now, refused.instead(to));
     }
 
-    /// Records a rejection. Returns true once several events were rejected and none accepted for a whole
-    /// `round`.
+    /// Records a rejection. Returns true if several events, and no success, were seen for a whole `round`.
     fn refuses_all(&mut self, now: Monotonic, id: &EventId, round: Duration) -> bool {
         let series =
             self.refusing.get_or_insert_with(|| Refusing { since: now, first: id.clone(), several: false });

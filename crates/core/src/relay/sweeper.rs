@@ -36,8 +36,7 @@ impl<D: Draw> Relay<D> {
         self.totals.swept += u64::from(rows);
         let full = rows >= self.settings.sweep_rows;
         self.sweep_due = if full { now } else { now.plus(self.settings.sweep_every) };
-        // The recovered rows have already waited for a whole lease, and in ordered mode they block other
-        // rows.
+        // These rows have already waited for a whole lease, and in ordered mode they block other rows.
         if swept.returned > 0 && self.settings.sweep_delay.is_zero() {
             self.wake(now);
         }

@@ -20,8 +20,7 @@ pub(super) struct Unreadable {
 }
 
 impl Unreadable {
-    /// Returns true if the row may be marked DEAD: it is among the first few, or events were sent since the
-    /// first.
+    /// Returns true if the row may be marked DEAD: it is among the first few, or other events were sent.
     pub(super) fn is_at_fault(&mut self, row: &EventId, now: Monotonic, sent_at: Option<Monotonic>) -> bool {
         if self.rows.is_empty() || now.since(self.last) > MEMORY {
             (self.first, self.rows) = (now, BTreeSet::new());

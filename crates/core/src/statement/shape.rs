@@ -47,8 +47,7 @@ pub struct UpdateShape {
     pub assigned: Vec<String>,
     /// What each placeholder is for.
     pub roles: Vec<Role>,
-    /// Columns in expressions with parameters. The parameters' types are known only if these are exact
-    /// numbers.
+    /// Columns in expressions with parameters. The parameters' types are known if these are exact numbers.
     pub operands: Vec<String>,
     /// Whether the statement multiplies, which increases the scale of decimals.
     pub multiplies: bool,
@@ -103,7 +102,6 @@ const INSERT_FUNCTIONS: [&str; 26] = [
 const WORDS: [&str; 9] =
     ["AND", "CURRENT_DATE", "CURRENT_TIMESTAMP", "DEFAULT", "FALSE", "IS", "NOT", "NULL", "TRUE"];
 
-/// Keywords that make a statement ineligible.
 const INELIGIBLE: [&str; 49] = [
     "ALL",
     "ANY",
@@ -177,8 +175,7 @@ struct Tokens<'p, 'a> {
 }
 
 impl<'p, 'a> Tokens<'p, 'a> {
-    /// Excludes trailing semicolons and white space. Returns `None` for a block comment, which may be an
-    /// optimizer hint.
+    /// Drops trailing semicolons. Returns `None` for a block comment, which may be an optimizer hint.
     fn new(pieces: &'p [Piece<'a>]) -> Option<Self> {
         if pieces.iter().any(|piece| matches!(piece, Piece::Space(text) if text.starts_with("/*"))) {
             return None;
@@ -402,7 +399,6 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     Some(shape)
 }
 
-/// Adds the assignments to `shape`, and returns their right-hand sides.
 fn read_assignments<'p, 'a>(
     mut tokens: Tokens<'p, 'a>,
     shape: &mut UpdateShape,
@@ -467,8 +463,7 @@ fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> 
             Piece::Word(word) if is_known_word(word) => {}
             Piece::Word(_) => (is_number(*piece) || plain_name(*piece).is_some()).then_some(())?,
             Piece::Quoted(text) if text.starts_with('`') => plain_name(*piece).map(|_| ())?,
-            // Reject adjacent strings, which are concatenated, and character set introducers such as
-            // `_latin1'x'`.
+            // Reject adjacent strings and character set introducers such as `_latin1'x'`.
             Piece::Quoted(_) => (!follows_operand).then_some(())?,
             Piece::Parameter(_) => has_typed_operand(&solid, at).then_some(())?,
             // Allow binary operators only, not signs.
@@ -513,7 +508,6 @@ fn has_typed_operand(solid: &[Piece<'_>], parameter: usize) -> bool {
         && right.clone().nth(operators + 1) != Some(&Piece::Other("("))
 }
 
-/// Returns true if a binary operator can follow this piece.
 fn ends_operand(piece: Piece<'_>) -> bool {
     match piece {
         Piece::Other(symbol) => symbol == ")",

@@ -3,7 +3,6 @@
 
 use super::scan::Piece;
 
-/// The number of rows that an upsert writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Upsert {
     Row,

@@ -5,9 +5,8 @@ use crate::transaction::half::Question;
 use crate::transaction::marker::{Fence, Look, Marker, MarkerStore};
 use crate::transaction::{Commit, Rollback, Spans, UnknownReason, Verdict};
 
-/// Answers a check-back. `Commit` and `Rollback` require the corresponding marker; everything else, including
-/// any error, is `Unknown`. The only side effect is the rollback marker, so repeated and concurrent calls are
-/// safe.
+/// Answers a check-back. `Commit` and `Rollback` require the corresponding marker; anything else, including
+/// an error, is `Unknown`. The only side effect is the rollback marker, so concurrent calls are safe.
 pub async fn check<S: MarkerStore>(store: &S, question: &Question, spans: &Spans) -> Verdict {
     if question.store.as_deref() != Some(store.name().as_str()) {
         return Verdict::Unknown(UnknownReason::Foreign);

@@ -1,5 +1,4 @@
-//! The producer's steps in one transaction. Each step consumes the previous one, so none can be skipped or
-//! repeated.
+//! The producer's steps. Each step consumes the previous one, so none can be skipped or repeated.
 
 use std::time::Duration;
 
@@ -95,8 +94,7 @@ impl<H> Marked<H> {
         &self.key
     }
 
-    /// Returns the result to send after COMMIT. Returns `None` if the outcome is unknown: a check-back
-    /// resolves it.
+    /// Returns the result to send after COMMIT, or `None` if it is unknown and a check-back must decide.
     pub fn ended(self, commit: &Result<(), CommitError>) -> Option<Ended<H>> {
         match commit {
             Ok(()) => Some((self.half, End::Commit(Commit(())))),

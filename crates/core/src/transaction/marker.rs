@@ -70,8 +70,7 @@ pub struct Unconfirmed {
 /// Exponential backoff between searches for an unconfirmed message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pause {
-    /// The delay after the first search. It must exceed the time that a broker needs to make a commit
-    /// visible.
+    /// The delay after the first search. It must exceed the time until a broker makes a commit visible.
     pub first: Duration,
     /// The maximum delay.
     pub longest: Duration,
@@ -115,9 +114,8 @@ pub trait MarkerStore: Send + Sync {
     /// a replica, because an older snapshot could miss a commit.
     fn look(&self, key: &TransactionKey) -> impl Future<Output = Result<Look, StoreError>> + Send;
 
-    /// Inserts a rollback marker and commits; the unique key decides, never a SELECT. Waits while an open
-    /// transaction holds the key, and eventually returns [`StoreError::Contended`]. An unknown COMMIT outcome
-    /// is an error.
+    /// Inserts a rollback marker and commits; the unique key decides. Waits while an open transaction holds
+    /// the key, and eventually returns [`StoreError::Contended`]. An unknown COMMIT outcome is an error.
     fn fence(
         &self,
         key: &TransactionKey,
@@ -128,24 +126,21 @@ pub trait MarkerStore: Send + Sync {
     fn now(&self) -> impl Future<Output = Result<i64, StoreError>> + Send;
 
     /// Returns up to `limit` due unconfirmed transactions, oldest first, and postpones each by `pause` so
-    /// that other instances skip it. A corrupt row yields its own error, which names its key, and does not
-    /// block the others.
+    /// that other instances skip it. A corrupt row yields its own error, which names its key.
     fn unconfirmed(
         &self,
         limit: u32,
         pause: Pause,
     ) -> impl Future<Output = Result<Vec<Result<Unconfirmed, StoreError>>, StoreError>> + Send;
 
-    /// Stores the evidence and deletes the saved messages in one transaction. Returns the number of newly
-    /// confirmed keys.
+    /// Stores the evidence and drops the saved messages atomically. Returns the number of keys confirmed.
     fn confirm(
         &self,
         keys: &[TransactionKey],
         evidence: Evidence,
     ) -> impl Future<Output = Result<u64, StoreError>> + Send;
 
-    /// Purges up to `limit` expired markers of each kind in one transaction, but none that the broker may
-    /// still check.
+    /// Purges up to `limit` expired markers of each kind atomically, but none that the broker may check.
     fn forget(&self, spans: &Spans, limit: u32)
     -> impl Future<Output = Result<Forgotten, StoreError>> + Send;
 

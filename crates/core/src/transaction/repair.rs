@@ -1,5 +1,4 @@
-//! Verifies that the messages of committed transactions reached their topics ([`look`]), and resends missing
-//! ones ([`repair`]).
+//! Checks that committed messages reached their topics ([`look`]), and resends missing ones ([`repair`]).
 
 use std::future::Future;
 use std::time::Duration;
@@ -50,8 +49,7 @@ impl Missing {
     }
 }
 
-/// Searches the topics for the messages, and confirms those found in one write. On error they all stay
-/// unconfirmed.
+/// Searches the topics for the messages, and confirms those found in one write.
 pub async fn look<S, L>(store: &S, ledger: &L, page: Vec<Unconfirmed>) -> Result<Looked, StoreError>
 where
     S: MarkerStore,

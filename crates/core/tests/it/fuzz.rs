@@ -20,7 +20,6 @@ const TYPES: [ValueType; 6] = [
     ValueType::Timestamp,
 ];
 
-/// Generates JSON text with random formatting.
 fn json(source: &mut Source, depth: usize) -> String {
     let space = *source.pick(&["", "", "", " ", "\n\t"]);
     let text = match source.below(if depth > 4 { 6 } else { 8 }) {
@@ -51,7 +50,6 @@ fn json(source: &mut Source, depth: usize) -> String {
     format!("{space}{text}{space}")
 }
 
-/// Generates a JSON string with random escapes.
 fn string(source: &mut Source) -> String {
     let words = ["a", "b", "id", "~", "/", "~1", "~0", "", "orderId"];
     let mut text = String::from("\"");

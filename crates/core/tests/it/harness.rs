@@ -20,7 +20,6 @@ use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
 
-/// A row as a store would claim it.
 #[derive(Clone, Debug)]
 pub struct Row {
     id: String,
@@ -32,7 +31,6 @@ pub struct Row {
     aggregate: Option<String>,
 }
 
-/// Creates a row on its first attempt.
 pub fn row(id: impl Into<String>, destination: &str) -> Row {
     let destination = destination.into();
     Row {
@@ -67,7 +65,6 @@ impl Row {
         Self { suspect: true, ..self }
     }
 
-    /// Sets the row's aggregate.
     pub fn of(self, aggregate: &str) -> Self {
         Self { aggregate: Some(aggregate.into()), ..self }
     }
@@ -137,7 +134,6 @@ pub fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// A publish that has no outcome yet.
 #[derive(Debug)]
 pub struct InFlight {
     pub id: PublishId,
@@ -168,7 +164,6 @@ pub struct Harness {
 }
 
 impl Harness {
-    /// Creates a relay whose destinations are not connected yet.
     pub fn disconnected(settings: RelaySettings, destinations: &[&str]) -> Self {
         // Not at zero, so that leases that end in the past do not saturate.
         let now = Monotonic::new(seconds(1000));
@@ -188,7 +183,6 @@ impl Harness {
         harness
     }
 
-    /// Creates a relay whose destinations are all available.
     pub fn new(settings: RelaySettings, destinations: &[&str]) -> Self {
         let mut harness = Self::disconnected(settings, destinations);
         for name in destinations {
@@ -215,7 +209,6 @@ impl Harness {
         notes
     }
 
-    /// Creates a relay with default settings and one destination, `a`.
     pub fn with_defaults() -> Self {
         Self::new(RelaySettings::default(), &["a"])
     }
@@ -289,12 +282,10 @@ impl Harness {
         self.feed(Input::Readiness(DestinationName::new(destination), readiness));
     }
 
-    /// Answers the pending claim with `rows` and `more: false`.
     pub fn claimed(&mut self, rows: impl IntoIterator<Item = Row>) {
         self.answer_claim(rows, false);
     }
 
-    /// Answers the pending claim with `rows` and `more: true`.
     pub fn claimed_of_more(&mut self, rows: impl IntoIterator<Item = Row>) {
         self.answer_claim(rows, true);
     }
@@ -322,7 +313,6 @@ impl Harness {
         self.feed(Input::ClaimFailed(error));
     }
 
-    /// Returns the ids of the in-flight events in publish order.
     pub fn in_flight_ids(&self) -> Vec<&str> {
         self.in_flight.iter().map(InFlight::event).collect()
     }
@@ -349,7 +339,6 @@ impl Harness {
         self.in_flight.remove(position.expect("the event is in flight"))
     }
 
-    /// Returns the transitions in the pending settle.
     pub fn settling(&self) -> Vec<(String, Transition)> {
         let batch = self.settles.front();
         batch.map_or_else(Vec::new, |batch| {
@@ -372,14 +361,12 @@ impl Harness {
         }
     }
 
-    /// Applies the only settlement, and returns its transition.
     pub fn settle_one(&mut self) -> Transition {
         let mut settled = self.settle_all();
         assert_eq!(settled.len(), 1, "{settled:?}");
         settled.remove(0).1
     }
 
-    /// Answers the pending settle with the same answer for every row.
     pub fn settled(&mut self, answer: Settled) {
         let batch = self.settles.pop_front().expect("a settle is open");
         let answers = vec![answer; batch.settlements.len()];
@@ -396,14 +383,12 @@ impl Harness {
         self.feed(Input::Swept(Swept { returned, dead: 0 }));
     }
 
-    /// Publishes another event to `destination` successfully.
     pub fn others_succeed(&mut self, destination: &str) {
         let sent = self.publish_one(row("another", destination), confirmed());
         assert!(matches!(sent, Transition::Sent(_)), "{sent:?}");
     }
 
-    /// Fails the row once and then lets another event succeed, so that the row's next failure is attributed
-    /// to it.
+    /// Fails the row once and lets another event succeed, so that its next failure is attributed to the row.
     pub fn suspected(&mut self, row: Row) -> Row {
         let row = Row { attempt: row.attempt.max(2), ..row };
         let rejected = Outcome::Rejected { reason: "not yet".into() };
@@ -413,7 +398,6 @@ impl Harness {
         row
     }
 
-    /// Publishes one row with `outcome`, and returns its transition.
     pub fn publish_one(&mut self, row: Row, outcome: Outcome) -> Transition {
         let id = row.id.clone();
         self.claimed([row]);

@@ -1,5 +1,4 @@
-//! The inbox applies each operation at most once, acknowledges only after a commit, and records every
-//! conflict.
+//! The inbox applies an operation at most once, acknowledges only after a commit, and records conflicts.
 
 mod attribution;
 mod batch;
@@ -119,7 +118,6 @@ fn a_conflict_that_cannot_be_recorded_is_not_acknowledged() {
     assert!(memory.conflicts().is_empty());
 }
 
-/// The unique key decides between concurrent duplicates.
 #[test]
 fn concurrent_duplicates_are_applied_once() {
     let memory = Memory::default();
@@ -164,7 +162,6 @@ fn a_handler_whose_store_fails_is_not_the_deliverys_fault() {
     assert_eq!(memory.open_transactions(), 0);
 }
 
-/// A deadlock victim is retried a limited number of times.
 #[test]
 fn a_contended_transaction_is_retried_from_the_start() {
     for step in [Step::Mark, Step::Apply, Step::Commit] {

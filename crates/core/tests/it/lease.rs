@@ -73,7 +73,6 @@ fn the_margin_rule_holds_at_every_moment_of_a_lease() {
     }
 }
 
-/// The attempt log relies on this.
 #[test]
 fn a_settlement_records_whether_its_row_was_published() {
     let late = ASKED.plus(seconds(25));

@@ -68,7 +68,6 @@ fn the_rows_own_destination_and_route_key_override_the_rules() {
     assert!(goes(&table, &event, "b", "by-row"));
 }
 
-/// A relay is not started for an outbox without rules.
 #[test]
 fn a_table_is_empty_without_a_rule_whatever_its_destinations() {
     assert!(RouteTable::default().is_empty());
@@ -106,7 +105,6 @@ fn a_template_fills_in_what_the_event_has() {
     assert!(goes(&table, &event("e", "OrderPaid", 0), "a", ".OrderPaid..!"));
 }
 
-/// Row content must never be interpreted as a template.
 #[test]
 fn placeholders_in_the_event_are_text() {
     let table = table(vec![rule("*", "a", "{event_type}")]);

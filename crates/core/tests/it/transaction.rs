@@ -24,7 +24,6 @@ fn spans() -> Spans {
     Spans::default()
 }
 
-/// A check-back for a transaction that began `begun_seconds` after the epoch.
 fn question(begun_seconds: i64) -> Question {
     Question {
         key: TransactionKey::draw([7; 8], 1, 1),
@@ -34,7 +33,6 @@ fn question(begun_seconds: i64) -> Question {
     }
 }
 
-/// A marker store whose clock reads `seconds` after the epoch.
 fn store_at(seconds: i64) -> Markers {
     Markers { now_micros: seconds * SECOND, ..Markers::new("orders-db") }
 }

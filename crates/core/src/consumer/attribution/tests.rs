@@ -29,7 +29,6 @@ fn fail_many(attribution: &mut Attribution, second: u64) -> Vec<Fault> {
     (0..=FAILURES_TO_OPEN).map(|number| fail(attribution, &number.to_string(), second)).collect()
 }
 
-/// Returns a state whose circuit is open.
 fn open_circuit() -> Attribution {
     let mut attribution = Attribution::new(START);
     let faults = fail_many(&mut attribution, 0);

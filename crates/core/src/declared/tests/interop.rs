@@ -2,8 +2,7 @@
 
 use super::*;
 
-/// A Debezium delete event has no `after` row, and the consumer may not need it
-/// (debezium/debezium-server#13).
+/// A delete event has no `after` row, and may be irrelevant to the consumer (debezium/debezium-server#13).
 #[test]
 fn a_message_to_skip_needs_its_key_only_and_runs_nothing() {
     const DELETED: &str = r#"{"orderId":43,"op":"d","after":null}"#;

@@ -17,7 +17,6 @@ fn missing_column() -> Award {
     Award(Err(HandlerError::Store(StoreError::Schema("unknown column".into()))))
 }
 
-/// Fails deliveries with many different keys, each on its last attempt.
 fn fail_many(consumer: &Consumer, award: fn() -> Award) -> (u64, u64) {
     let reports = (0..MANY)
         .map(|key| consumer.deliver_message(delivered(9), operation(&key.to_string(), 1), award(), false));

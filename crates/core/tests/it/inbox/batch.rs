@@ -304,7 +304,6 @@ fn a_forbidden_change_of_state_is_rejected_with_both_states() {
     assert_eq!(results, [Err(ProcessError::Handler(reason.into()))]);
 }
 
-/// A random operation: key, amount, whether its handler fails, and an optional guard.
 #[derive(Clone, Debug)]
 struct Draw {
     key: u8,
@@ -360,7 +359,6 @@ fn one_by_one(memory: &Memory, draws: &[Draw]) -> Results {
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-    /// Batching must not change any result, effect, marker or version.
     #[test]
     fn a_batch_gives_the_same_results_as_single_operations(
         draws in prop_oneof![draws(true), draws(false)],

@@ -44,7 +44,6 @@ pub fn run<T>(future: impl Future<Output = T>) -> T {
     run_both(future, std::future::ready(())).0
 }
 
-/// Yields to the other future.
 async fn take_turns() {
     let mut waited = false;
     poll_fn(|_| if std::mem::replace(&mut waited, true) { Poll::Ready(()) } else { Poll::Pending }).await;
@@ -68,7 +67,6 @@ pub enum Step {
     PutAside,
 }
 
-/// A scripted failure.
 #[derive(Clone, Debug)]
 pub enum Fault {
     Fails(Step, StoreError),
@@ -143,7 +141,6 @@ impl Memory {
         format!("{:?} {:?}", state.markers, state.progress)
     }
 
-    /// Creates a store that fails to insert the marker for `key`.
     pub fn refusing_key(key: &str, error: StoreError) -> Self {
         let memory = Self::default();
         memory.state().refused = Some((key.into(), error));
@@ -157,7 +154,6 @@ impl Memory {
         memory
     }
 
-    /// Deletes every marker, and records the cut-off.
     pub fn purge(&self, cutoff: Duration) {
         let mut state = self.state();
         state.markers.clear();
@@ -351,7 +347,6 @@ impl InboxStore for Memory {
     }
 }
 
-/// A receipt that records how it was used.
 #[derive(Debug)]
 pub struct Handle {
     memory: Memory,

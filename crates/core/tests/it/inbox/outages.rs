@@ -9,7 +9,6 @@ use super::worker::{Consumer, STAYING, delivered, unavailable_store};
 use super::{contended, delivery, operation, refused};
 use crate::harness::timed_out;
 
-/// A message that the broker redelivered without any failed attempt.
 fn redelivered(delivery_count: u32) -> Message {
     Message { delivery_count, redelivered: true, ..Message::default() }
 }

@@ -23,7 +23,6 @@ use super::memory::{Award, Fault, Memory, Step, run};
 use super::{delivery, operation, refused};
 use crate::harness::{confirmed, seconds};
 
-/// A destination that records every publish and always returns the same outcome.
 pub struct RecordingDestination {
     answer: fn() -> Outcome,
     kept: Arc<Mutex<Vec<Publish>>>,
@@ -119,7 +118,6 @@ impl Surroundings for Process {
     }
 }
 
-/// A filter that always returns the same hint, and records the keys added to it.
 pub struct FixedFilter {
     hint: Hint,
     entries: Arc<Mutex<Vec<String>>>,
@@ -135,7 +133,6 @@ impl DuplicateFilter for FixedFilter {
     }
 }
 
-/// A consumer with an in-memory store and a log of its notifications.
 pub struct Consumer {
     pub memory: Memory,
     pub worker: Worker<Memory, RecordingDestination, FixedFilter, Process>,
@@ -240,7 +237,6 @@ fn settings() -> ConsumerSettings {
 /// A source whose failed deliveries must return to the broker.
 pub const STAYING: &str = "ordered group";
 
-/// A message on attempt number `delivery_count`.
 pub fn delivered(delivery_count: u32) -> Message {
     Message { delivery_count, ..Message::default() }
 }

@@ -159,7 +159,6 @@ fn a_row_does_not_wait_an_hour_because_others_were_asked_to() {
     assert!(returns_after(&mut harness, "while away") <= seconds(5));
 }
 
-/// Returns the delay with which a row for `a` is released.
 fn returns_after(harness: &mut Harness, id: &str) -> Duration {
     harness.claimed([row(id, "a")]);
     match harness.settle_one() {
@@ -308,7 +307,6 @@ fn a_probe_whose_lease_is_nearly_over_is_replaced() {
     assert_eq!(harness.in_flight_ids(), ["next"]);
 }
 
-/// The probe's channel closes when too little of the lease is left to retry it alone.
 #[test]
 fn a_probe_whose_channel_closed_late_is_replaced() {
     let mut harness = Harness::with_defaults();

@@ -148,7 +148,6 @@ fn suspects_and_twice_swept_rows_are_released_by_a_drain() {
     assert_eq!(harness.stops, 1);
 }
 
-/// The drain must end at its deadline, without waiting for the backoff.
 #[test]
 fn a_drain_against_a_failing_store_gives_up_after_a_last_try_at_the_deadline() {
     let mut harness = resting(RelaySettings { drain: seconds(6), ..RelaySettings::default() });

@@ -177,7 +177,6 @@ fn a_refused_row_waits_as_long_as_the_destination_asks() {
     assert_eq!(to, Transition::Release { delay: seconds(90), why: "503".into() });
 }
 
-/// A `Retry-After` of ten years must not postpone the row forever.
 #[test]
 fn a_destination_cannot_ask_for_more_than_an_hour() {
     let asked = Outcome::Refused { reason: "503".into(), retry_after: Some(Duration::from_hours(100_000)) };

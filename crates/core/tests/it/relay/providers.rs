@@ -7,7 +7,6 @@ use consign_core::settle::Transition;
 
 use crate::harness::{Harness, confirmed, routes, rows, seconds};
 
-/// A relay with two rows in flight and `waiting` rows queued.
 fn limited(waiting: usize) -> Harness {
     let mut harness = Harness::with_defaults();
     let routes =

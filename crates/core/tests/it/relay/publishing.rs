@@ -18,7 +18,6 @@ fn a_claimed_row_is_published_at_once_with_the_whole_deadline() {
     assert_eq!((entry.publish.route.destination.as_str(), entry.publish.route.key.as_str()), ("a", "a"));
 }
 
-/// A slow claim shortens the lease and never lengthens it.
 #[test]
 fn the_lease_counts_from_before_the_claim_was_sent() {
     let mut harness = Harness::with_defaults();

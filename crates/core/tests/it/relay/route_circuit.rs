@@ -48,7 +48,6 @@ fn paused(harness: &Harness) -> usize {
     harness.reports.iter().filter(|report| matches!(report, Report::Paused(..))).count()
 }
 
-/// Publishes rows that all get the same outcome, and returns their transitions.
 fn fail(harness: &mut Harness, rows: Vec<Row>, outcome: fn() -> Outcome) -> Vec<(String, Transition)> {
     harness.claimed(rows);
     while let Some(event) = harness.in_flight_ids().first().map(|event| (*event).to_owned()) {
@@ -329,7 +328,6 @@ fn events_take_turns_as_the_probe() {
     assert_eq!(tried.len(), 10, "{tried:?}");
 }
 
-/// The permission to probe must not expire while all events wait for their retry.
 #[test]
 fn a_relay_keeps_its_probe_permission_until_an_event_is_due() {
     let mut harness = sharing();

@@ -129,7 +129,6 @@ fn a_failed_settle_changed_nothing_and_is_no_repeat() {
     assert!(!harness.settles[0].repeat);
 }
 
-/// After an unanswered COMMIT the batch stays marked as a retry, whatever fails next.
 #[test]
 fn a_settle_whose_commit_got_no_answer_is_repeated_as_a_repeat() {
     let mut harness = Harness::with_defaults();
@@ -177,7 +176,6 @@ fn failing_settles_back_off_without_losing_a_row() {
     assert_eq!((harness.relay.totals().sent, harness.relay.totals().dead), (2, 1));
 }
 
-/// Claims and settles have separate backoffs.
 #[test]
 fn claims_that_succeed_do_not_hurry_a_settle_that_fails() {
     let mut harness = Harness::with_defaults();
@@ -243,7 +241,6 @@ fn a_rejected_value_is_narrowed_down_to_its_row_which_is_settled_with_a_plain_re
     assert_eq!(harness.relay.held(), 0);
 }
 
-/// A row that can never be settled must not block the relay.
 #[test]
 fn a_row_that_is_rejected_without_its_reason_too_is_left_to_the_sweep() {
     const TURNS_MAX: usize = 20;

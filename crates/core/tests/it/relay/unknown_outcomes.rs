@@ -103,7 +103,6 @@ fn a_lost_connection_counts_only_against_a_lone_publish() {
     assert!(settled[1..].iter().all(|(_, to)| !counted(to)), "{settled:?}");
 }
 
-/// A long outage must use up only a few attempts, so that every row stays deliverable.
 #[test]
 fn an_hour_without_confirms_dead_letters_no_row() {
     let mut harness = Harness::with_defaults();
@@ -145,7 +144,6 @@ fn messages_on_a_closed_channel_are_retried_one_at_a_time() {
     assert_eq!(quarantined, 1, "the quarantine is reported once");
 }
 
-/// Only the poison message becomes DEAD, and the others are SENT under the same claim.
 #[test]
 fn only_the_message_that_closed_the_channel_is_dead_lettered() {
     let mut harness = Harness::with_defaults();
@@ -211,8 +209,7 @@ fn other_destinations_are_claimed_for_during_a_quarantine() {
     assert_eq!(harness.claims.len(), 1);
 }
 
-/// Some messages make the broker close the whole connection (AMQP hard errors), so a suspect is published
-/// alone.
+/// Some messages make the broker close the whole connection (AMQP hard errors), so suspects go alone.
 #[test]
 fn the_window_of_a_destination_is_held_while_its_suspects_are_tried() {
     let settings = RelaySettings { window: 2, ..RelaySettings::default() };

@@ -12,7 +12,6 @@ use consign_core::transaction::message::{StoreName, TransactionKey, TransactionM
 use consign_core::transaction::repair::{Ledger, LedgerError};
 use consign_core::transaction::{End, Spans, Verdict};
 
-/// A scripted failure of the store's next call.
 #[derive(Clone, Debug)]
 pub enum Fault {
     /// The call fails with this error.
@@ -133,7 +132,6 @@ pub struct Broker {
     pub ends_get_lost: bool,
 }
 
-/// This broker sends no check-backs: the tests call `check` directly.
 pub struct NoOrphan;
 
 impl Orphan for NoOrphan {
