@@ -90,7 +90,7 @@ fn invalid_transaction_sections_are_rejected() {
         (
             "\"orders-db\"",
             "\"orders db\"",
-            "12: transaction.store: marker store name \"orders db\" does not do: use 1 to 64 of a-z, A-Z, 0-9, '-', '_', '.' and ':'",
+            "12: transaction.store: marker store name \"orders db\" is invalid: use 1 to 64 of a-z, A-Z, 0-9, '-', '_', '.' and ':'",
         ),
         (
             "= 30",

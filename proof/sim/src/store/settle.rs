@@ -94,7 +94,7 @@ impl SimStore {
                 } else {
                     // I15: an event is marked DEAD early only if it is faulty or the policy covers its
                     // return. If the store rejected the reason text, the cause is unknown and is not checked.
-                    let reason_lost = reason.starts_with("the store refused the text");
+                    let reason_lost = reason.starts_with("the database rejected the original error text");
                     let justified = row.kind != RowKind::Plain || row.was_returned || reason_lost;
                     require!(
                         log,
