@@ -4,7 +4,7 @@ rule_files: [alerts.yml]
 evaluation_interval: 1m
 
 tests:
-  - name: a service at work, whose relay and consumer are started again meanwhile, alerts nobody
+  - name: a healthy service raises no alert, even if its relay and consumer restart
     interval: 1m
     input_series:
       - { series: 'consign_build_info{job="shop",instance="a",version="1"}', values: "1x120" }
@@ -29,7 +29,7 @@ tests:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 70m, exp_samples: [] }
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[2h])', eval_time: 2h, exp_samples: [] }
 
-  - name: events that wait for more than a minute are late, whichever process says so
+  - name: events that wait for more than a minute are late, whichever process reports them
     interval: 1m
     input_series:
       - { series: 'consign_outbox_oldest_pending_seconds{job="shop",instance="a",outbox="outbox"}', values: "0+60x15 0x10" }
@@ -45,7 +45,7 @@ tests:
               runbook: docs/operations/monitoring.md#eventslate
       - { alertname: EventsLate, eval_time: 17m, exp_alerts: [] }
 
-  - name: a relay that claims nothing while events wait; one of another service with the same outbox name does not count
+  - name: an idle relay alerts while events wait, even if another service has an outbox with the same name
     interval: 1m
     input_series:
       - { series: 'consign_outbox_events{job="shop",instance="a",outbox="outbox",status="new"}', values: "1x30" }
@@ -60,10 +60,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
-              summary: "shop: no relay takes events from outbox outbox"
+              summary: "shop: no relay is claiming events from outbox outbox"
               runbook: docs/operations/monitoring.md#norelay
 
-  - name: relays that have ended say nothing, and are missed while consumers of the service run
+  - name: relays that have exited alert while consumers of the service still run
     interval: 1m
     input_series:
       - { series: 'consign_build_info{job="shop",instance="relay",version="1"}', values: "1x10 stale" }
@@ -77,11 +77,11 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
-              summary: "shop: no relay takes events from outbox outbox"
+              summary: "shop: no relay is claiming events from outbox outbox"
               runbook: docs/operations/monitoring.md#norelay
       - { alertname: Silent, eval_time: 30m, exp_alerts: [] }
 
-  - name: a broker that is away is one alert, although relays stop claiming then
+  - name: an unavailable broker raises only one alert, although relays also stop claiming
     interval: 1m
     input_series:
       - { series: 'consign_destination_accepting{job="shop",instance="a",destination="main"}', values: "1x10 0x20 1x10" }
@@ -100,7 +100,7 @@ tests:
       - { alertname: DestinationClosed, eval_time: 35m, exp_alerts: [] }
       - { alertname: NoRelay, eval_time: 35m, exp_alerts: [] }
 
-  - name: no process has ever answered
+  - name: no process has ever been scraped
     interval: 1m
     alert_rule_test:
       - { alertname: Silent, eval_time: 4m, exp_alerts: [] }
@@ -109,13 +109,13 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
-              summary: "consign: no process answers Prometheus"
+              summary: "consign: Prometheus cannot scrape any process"
               runbook: docs/operations/monitoring.md#silent
       - { alertname: EventsLate, eval_time: 6m, exp_alerts: [] }
       - { alertname: NoRelay, eval_time: 6m, exp_alerts: [] }
       - { alertname: StoreAway, eval_time: 6m, exp_alerts: [] }
 
-  - name: the only service falls silent
+  - name: the only service stops responding
     interval: 1m
     input_series:
       - { series: 'consign_build_info{job="shop",instance="a",version="1"}', values: "1x10 stale" }
@@ -125,10 +125,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
-              summary: "shop: no process answers Prometheus"
+              summary: "shop: Prometheus cannot scrape any process"
               runbook: docs/operations/monitoring.md#silent
 
-  - name: one of two services falls silent, which is one alert, and the other is updated
+  - name: a service that stops responding raises one alert, and a service that is updated raises none
     interval: 1m
     input_series:
       - { series: 'consign_claims_total{job="shop",instance="a",outbox="outbox"}', values: "0+60x10 stale" }
@@ -143,12 +143,12 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
-              summary: "shop: no process answers Prometheus"
+              summary: "shop: Prometheus cannot scrape any process"
               runbook: docs/operations/monitoring.md#silent
       - { alertname: NoRelay, eval_time: 30m, exp_alerts: [] }
       - { alertname: ConsumerStuck, eval_time: 30m, exp_alerts: [] }
 
-  - name: a database is away, and what is not known of it alerts nobody
+  - name: an unavailable database alerts, and its missing metrics raise no further alerts
     interval: 1m
     input_series:
       - { series: 'consign_build_info{job="shop",instance="a",version="1"}', values: "1x30" }
@@ -163,12 +163,12 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, store: store }
             exp_annotations:
-              summary: "shop: the database store does not answer"
+              summary: "shop: the database store is unavailable"
               runbook: docs/operations/monitoring.md#storeaway
       - { alertname: NoRelay, eval_time: 19m, exp_alerts: [] }
       - { alertname: StoreAway, eval_time: 25m, exp_alerts: [] }
 
-  - name: a consumer whose messages wait while it gets nothing done; refusals are no progress, and repeats are
+  - name: a consumer without progress alerts; duplicates count as progress, and failures do not
     interval: 1m
     input_series:
       - { series: 'consign_queue_messages{job="shop",instance="a",consumer="points"}', values: "8x60" }
@@ -184,10 +184,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, consumer: points }
             exp_annotations:
-              summary: "shop: consumer points gets nothing done"
+              summary: "shop: consumer points is making no progress"
               runbook: docs/operations/monitoring.md#consumerstuck
 
-  - name: consumers that have ended are missed while a relay of the service runs
+  - name: consumers that have exited alert while a relay of the service still runs
     interval: 1m
     input_series:
       - { series: 'consign_build_info{job="shop",instance="relay",version="1"}', values: "1x60" }
@@ -200,10 +200,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, consumer: points }
             exp_annotations:
-              summary: "shop: consumer points gets nothing done"
+              summary: "shop: consumer points is making no progress"
               runbook: docs/operations/monitoring.md#consumerstuck
 
-  - name: messages that no queue takes, also right after a start
+  - name: unroutable messages alert, even right after startup
     interval: 1m
     input_series:
       - { series: 'consign_publishes_total{job="shop",instance="a",outbox="outbox",destination="main",outcome="unroutable"}', values: "9x20 0 4x20" }
@@ -215,11 +215,11 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, destination: main }
             exp_annotations:
-              summary: "shop: no queue takes some messages for destination main"
+              summary: "shop: the broker has no queue bound for some messages to destination main"
               runbook: docs/operations/monitoring.md#unroutable
       - { alertname: Unroutable, eval_time: 35m, exp_alerts: [] }
 
-  - name: what was given up and what contradicts itself waits for people
+  - name: dead letters and conflicts alert until they are resolved
     interval: 1m
     input_series:
       - { series: 'consign_outbox_events{job="shop",instance="a",outbox="outbox",status="dead"}', values: "0 2x20 0x10" }
@@ -234,19 +234,19 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
-              summary: "shop: relays gave up events of outbox outbox (2)"
+              summary: "shop: dead events in outbox outbox (2)"
               runbook: docs/operations/monitoring.md#forpeople
           - exp_labels: { severity: ticket, job: shop, consumer: points, kind: dead }
             exp_annotations:
-              summary: "shop: consumer points gave up deliveries (1)"
+              summary: "shop: dead letters of consumer points (1)"
               runbook: docs/operations/monitoring.md#forpeople
           - exp_labels: { severity: ticket, job: shop, consumer: points, kind: conflict }
             exp_annotations:
-              summary: "shop: conflicts of consumer points wait for a decision (3)"
+              summary: "shop: unresolved conflicts of consumer points (3)"
               runbook: docs/operations/monitoring.md#forpeople
       - { alertname: ForPeople, eval_time: 25m, exp_alerts: [] }
 
-  - name: deliveries that are refused while no other one is applied
+  - name: failing messages alert while no other message succeeds
     interval: 1m
     input_series:
       - { series: 'consign_inbox_open{job="shop",instance="a",consumer="points",kind="parked"}', values: "4x60" }
@@ -260,10 +260,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, consumer: points }
             exp_annotations:
-              summary: "shop: deliveries of consumer points wait, and none is applied (4)"
+              summary: "shop: failed messages of consumer points are waiting for a retry, and no message succeeds (4)"
               runbook: docs/operations/monitoring.md#refused
 
-  - name: relays that lose more than one lease in a thousand; a single one is no news
+  - name: losing more than one lease in a thousand alerts, and losing a single lease does not
     interval: 1m
     input_series:
       - { series: 'consign_settles_total{job="shop",instance="a",outbox="outbox",result="sent"}', values: "0+1000x60" }
@@ -277,10 +277,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
-              summary: "shop: relays of outbox outbox are slower than their leases, so events are published twice"
+              summary: "shop: relays of outbox outbox exceed their leases, so events are published twice"
               runbook: docs/operations/monitoring.md#fenced
 
-  - name: discrepancies are told once, however many processes know of them, until a run finds none
+  - name: discrepancies raise one alert for all processes, until a run finds none
     interval: 1m
     input_series:
       - { series: 'consign_reconcile_discrepancies{job="shop",instance="a",check="points",kind="missing"}', values: "3x10 0x10" }
@@ -296,7 +296,7 @@ tests:
               runbook: docs/operations/monitoring.md#discrepancies
       - { alertname: Discrepancies, eval_time: 15m, exp_alerts: [] }
 
-  - name: a check that should run and never ends; one that does, or has no schedule, is no news
+  - name: a scheduled check that never finishes alerts, and finished or unscheduled checks do not
     interval: 1m
     input_series:
       - { series: 'consign_reconcile_finished_timestamp_seconds{job="shop",check="points"}', values: "0x100" }
@@ -311,10 +311,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, check: points }
             exp_annotations:
-              summary: "shop: check points comes to no end, so nobody would see a loss"
+              summary: "shop: check points is not finishing, so lost events would go unnoticed"
               runbook: docs/operations/monitoring.md#reconcilelate
 
-  - name: a provider did an effect twice; an in-doubt call is not a doubled effect
+  - name: a call that was executed twice alerts, and an in-doubt call does not count as one
     interval: 1m
     input_series:
       - { series: 'consign_effects_open{job="shop",destination="refunds",kind="doubled"}', values: "0 0 1 1" }
@@ -326,10 +326,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: shop, destination: refunds }
             exp_annotations:
-              summary: "shop: refunds did effects twice (1)"
+              summary: "shop: refunds executed HTTP calls twice (1)"
               runbook: docs/operations/monitoring.md#effectdoubled
 
-  - name: a provider that keeps failing alerts, and so do its in-doubt calls unless they are settled soon
+  - name: a provider that keeps failing alerts, and so do its in-doubt calls unless they are resolved soon
     interval: 1m
     input_series:
       - { series: 'consign_destination_accepting{job="shop",destination="refunds"}', values: "0x20 1x10" }

@@ -1,7 +1,7 @@
-# Alerts for Prometheus 2.42 or newer. docs/operations/monitoring.md says what to do about each, and how to load this file.
+# Alerts for Prometheus 2.42 or newer. docs/operations/monitoring.md has the runbooks and explains how to load this file.
 #
-# `job` tells the services apart: two of them may have an outbox or a consumer of the same name. What a service had within the
-# last day is expected to be there, since a process that has ended says nothing any more.
+# Rules group by `job`, because two services may use the same outbox or consumer name. A stopped process exports
+# no metrics, so the rules expect every series that a service exported within the last day.
 
 groups:
   - name: consign
@@ -14,8 +14,8 @@ groups:
           summary: "{{ $labels.job }}: an event in outbox {{ $labels.outbox }} has waited for {{ $value | humanizeDuration }}"
           runbook: docs/operations/monitoring.md#eventslate
 
-      # A relay also stops claiming while all destinations are closed, which is another alert. The second half is for an outbox whose
-      # relays have all ended, while other processes of the service still answer.
+      # A relay also stops claiming while all destinations are down, which DestinationClosed reports. The second
+      # half covers an outbox whose relays have all exited while other processes of the service still run.
       - alert: NoRelay
         expr: |
           (
@@ -30,7 +30,7 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.job }}: no relay takes events from outbox {{ $labels.outbox }}"
+          summary: "{{ $labels.job }}: no relay is claiming events from outbox {{ $labels.outbox }}"
           runbook: docs/operations/monitoring.md#norelay
 
       - alert: Silent
@@ -40,7 +40,7 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ or $labels.job `consign` }}: no process answers Prometheus"
+          summary: "{{ or $labels.job `consign` }}: Prometheus cannot scrape any process"
           runbook: docs/operations/monitoring.md#silent
 
       - alert: StoreAway
@@ -48,7 +48,7 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.job }}: the database {{ $labels.store }} does not answer"
+          summary: "{{ $labels.job }}: the database {{ $labels.store }} is unavailable"
           runbook: docs/operations/monitoring.md#storeaway
 
       - alert: DestinationClosed
@@ -59,7 +59,7 @@ groups:
           summary: "{{ $labels.job }}: the broker or HTTP provider of destination {{ $labels.destination }} is unreachable, blocked or keeps failing"
           runbook: docs/operations/monitoring.md#destinationclosed
 
-      # The second half is as in NoRelay.
+      # As in NoRelay, the second half covers consumers whose processes have all exited.
       - alert: ConsumerStuck
         expr: |
           (
@@ -74,17 +74,17 @@ groups:
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} gets nothing done"
+          summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} is making no progress"
           runbook: docs/operations/monitoring.md#consumerstuck
 
       - alert: Unroutable
         expr: sum by (job, destination) (increase(consign_publishes_total{outcome="unroutable"}[10m])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.job }}: no queue takes some messages for destination {{ $labels.destination }}"
+          summary: "{{ $labels.job }}: the broker has no queue bound for some messages to destination {{ $labels.destination }}"
           runbook: docs/operations/monitoring.md#unroutable
 
-      # Whatever the error is. One failing event is enough, although it may be too little to open a circuit breaker.
+      # Fires for any error, and for a single failing event, which may be too few to open a circuit breaker.
       - alert: EventsFailing
         expr: max by (job, outbox, destination) (consign_outbox_failing_events) > 0
         for: 5m
@@ -93,7 +93,7 @@ groups:
           summary: "{{ $labels.job }}: events of outbox {{ $labels.outbox }} fail at destination {{ $labels.destination }} ({{ $value }})"
           runbook: docs/operations/monitoring.md#eventsfailing
 
-      # `min`: during a deployment, an event that the routes of one process match is not stuck.
+      # Uses `min`, because during a deployment an event is not stuck as long as one process has a route for it.
       - alert: EventsWithoutRoute
         expr: min by (job, outbox) (consign_outbox_unrouted_events) > 0
         for: 5m
@@ -110,12 +110,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: >-
-            {{ $labels.job }}: {{ if $labels.outbox }}relays gave up events of outbox {{ $labels.outbox }}
-            {{- else if eq $labels.kind "dead" }}consumer {{ $labels.consumer }} gave up deliveries
-            {{- else }}conflicts of consumer {{ $labels.consumer }} wait for a decision{{ end }} ({{ $value }})
+            {{ $labels.job }}: {{ if $labels.outbox }}dead events in outbox {{ $labels.outbox }}
+            {{- else if eq $labels.kind "dead" }}dead letters of consumer {{ $labels.consumer }}
+            {{- else }}unresolved conflicts of consumer {{ $labels.consumer }}{{ end }} ({{ $value }})
           runbook: docs/operations/monitoring.md#forpeople
 
-      # Refused deliveries are no dead letters before others are applied, and a small service may have no others.
+      # A failing message is dead-lettered only after another one succeeds, and a quiet service may have no other.
       - alert: Refused
         expr: |
           max by (job, consumer) (consign_inbox_open{kind="parked"}) > 0
@@ -123,7 +123,7 @@ groups:
         for: 30m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.job }}: deliveries of consumer {{ $labels.consumer }} wait, and none is applied ({{ $value }})"
+          summary: "{{ $labels.job }}: failed messages of consumer {{ $labels.consumer }} are waiting for a retry, and no message succeeds ({{ $value }})"
           runbook: docs/operations/monitoring.md#refused
 
       - alert: Fenced
@@ -133,7 +133,7 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.job }}: relays of outbox {{ $labels.outbox }} are slower than their leases, so events are published twice"
+          summary: "{{ $labels.job }}: relays of outbox {{ $labels.outbox }} exceed their leases, so events are published twice"
           runbook: docs/operations/monitoring.md#fenced
 
       - alert: Discrepancies
@@ -143,7 +143,7 @@ groups:
           summary: "{{ $labels.job }}: check {{ $labels.check }} found keys that are {{ $labels.kind }} ({{ $value }})"
           runbook: docs/operations/monitoring.md#discrepancies
 
-      # The hour is for the first run, before which the check has never finished.
+      # The hour allows for the first run, before which the check has never finished.
       - alert: ReconcileLate
         expr: |
           time() - max by (job, check) (consign_reconcile_finished_timestamp_seconds)
@@ -151,17 +151,17 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.job }}: check {{ $labels.check }} comes to no end, so nobody would see a loss"
+          summary: "{{ $labels.job }}: check {{ $labels.check }} is not finishing, so lost events would go unnoticed"
           runbook: docs/operations/monitoring.md#reconcilelate
 
       - alert: EffectDoubled
         expr: max by (job, destination) (consign_effects_open{kind="doubled"}) > 0
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.destination }} did effects twice ({{ $value }})"
+          summary: "{{ $labels.job }}: {{ $labels.destination }} executed HTTP calls twice ({{ $value }})"
           runbook: docs/operations/monitoring.md#effectdoubled
 
-      # A retry or a lookup settles most in-doubt calls within minutes.
+      # A retry or a lookup resolves most in-doubt calls within minutes.
       - alert: EffectsInDoubt
         expr: max by (job, outbox, destination) (consign_effects_open{kind="doubtful"}) > 0
         for: 15m
