@@ -1,27 +1,25 @@
-//! Who decides something, and why: both end up in `consign_audit`.
+//! The `--actor` and `--note` flags, which are recorded in `consign_audit`.
 
 use consign_store::record::Audit;
 
-/// The audit's part of a command line.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ActorArguments {
-    /// Who decides; written into the audit [default: USER or LOGNAME].
+    /// Name to record in the audit log [default: USER or LOGNAME].
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     actor: Option<String>,
-    /// Why; written into the audit.
+    /// Reason to record in the audit log.
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
 }
 
 impl ActorArguments {
-    /// What the audit says of every action of this command.
+    /// Returns the audit entry for every action of this command.
     pub fn audit(&self) -> Audit {
         let from = |variable: &str| std::env::var(variable).ok();
         Audit { actor: actor(self.actor.clone(), from), detail: self.note.clone() }
     }
 }
 
-/// The name that was given, or the one of the environment.
 fn actor(given: Option<String>, environment: impl Fn(&str) -> Option<String>) -> String {
     let known =
         || ["USER", "LOGNAME"].into_iter().find_map(|name| environment(name).filter(|name| !name.is_empty()));

@@ -1,4 +1,4 @@
-//! One file per command.
+//! The subcommands, one per file.
 
 pub mod conflicts;
 pub mod consume;

@@ -1,8 +1,8 @@
-//! `consign demo`: the whole chain on embedded parts, while its processes are killed at random moments.
+//! `consign demo`: runs a producer, relays and consumers on SQLite while killing processes at random.
 //!
-//! An order service commits purchases with outbox rows; relays and consumers run as child processes that are really
-//! killed and started again; repeats and payload conflicts are injected. The figures at the end are queries over
-//! the three databases, not counters.
+//! An order service commits purchases with outbox rows, and injects duplicates and conflicts. Relays and
+//! consumers run as child processes. The final figures come from queries on the three databases, not from
+//! counters.
 
 mod audit;
 mod orders;
@@ -21,25 +21,24 @@ use orders::{OrderService, Purchases};
 use processes::{KillPlan, Kind, Processes};
 use world::World;
 
-/// What `consign demo` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign demo\n  consign demo --events 5000 --json\n  consign demo --seconds 30 --seed 7 --keep --dir demo-run"
 )]
 pub struct Arguments {
-    /// How many events to produce, injected repeats and conflicts included.
+    /// Number of events to produce, including injected duplicates and conflicts.
     #[arg(long, default_value_t = 3000, value_parser = clap::value_parser!(u32).range(20..=1_000_000))]
     events: u32,
     /// Produce for about this many seconds instead of a fixed number of events.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=3600))]
     seconds: Option<u64>,
-    /// Chooses purchases, repeats, conflicts and the moments of the kills.
+    /// Random seed for the purchases, duplicates, conflicts and kills.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Where the databases, configs and logs go; a temporary folder unless given.
+    /// Directory for the databases, configs and logs [default: a temporary directory].
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// Keep the folder.
+    /// Keep the temporary directory.
     #[arg(long)]
     keep: bool,
     /// Print one JSON document instead of tables.
@@ -47,11 +46,11 @@ pub struct Arguments {
     json: bool,
 }
 
-/// The chain must come to rest within this span after the last event was produced.
-const REST_DEADLINE: Duration = Duration::from_mins(2);
-const LOOK_EVERY: Duration = Duration::from_millis(15);
+/// Time allowed for processing the backlog after the last event is produced.
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(15);
 
-/// Runs the demo; exit 1 when anything is lost, doubled or unfinished.
+/// Runs the demo. Exits with 1 if any event is lost, applied twice or unfinished.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let started = Instant::now();
     let world = World::create(arguments.dir.as_deref(), arguments.keep).await?;
@@ -79,8 +78,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         });
         document
             .as_object_mut()
-            .expect("an audit is an object")
-            .extend(extra.as_object().expect("the extra facts are an object").clone());
+            .expect("the audit is a JSON object")
+            .extend(extra.as_object().expect("the literal is a JSON object").clone());
         output::print_json(&document)?;
     } else {
         audit.print(kills, started.elapsed())?;
@@ -88,7 +87,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if !good {
         let folder = world.keep_for_inspection();
         eprintln!(
-            "demo: something is lost, doubled or unfinished; databases and logs are in {}",
+            "demo: some events were lost, applied twice or not finished; databases and logs are in {}",
             folder.display()
         );
         return Ok(Exit::Failed);
@@ -99,7 +98,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// Produces, kills and watches until the chain is at rest. False when it did not come to rest in time.
+/// Produces events and kills processes until everything is consumed. Returns `false` on timeout.
 async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) -> anyhow::Result<bool> {
     let mut service = OrderService::open(world).await?;
     let mut purchases = Purchases::new(arguments.seed);
@@ -121,13 +120,13 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
     });
     let mut plan = KillPlan::new(arguments.seed);
     let mut progress = Progress::new();
-    let mut rest_by = None;
+    let mut deadline = None;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        let seen = world.glance().await?;
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let seen = world.counts().await?;
         let made = *produced.borrow_and_update();
         let goal = if until.is_some() { made.max(1) } else { u64::from(events) };
-        processes.restart_dead(world)?;
+        processes.ensure_running(world)?;
         for (kind, done) in [(Kind::Relay, seen.sent), (Kind::Consumer, seen.applied)] {
             if plan.due(kind, share(done, goal)) {
                 processes.kill(kind, &mut plan, world).await?;
@@ -137,9 +136,9 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
         if !producer.is_finished() {
             continue;
         }
-        let by = *rest_by.get_or_insert_with(|| Instant::now() + REST_DEADLINE);
+        let by = *deadline.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT);
         if seen.sent + seen.dead == made && seen.undelivered == 0 {
-            // The plan's remaining kills hit idle processes; they are real all the same.
+            // Carry out the remaining kills on idle processes, so that every run has the same number.
             for kind in [Kind::Relay, Kind::Consumer] {
                 while plan.remaining(kind) {
                     processes.kill(kind, &mut plan, world).await?;
@@ -159,13 +158,12 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
     }
 }
 
-/// The share of `goal` that is done; both are far below what a float counts exactly.
 #[expect(clippy::cast_precision_loss, reason = "event counts of a demo stay below 2^52")]
 fn share(done: u64, goal: u64) -> f64 {
     done as f64 / goal as f64
 }
 
-/// Live progress on stderr: one line that is rewritten on a terminal, a line a second elsewhere.
+/// Progress on stderr: one updating line on a terminal, otherwise one line per second.
 struct Progress {
     terminal: bool,
     last: Option<Instant>,
@@ -176,7 +174,7 @@ impl Progress {
         Self { terminal: std::io::stderr().is_terminal(), last: None }
     }
 
-    fn show(&mut self, produced: u64, seen: world::Glance, processes: &Processes) {
+    fn show(&mut self, produced: u64, seen: world::Counts, processes: &Processes) {
         let pause = if self.terminal { Duration::from_millis(100) } else { Duration::from_secs(1) };
         if self.last.is_some_and(|last| last.elapsed() < pause) {
             return;
@@ -191,7 +189,7 @@ impl Progress {
             processes.kills(Kind::Consumer),
         );
         let mut stderr = std::io::stderr().lock();
-        // Progress that cannot be shown hinders nobody.
+        // The demo continues even if stderr is closed.
         let _ =
             if self.terminal { write!(stderr, "\r\x1b[2K{line}") } else { writeln!(stderr, "demo: {line}") };
     }

@@ -1,4 +1,4 @@
-//! Everything on the command line that reads what people wrote.
+//! Fuzz tests for the parsers of command-line values.
 
 use consign_operations::age;
 use consign_operations::dead::LetterId;
@@ -7,7 +7,7 @@ use seeded_fuzz::run;
 use crate::command::replay::window::{Moment, parse_key, parse_moment};
 use crate::pace;
 
-/// Ages and rates are read or refused; an age that was read is shown as it can be read again.
+/// The parsers never panic, and a formatted age parses to the same value.
 #[test]
 fn ages_and_rates() {
     run("ages_and_rates", |source| {
@@ -17,12 +17,12 @@ fn ages_and_rates() {
         }
         if let Ok(rate) = pace::parse_rate(&text) {
             let items = source.bits();
-            assert!(rate.span(items) <= rate.span(u64::MAX), "{text:?}");
+            assert!(rate.duration_of(items) <= rate.duration_of(u64::MAX), "{text:?}");
         }
     });
 }
 
-/// A date that was read has all its digits where the databases have theirs, which compare dates as text.
+/// A parsed timestamp has the databases' fixed-width format, because they compare timestamps as text.
 #[test]
 fn replay_moments() {
     const DATE: &str = "2026-03-01 12:30:45.250000";
@@ -41,7 +41,7 @@ fn replay_moments() {
     });
 }
 
-/// A key that was read is told as the same key, whatever its position holds.
+/// A formatted key parses to the same key, whatever characters its position contains.
 #[test]
 fn replay_keys() {
     run("replay_keys", |source| {
@@ -54,7 +54,7 @@ fn replay_keys() {
     });
 }
 
-/// A dead letter's name that was read is shown so that it is read as the same letter.
+/// A formatted dead letter id parses to the same id.
 #[test]
 fn dead_letter_names() {
     run("dead_letter_names", |source| {

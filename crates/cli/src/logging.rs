@@ -1,4 +1,4 @@
-//! Logs: on stderr, one line for each event, whatever stored and foreign texts are in it.
+//! Logging to stderr, with one line per entry even if a field contains line breaks.
 
 use std::fmt;
 use std::io::IsTerminal;
@@ -9,7 +9,7 @@ use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 
-/// Starts the log at the level that `CONSIGN_LOG` asks for.
+/// Starts logging with the filter in `CONSIGN_LOG`.
 pub fn start() {
     let filter = EnvFilter::new(filter(std::env::var("CONSIGN_LOG").ok()));
     let colour = std::io::stderr().is_terminal();
@@ -17,19 +17,19 @@ pub fn start() {
     log.with_ansi(colour).with_writer(std::io::stderr).init();
 }
 
-/// The database driver's own logs hold statements, and those may hold secrets: they stay off unless they are asked for by name.
-fn filter(asked: Option<String>) -> String {
-    match asked {
+/// Turns off sqlx's logs unless the filter names them, because they contain statements that may hold secrets.
+fn filter(requested: Option<String>) -> String {
+    match requested {
         None => "info,sqlx=off".into(),
-        Some(asked) if asked.contains("sqlx") => asked,
-        // Nothing asked for means errors.
-        Some(asked) if asked.trim().is_empty() => "error,sqlx=off".into(),
-        Some(asked) => format!("{asked},sqlx=off"),
+        Some(requested) if requested.contains("sqlx") => requested,
+        // An empty filter means errors only.
+        Some(requested) if requested.trim().is_empty() => "error,sqlx=off".into(),
+        Some(requested) => format!("{requested},sqlx=off"),
     }
 }
 
-/// Messages and fields without control characters: ids, keys and reasons come from rows, brokers and servers, which could forge
-/// lines and drive the terminal of whoever reads the log.
+/// Escapes control characters. Ids, keys and errors come from rows, brokers and servers, and could otherwise
+/// forge log lines or send escape sequences to a terminal.
 struct PrintableFields;
 
 impl<'writer> FormatFields<'writer> for PrintableFields {
@@ -41,13 +41,13 @@ impl<'writer> FormatFields<'writer> for PrintableFields {
 }
 
 #[cfg(test)]
-mod strangers {
+mod tests {
     use super::*;
 
-    /// X11: statements may hold passwords, as in a `setup.sql_file`.
+    /// Statements may contain passwords, for example in a `setup.sql_file`.
     #[test]
     fn statements_are_logged_only_when_the_driver_is_named() {
-        let filtered = |asked: &str| filter(Some(asked.into()));
+        let filtered = |requested: &str| filter(Some(requested.into()));
 
         assert_eq!(filter(None), "info,sqlx=off");
         assert_eq!(filtered("debug"), "debug,sqlx=off");

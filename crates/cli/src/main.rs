@@ -1,8 +1,8 @@
-//! The `consign` command.
+//! The `consign` binary.
 //!
-//! - `command`: one file per command; `lab`, `demo` and `bench` are in crates of their own.
-//! - `supervisor`: systemd. `signals`: draining. `reload`: SIGHUP. `retention`: what the relay forgets in the background.
-//! - `logging`: what goes to stderr while it runs. `actor`: who decides, for the audit. `pace`: how fast bulk work goes.
+//! - `command`: one file per subcommand. `demo`: the crash demo. `lab` and `bench` have their own crates.
+//! - `signals`: graceful shutdown. `reload`: SIGHUP. `supervisor`: systemd. `retention`: background purges.
+//! - `logging`: log output. `actor`: flags for the audit log. `pace`: rate limits for bulk commands.
 
 mod actor;
 mod command;
@@ -41,54 +41,54 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show the whole chain on embedded parts while its processes are killed; ends with a reconciliation.
+    /// Run a self-contained demo that kills processes and checks that no event is lost.
     Demo(demo::Arguments),
-    /// Run relay and consumers in one process.
+    /// Run the relay and the consumers in one process.
     Run(command::run::Arguments),
-    /// Run the relay alone.
+    /// Run only the relay, which publishes events from the outbox.
     Relay(command::run::Arguments),
-    /// Run the consumers alone; or check them, or show what one message would do.
+    /// Run only the consumers, check their setup, or dry-run one message.
     Consume(command::consume::Arguments),
-    /// Create the tables, or add what is missing to them.
+    /// Create missing tables, columns and indexes.
     Migrate(command::migrate::Arguments),
-    /// Counts per state, the oldest pending age, fenced settles, conflicts.
+    /// Show event counts, the backlog, and stuck events with their last error.
     Status(command::status::Arguments),
-    /// Ask the running process whether it is alive and ready.
+    /// Check whether the running process is alive and ready.
     Health(command::health::Arguments),
-    /// Check config, schema, isolation, clock, time zone and broker durability; each finding with its fix.
+    /// Check the config, databases and brokers, and suggest fixes.
     Doctor(command::doctor::Arguments),
-    /// Compare the broker with the config, or create what the config says.
+    /// Check or create the broker's exchanges, queues and topics.
     Topology(command::topology::Arguments),
-    /// List, show and resolve keys that came again with other content.
+    /// List and resolve business keys that arrived again with different content.
     Conflicts(command::conflicts::Arguments),
-    /// List, show, requeue and discard what was given up: events of the outbox and deliveries.
+    /// List, requeue and discard dead letters.
     Dead(command::dead::Arguments),
-    /// List effects at providers that may have been done, or were done twice.
+    /// List HTTP calls that have an unknown outcome or were executed twice.
     Effects(command::effects::Arguments),
-    /// Follow one event to the broker and to every consumer: what is proved, what is missing, and what nobody can tell.
+    /// Follow one event from the outbox through the broker to each consumer.
     Trace(command::trace::Arguments),
-    /// Compare business rows, events and effects, key by key; repair what is safe to repair.
+    /// Find and repair differences between business rows, events and consumers.
     Reconcile(command::reconcile::Arguments),
-    /// Serve the dashboard alone, without relay and consumers.
+    /// Serve only the web dashboard.
     Dashboard(command::dashboard::Arguments),
-    /// Publish sent events again under the same event ids: by id, type, aggregate or time.
+    /// Publish sent events again, selected by id, type, aggregate or time.
     Replay(command::replay::Arguments),
-    /// Delete sent events and markers that nobody needs any more, in small batches.
+    /// Delete old sent events and deduplication records in small batches.
     Purge(command::purge::Arguments),
-    /// Measure throughput on the configured parts.
+    /// Measure throughput and latency on the configured database and broker.
     #[cfg(feature = "tools")]
     Bench(consign_bench::Arguments),
-    /// Open every window between a commit, a message and an effect, the naive way and with consign.
+    /// Run failure scenarios with and without consign, and compare the results.
     #[cfg(feature = "tools")]
     Lab(consign_lab::Arguments),
-    /// Play a provider of payments and text messages that misbehaves on request, to try effects against.
+    /// Run a fake HTTP provider that fails on request.
     #[cfg(feature = "tools")]
     Stub(command::stub::Arguments),
-    /// A process of the lab, which it starts by itself.
+    /// Internal: a child process of `consign lab`.
     #[command(hide = true)]
     #[cfg(feature = "tools")]
     LabLife(consign_lab::LifeArguments),
-    /// Run the engines in a simulated world where everything goes wrong, seed by seed, and check what must hold.
+    /// Test the relay and consumer logic in a deterministic fault simulator.
     #[cfg(feature = "tools")]
     Sim(command::sim::Arguments),
 }
@@ -97,7 +97,7 @@ fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
-            // Help and version are no errors; everything else is a usage error.
+            // clap also returns `--help` and `--version` as errors.
             let exit = if error.use_stderr() { Exit::Usage } else { Exit::Fine };
             let _ = error.print();
             return exit.into();
@@ -153,7 +153,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
     }
 }
 
-/// The exit code of a failure: a config that cannot be used is a usage error wherever it surfaces.
+/// Returns the exit code for an error. An invalid config is a usage error anywhere in the chain of causes.
 fn exit_of(error: &anyhow::Error) -> Exit {
     if error.chain().any(<dyn std::error::Error>::is::<ConfigError>) { Exit::Usage } else { Exit::Failed }
 }
@@ -170,6 +170,6 @@ mod tests {
         let wrapped = config.context("starting the relay").unwrap_err();
 
         assert_eq!(exit_of(&wrapped), Exit::Usage);
-        assert_eq!(exit_of(&anyhow::anyhow!("the broker is away")), Exit::Failed);
+        assert_eq!(exit_of(&anyhow::anyhow!("the broker is unavailable")), Exit::Failed);
     }
 }

@@ -1,4 +1,4 @@
-//! How fast bulk work may go, and whether somebody asked it to stop.
+//! Rate limiting and cancellation for bulk commands.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -9,12 +9,12 @@ use tokio::time::Instant;
 
 use crate::signals;
 
-/// A batch takes at most this share of the rate, so that the work is spread evenly.
-const BATCH_SPAN: Duration = Duration::from_millis(100);
-/// The most items of a batch, which share a transaction.
+/// A batch holds at most this much time's worth of items, which spreads the load evenly.
+const BATCH_DURATION: Duration = Duration::from_millis(100);
+/// Maximum number of items in one batch, which is one transaction.
 pub const BATCH_MAX: usize = 100;
 
-/// How fast at most.
+/// The value of `--rate`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate {
     number: NonZeroU32,
@@ -22,22 +22,22 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// How long so many items take.
-    pub fn span(self, items: u64) -> Duration {
+    /// Returns how long `items` take at this rate.
+    pub fn duration_of(self, items: u64) -> Duration {
         let nanos = self.per.as_nanos().saturating_mul(items.into()) / u128::from(self.number.get());
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// Items that share a batch.
+    /// Returns the batch size for this rate.
     fn batch(self) -> usize {
-        let items = BATCH_SPAN.as_nanos() * u128::from(self.number.get()) / self.per.as_nanos();
+        let items = BATCH_DURATION.as_nanos() * u128::from(self.number.get()) / self.per.as_nanos();
         usize::try_from(items).unwrap_or(BATCH_MAX).clamp(1, BATCH_MAX)
     }
 }
 
-/// Reads `50/s`, `300/m`, or `50`, which is per second.
+/// Parses `50/s`, `300/m`, or `50`, which means per second.
 pub fn parse_rate(text: &str) -> Result<Rate, String> {
-    const FORM: &str = "write a number from 1 on per second or minute, such as 50/s or 300/m";
+    const FORM: &str = "write a positive number per second or minute, such as 50/s or 300/m";
     let (number, per) = match text.split_once('/') {
         None | Some((_, "s")) => (text.split('/').next().unwrap_or_default(), Duration::from_secs(1)),
         Some((number, "m")) => (number, Duration::from_mins(1)),
@@ -47,7 +47,7 @@ pub fn parse_rate(text: &str) -> Result<Rate, String> {
     Ok(Rate { number, per })
 }
 
-/// When the next batch may go, and whether somebody asked to stop.
+/// Delays batches to keep to a rate, and watches for a stop signal.
 pub struct Pace {
     rate: Option<Rate>,
     due: Instant,
@@ -55,32 +55,30 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Watches for Ctrl-C and SIGTERM from now on.
+    /// Starts watching for Ctrl-C and SIGTERM.
     pub fn new(rate: Option<Rate>) -> anyhow::Result<Self> {
         let (trigger, stop) = shutdown();
         signals::watch_between_steps(trigger)?;
         Ok(Self { rate, due: Instant::now(), stop })
     }
 
-    /// How many items may share a batch.
     pub fn batch(&self) -> usize {
         self.rate.map_or(BATCH_MAX, Rate::batch)
     }
 
-    /// Whether somebody asked to stop.
     pub fn is_stopped(&self) -> bool {
         self.stop.clone().requested().now_or_never().is_some()
     }
 
-    /// Waits for the turn of a batch of so many. `false` when somebody asked to stop.
+    /// Waits until a batch of `items` may start. Returns `false` if a stop signal arrived.
     pub async fn next(&mut self, items: usize) -> bool {
         tokio::select! {
             biased;
             () = self.stop.requested() => return false,
             () = tokio::time::sleep_until(self.due) => {}
         }
-        // After a slow batch the rate goes on; it is not caught up with.
-        self.due = Instant::now() + self.rate.map_or(Duration::ZERO, |rate| rate.span(items as u64));
+        // Count from now, so that a slow batch is not followed by a burst.
+        self.due = Instant::now() + self.rate.map_or(Duration::ZERO, |rate| rate.duration_of(items as u64));
         true
     }
 }
@@ -110,6 +108,6 @@ mod tests {
 
         assert_eq!((batch("5/s"), batch("100/s"), batch("300/m")), (1, 10, 1));
         assert_eq!(batch("4000000000/s"), BATCH_MAX);
-        assert_eq!(parse_rate("100/s").unwrap().span(250), Duration::from_millis(2_500));
+        assert_eq!(parse_rate("100/s").unwrap().duration_of(250), Duration::from_millis(2_500));
     }
 }

@@ -1,4 +1,4 @@
-//! SIGHUP: routes, retry policies and the relay's limits are read again while everything runs, and tables looked at.
+//! Reloads routes, retry policies, relay limits and table schemas on SIGHUP.
 
 use std::sync::Arc;
 
@@ -12,10 +12,11 @@ use consign_config::parts::Providers;
 use consign_config::{Config, ConfigArguments, Difference, Written};
 use consign_dashboard::Dashboard;
 
-/// Changes with each SIGHUP, since an operator may have migrated the tables; holds the last config that was taken.
+/// Holds the last accepted config. Notifies on every SIGHUP, even a rejected one, as tables may have been
+/// migrated.
 pub type Reloads = watch::Receiver<Option<Config>>;
 
-/// Gives providers the credentials of each config that is taken.
+/// Passes the credentials of each reloaded config to the HTTP providers.
 pub async fn rotate(providers: Providers, mut reloads: Reloads) {
     while reloads.changed().await.is_ok() {
         if let Some(config) = &*reloads.borrow_and_update() {
@@ -24,7 +25,7 @@ pub async fn rotate(providers: Providers, mut reloads: Reloads) {
     }
 }
 
-/// Gives the dashboard each config that is taken.
+/// Passes each reloaded config to the dashboard.
 pub async fn reconfigure(dashboard: Arc<Dashboard>, mut reloads: Reloads) {
     while reloads.changed().await.is_ok() {
         if let Some(config) = &*reloads.borrow_and_update() {
@@ -33,7 +34,7 @@ pub async fn reconfigure(dashboard: Arc<Dashboard>, mut reloads: Reloads) {
     }
 }
 
-/// Watches for SIGHUP in a task of its own and gives the relays what changed since `running`.
+/// Spawns a task that reloads the config on SIGHUP and sends the changes to the relays.
 pub fn watch(
     arguments: ConfigArguments,
     running: &Config,
@@ -62,7 +63,7 @@ pub fn watch(
                 }
                 Err(error) => {
                     migrated.send_modify(|_| ());
-                    tracing::error!(error = %format_args!("{error:#}"), "reload refused, the old config goes on");
+                    tracing::error!(error = %format_args!("{error:#}"), "reload rejected; keeping the old config");
                 }
             }
             supervisor::reloaded();
@@ -76,7 +77,7 @@ fn reload(arguments: &ConfigArguments, running: &Written) -> anyhow::Result<(Con
     match running.difference(&config.written) {
         Difference::Changeable(changes) => Ok((config, changes)),
         Difference::NeedsRestart(keys) => {
-            bail!("{} cannot change while it runs: restart to change that", keys.join(", "))
+            bail!("{} cannot change while the process runs: restart it to apply the change", keys.join(", "))
         }
     }
 }

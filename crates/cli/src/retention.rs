@@ -1,4 +1,4 @@
-//! What the outboxes of a config forget while relays run: sent rows beyond `retention_days`, attempts beyond `attempt_days`.
+//! Background purge of sent rows older than `retention_days` and attempts older than `attempt_days`.
 
 use anyhow::Context;
 use consign::retention::{Retention, Spans, forget};
@@ -7,29 +7,29 @@ use tokio::task::JoinSet;
 
 use consign_config::{Config, OutboxConfig};
 
-/// Starts forgetting in tasks of their own, one for each outbox.
+/// Spawns one purge task per outbox.
 pub fn start<S: Retention + 'static>(config: &Config, outboxes: Vec<S>, shutdown: &Shutdown) -> JoinSet<()> {
-    let mut forgetting = JoinSet::new();
+    let mut tasks = JoinSet::new();
     for (index, (outbox, store)) in config.outboxes.iter().zip(outboxes).enumerate() {
         let spans = Spans {
             sent: outbox.retention,
-            attempts: begins_database(&config.outboxes, index).then_some(config.attempts.retention),
+            attempts: is_first_in_database(&config.outboxes, index).then_some(config.attempts.retention),
         };
         let (name, stop) = (outbox.name.clone(), shutdown.clone());
-        forgetting.spawn(async move { forget(&name, &store, spans, stop).await });
+        tasks.spawn(async move { forget(&name, &store, spans, stop).await });
     }
-    forgetting
+    tasks
 }
 
-/// Whether no outbox before this one is in its database: those of a database share its log of attempts.
-fn begins_database(outboxes: &[OutboxConfig], index: usize) -> bool {
+/// Outboxes in one database share its attempt log, so only the first of them purges the log.
+fn is_first_in_database(outboxes: &[OutboxConfig], index: usize) -> bool {
     outboxes[..index].iter().all(|earlier| earlier.database != outboxes[index].database)
 }
 
-/// Waits until the steps at hand have ended.
-pub async fn end(mut forgetting: JoinSet<()>) -> anyhow::Result<()> {
-    while let Some(ended) = forgetting.join_next().await {
-        ended.context("the purge broke an invariant")?;
+/// Waits for the purge tasks to finish their current batch.
+pub async fn end(mut tasks: JoinSet<()>) -> anyhow::Result<()> {
+    while let Some(ended) = tasks.join_next().await {
+        ended.context("the background purge panicked")?;
     }
     Ok(())
 }
@@ -43,7 +43,7 @@ mod tests {
     use consign_config::Environment;
 
     #[test]
-    fn the_log_of_attempts_is_forgotten_once_in_every_database() {
+    fn one_outbox_per_database_purges_the_attempt_log() {
         let outbox =
             |table: &str, url: &str| format!("[[outbox]]\nname = {table:?}\ntable = {table:?}\n{url}\n");
         let shard = "url = \"sqlite:shard.db\"";
@@ -58,8 +58,8 @@ mod tests {
         let environment = Environment { variables: BTreeMap::new() };
         let config = Config::read("consign.toml", &text, Path::new("/"), &environment).unwrap();
 
-        let forgets = (0..4).map(|index| begins_database(&config.outboxes, index)).collect::<Vec<_>>();
+        let purges = (0..4).map(|index| is_first_in_database(&config.outboxes, index)).collect::<Vec<_>>();
 
-        assert_eq!(forgets, [true, false, true, false]);
+        assert_eq!(purges, [true, false, true, false]);
     }
 }

@@ -1,32 +1,33 @@
-//! SIGTERM and Ctrl-C: the first asks for a drain, the second ends the process at once.
+//! Handles SIGTERM and Ctrl-C. The first signal starts a graceful shutdown, and the second exits immediately.
 
 use std::time::Duration;
 
 use consign::shutdown::ShutdownTrigger;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The exit code of a process that a second signal ended.
+/// Exit code after a second signal.
 const FORCED: i32 = 1;
 
-/// `timeout` and some supervisors signal a process and, within a millisecond, its whole group: one wish, told twice. No
-/// person is that fast.
-const SAME_WISH: Duration = Duration::from_millis(100);
+/// Signals within this interval count as one. `timeout` and some supervisors signal a process and, within a
+/// millisecond, its whole process group.
+const DEBOUNCE: Duration = Duration::from_millis(100);
 
-/// Watches for signals in a task of its own.
+/// Spawns the signal handler for a long-running command.
 pub fn watch(trigger: ShutdownTrigger) -> anyhow::Result<()> {
     watch_with(
         trigger,
-        "draining: no more claims, waiting for what is in flight; a second signal ends at once",
-        "second signal: ending at once; leased rows come back by a sweep",
+        "draining: no new events are claimed, and in-flight work is finishing; a second signal exits \
+         immediately",
+        "second signal: exiting immediately; claimed events are retried when their leases expire",
     )
 }
 
-/// The same for a short command that works in small steps, each of which is whole.
+/// Spawns the signal handler for a command that works in small atomic steps.
 pub fn watch_between_steps(trigger: ShutdownTrigger) -> anyhow::Result<()> {
     watch_with(
         trigger,
-        "stopping after this step; a second signal ends at once",
-        "second signal: ending at once; the step at hand may or may not have been committed",
+        "stopping after this step; a second signal exits immediately",
+        "second signal: exiting immediately; the current step may or may not have been committed",
     )
 }
 
@@ -42,8 +43,8 @@ fn watch_with(trigger: ShutdownTrigger, first: &'static str, second: &'static st
                 either(&mut terminate, &mut interrupt).await;
             }
         };
-        let _: Result<(), _> = tokio::time::timeout(SAME_WISH, again).await;
-        tracing::debug!("from now on a signal is a second one");
+        let _: Result<(), _> = tokio::time::timeout(DEBOUNCE, again).await;
+        tracing::debug!("the next signal will force an exit");
         either(&mut terminate, &mut interrupt).await;
         tracing::warn!("{second}");
         std::process::exit(FORCED);

@@ -1,11 +1,11 @@
-// What a page gains by script: live numbers, keys, copying. It writes text and one attribute, never markup.
+// Adds live updates, keyboard shortcuts and copy buttons. Sets only text and attributes, never markup.
 "use strict";
 
 const LIVE_EVERY = 2000;
 const LIVE_WITHIN = 10000;
 const all = (selector) => [...document.querySelectorAll(selector)];
 
-// Short requests instead of a stream: a browser has six connections to a host, and a seventh tab would wait for ever.
+// Poll instead of streaming: browsers allow six connections per host, so a seventh tab would hang.
 async function renew() {
   const answer = await fetch(document.body.dataset.liveFrom, { signal: AbortSignal.timeout(LIVE_WITHIN) });
   const texts = await answer.json();
@@ -29,13 +29,13 @@ async function live() {
 }
 setTimeout(live, LIVE_EVERY);
 
-// Browsers give the clipboard to https and loopback only.
+// The clipboard API exists only on HTTPS and loopback addresses.
 for (const button of navigator.clipboard ? all("[data-copy]") : []) {
   button.hidden = false;
   button.onclick = () => navigator.clipboard.writeText(button.previousElementSibling.textContent);
 }
 
-// Keys of one letter can be switched off (WCAG 2.1.4). None of them changes data.
+// Single-key shortcuts can be turned off (WCAG 2.1.4). No shortcut changes data.
 const help = document.getElementById("keys");
 const wanted = help.querySelector("input");
 help.hidden = false;

@@ -1,4 +1,4 @@
-//! Whose a request is, and whether it comes from where it should.
+//! Authenticates requests, and checks their host and origin.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -19,30 +19,30 @@ use crate::{lock, unix_time};
 
 pub const SESSION_COOKIE: &str = "consign_session";
 pub const SESSION: Duration = Duration::from_hours(12);
-/// An address may show so many wrong tokens within so long.
+/// Maximum number of wrong tokens per client address, and the period in which they are counted.
 pub const GUESSES: (u32, Duration) = (10, Duration::from_mins(1));
-/// So many addresses are remembered; further ones count as one.
+/// Maximum number of tracked addresses. Any further addresses share one counter.
 const GUESSERS_MAX: usize = 10_000;
 
 /// Top-level domains that do not exist in the public DNS and that service discovery uses.
 const PRIVATE_DOMAINS: [&str; 5] = ["svc", "local", "internal", "localhost", "consul"];
 
-/// Somebody who got in.
+/// An authenticated user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visitor {
-    /// For the audit.
+    /// The name recorded in the audit log.
     pub name: String,
     pub permission: Permission,
-    pub by: Entrance,
+    pub by: AuthMethod,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Entrance {
-    /// No browser adds that header by itself, so no other site can have caused the request.
+pub enum AuthMethod {
+    /// Browsers never add this header automatically, so the request cannot be a cross-site forgery.
     Bearer,
     Cookie,
     Proxy,
-    /// The config asks for nothing.
+    /// The config requires no authentication.
     Open,
 }
 
@@ -54,7 +54,7 @@ pub enum Refusal {
 
 pub struct Gate {
     pub settings: DashboardConfig,
-    /// Wrong tokens by address, since this moment.
+    /// The start of the current period, and the number of wrong tokens per address.
     guesses: Mutex<(Instant, HashMap<Option<IpAddr>, u32>)>,
 }
 
@@ -66,12 +66,12 @@ impl Gate {
     pub fn visitor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<Visitor, Refusal> {
         let DashboardConfig { tokens, proxy, url, .. } = &self.settings;
         if tokens.is_empty() && proxy.is_none() {
-            // A proxy in front opens the loopback address to whoever reaches the proxy.
+            // Behind a proxy, anyone who reaches the proxy also reaches the loopback address.
             let is_local = url
                 .as_ref()
                 .is_none_or(|url| address(&url.host).is_some_and(|address| address.is_loopback()));
             let permission = if is_local { Permission::Operator } else { Permission::Viewer };
-            return Ok(Visitor { name: "anonymous".into(), permission, by: Entrance::Open });
+            return Ok(Visitor { name: "anonymous".into(), permission, by: AuthMethod::Open });
         }
         if let Some(proxy) = proxy.as_ref().filter(|proxy| proxy.is_at(peer))
             && let Some(user) = only(headers, &proxy.user).filter(|user| !user.is_empty())
@@ -80,20 +80,22 @@ impl Gate {
             let acts = groups
                 .any(|group| !group.is_empty() && proxy.operators.iter().any(|operators| operators == group));
             let permission = if acts { Permission::Operator } else { Permission::Viewer };
-            return Ok(Visitor { name: user.into(), permission, by: Entrance::Proxy });
+            return Ok(Visitor { name: user.into(), permission, by: AuthMethod::Proxy });
         }
         let shown = only(headers, AUTHORIZATION.as_str()).and_then(|shown| shown.split_once(' '));
         let (token, by) = match shown.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")) {
-            Some((_, secret)) => (self.token(peer, secret)?, Entrance::Bearer),
+            Some((_, secret)) => (self.token(peer, secret)?, AuthMethod::Bearer),
             None => (
-                cookies(headers, SESSION_COOKIE).find_map(|it| self.owner(it)).ok_or(Refusal::Unknown)?,
-                Entrance::Cookie,
+                cookies(headers, SESSION_COOKIE)
+                    .find_map(|it| self.session_token(it))
+                    .ok_or(Refusal::Unknown)?,
+                AuthMethod::Cookie,
             ),
         };
         Ok(Visitor { name: token.name.clone(), permission: token.permission, by })
     }
 
-    /// The token with this secret. How long the comparison takes tells nothing about it.
+    /// Finds the token with this secret, using a constant-time comparison.
     pub fn token(&self, peer: IpAddr, secret: &str) -> Result<&Token, Refusal> {
         let (since, guesses) = &mut *lock(&self.guesses);
         if since.elapsed() >= GUESSES.1 || guesses.is_empty() {
@@ -115,7 +117,7 @@ impl Gate {
         })
     }
 
-    fn owner(&self, shown: &str) -> Option<&Token> {
+    fn session_token(&self, shown: &str) -> Option<&Token> {
         let until = shown
             .split_once('.')?
             .0
@@ -129,8 +131,8 @@ impl Gate {
             .find(|token| session(token, until).as_bytes().ct_eq(shown.as_bytes()).into())
     }
 
-    /// Whether the request is meant for this process. Anybody can make a name of their own lead to 127.0.0.1, and their pages
-    /// would then be of one origin with ours; an address cannot be turned that way.
+    /// Returns whether `Host` is an IP address or the configured name. This prevents DNS rebinding, in which
+    /// an attacker points a name at 127.0.0.1 so that their pages share an origin with the dashboard.
     pub fn is_addressed(&self, headers: &HeaderMap) -> bool {
         let is_public = |host: &str| {
             self.settings.url.as_ref().is_some_and(|url| name(&url.host).eq_ignore_ascii_case(name(host)))
@@ -138,13 +140,14 @@ impl Gate {
         only(headers, HOST.as_str()).is_some_and(|host| address(host).is_some() || is_public(host))
     }
 
-    /// Whether `/metrics` may answer under the request's `Host`. A page that uses DNS rebinding has no token, and its name is in
-    /// the public DNS. It can set the headers of a proxy, though, which count if the proxy and the browser run on this machine.
+    /// Returns whether to serve `/metrics` for this `Host`. A page that uses DNS rebinding has a public DNS
+    /// name and no token. It can set proxy headers, however, so these do not count if the request comes from
+    /// this machine.
     pub fn may_scrape(&self, visitor: &Visitor, peer: IpAddr, headers: &HeaderMap) -> bool {
         let is_authenticated = match visitor.by {
-            Entrance::Bearer | Entrance::Cookie => true,
-            Entrance::Proxy => !peer.to_canonical().is_loopback(),
-            Entrance::Open => false,
+            AuthMethod::Bearer | AuthMethod::Cookie => true,
+            AuthMethod::Proxy => !peer.to_canonical().is_loopback(),
+            AuthMethod::Open => false,
         };
         let is_private = |host: &str| {
             let domain = name(host).trim_end_matches('.').rsplit_once('.').map(|(_, domain)| domain);
@@ -152,15 +155,16 @@ impl Gate {
                 PRIVATE_DOMAINS.iter().any(|private| domain.eq_ignore_ascii_case(private))
             })
         };
-        // Every browser sends the header.
+        // Browsers always send `Host`.
         is_authenticated
             || !headers.contains_key(HOST)
             || self.is_addressed(headers)
             || only(headers, HOST.as_str()).is_some_and(is_private)
     }
 
-    /// Whether one of our own pages made the request. Over plain http browsers send `Sec-Fetch-Site` to loopback addresses only.
-    pub fn is_from_here(&self, headers: &HeaderMap) -> bool {
+    /// Returns whether a dashboard page sent the request. Over plain HTTP, browsers send `Sec-Fetch-Site`
+    /// only to loopback addresses.
+    pub fn is_same_origin(&self, headers: &HeaderMap) -> bool {
         let public = self
             .settings
             .url
@@ -174,10 +178,11 @@ impl Gate {
         origin.into_iter().chain(site).reduce(|one, other| one && other).unwrap_or(false)
     }
 
-    /// The value of `Set-Cookie` in the response to a request with these headers.
+    /// Builds the `Set-Cookie` value for the response to a request with these headers.
     ///
-    /// Browsers drop a `Secure` cookie that arrives over plain http, as at the process's own address. `Origin` shows the scheme
-    /// that the browser used. `Host` only suggests it, because a proxy may rewrite it, so a session does not rely on `Host`.
+    /// Browsers drop a `Secure` cookie that arrives over plain HTTP, as it does at the process's own address.
+    /// `Origin` shows which scheme the browser used. A proxy may rewrite `Host`, so the session cookie does
+    /// not rely on it.
     pub fn cookie(&self, request: &HeaderMap, name: &str, value: &str, lasts: Duration) -> String {
         let url = self.settings.url.as_ref();
         let path = url.map(|url| url.prefix.as_str()).filter(|prefix| !prefix.is_empty()).unwrap_or("/");
@@ -186,12 +191,13 @@ impl Gate {
             None => name != SESSION_COOKIE && only(request, HOST.as_str()).and_then(address).is_some(),
         };
         let secure = if url.is_some_and(|url| url.is_https) && !is_plain { "; Secure" } else { "" };
-        // Not Strict: the link of an alert is to open its page. No GET changes anything.
+        // Lax instead of Strict, so that links in alerts open their page. GET requests never change data.
         format!("{name}={value}; Path={path}; Max-Age={}; HttpOnly; SameSite=Lax{secure}", lasts.as_secs())
     }
 }
 
-/// What proves that somebody has shown a token. Every process with that token accepts it, and none once the token is changed.
+/// Signs a session with the token. Every process that has the token accepts the session, until the token
+/// changes.
 pub fn session(token: &Token, until: Duration) -> String {
     let mut code = Hmac::<Sha256>::new_from_slice(token.secret.expose().as_bytes())
         .expect("HMAC takes keys of any length");
@@ -205,18 +211,19 @@ pub fn cookies<'h>(headers: &'h HeaderMap, name: &'h str) -> impl Iterator<Item 
     all.filter_map(move |cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
-/// A header that is there once. Of two, one is the client's, which a proxy failed to take away.
+/// Returns a header only if it occurs once. A second value may be a forged one that the proxy failed to
+/// remove.
 fn only<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     let mut all = headers.get_all(name).into_iter();
     str::from_utf8(all.next().filter(|_| all.next().is_none())?.as_bytes()).ok()
 }
 
-/// A host without its port.
+/// Strips the port from a host.
 fn name(host: &str) -> &str {
     host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name)
 }
 
-/// The address that a host is, whatever name servers say.
+/// Returns the host's address if it is an IP literal or `localhost`, without using DNS.
 fn address(host: &str) -> Option<IpAddr> {
     match name(host) {
         "localhost" => Some([127, 0, 0, 1].into()),

@@ -1,5 +1,5 @@
-//! The numbers of all processes, and their past for charts. Each process writes its own into `consign_process` and reads those of
-//! the others, so that any of them can show the whole.
+//! Metrics of all processes, and their history for charts. Each process writes its metrics to
+//! `consign_process` and reads those of the others, so that every dashboard shows the whole deployment.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -12,19 +12,19 @@ use tokio::time::{Instant, sleep};
 
 use crate::{Dashboard, VERSION, lock, real};
 
-/// Rates are taken over this long.
+/// Interval between metric snapshots, over which rates are computed.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
-/// Failed publishes are averaged over this many counts, which is a minute.
+/// Number of snapshots over which failed publishes are averaged, which is one minute.
 const FAILURE_SNAPSHOTS: usize = 30;
 const EXCHANGE_EVERY: Duration = Duration::from_secs(5);
-/// A process that has said nothing for so long is gone.
-const SILENT: Duration = Duration::from_secs(20);
-/// A chart has so many points.
+/// A process is removed from the list if it has not reported for this long.
+const REPORT_TTL: Duration = Duration::from_secs(20);
+/// Number of points in a chart.
 pub const POINTS: u16 = 240;
-/// What the charts span.
-const SPANS: [Duration; 2] = [Duration::from_hours(1), Duration::from_hours(24)];
+/// The periods that the charts cover.
+const PERIODS: [Duration; 2] = [Duration::from_hours(1), Duration::from_hours(24)];
 
-/// What one process says of itself. Releases run side by side, so whatever is absent has a default.
+/// One process's report. Different releases may run side by side, so every field has a default.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Process {
@@ -32,24 +32,24 @@ pub struct Process {
     pub command: String,
     pub version: String,
     pub unready: Vec<String>,
-    /// Gauges, and the recent means of histograms, under the metric's name and its labels' values with spaces between.
+    /// Gauges and recent histogram means, keyed by the metric name and label values joined with spaces.
     levels: BTreeMap<String, f64>,
-    /// Counters, by the second.
+    /// Counter increases per second.
     rates: BTreeMap<String, f64>,
 }
 
-/// The numbers of all processes as one.
+/// The combined metrics of all processes.
 #[derive(Debug, Default)]
 pub struct Figures(BTreeMap<String, f64>);
 
-/// One number for each handoff.
+/// One value for each step: outbox, publish and consume.
 pub type Point = [Option<f64>; 3];
 
 pub struct Board {
     own: Mutex<Process>,
-    /// Or why they are not known; `None` before they were asked for.
+    /// The other processes, or the error from reading them. `None` before the first read.
     others: Mutex<Option<Result<Vec<Process>, String>>>,
-    /// For each of [`SPANS`] the highest numbers of each step, by the step's number since the start.
+    /// For each of [`PERIODS`], the peak values of each time step, with the step's number since startup.
     past: Mutex<[VecDeque<(u128, Point)>; 2]>,
 }
 
@@ -64,18 +64,18 @@ impl Board {
         Self { own: Mutex::new(own), others: Mutex::default(), past: Mutex::default() }
     }
 
-    /// This one first.
+    /// Returns all processes, starting with this one.
     pub fn processes(&self) -> Vec<Process> {
         let own = lock(&self.own).clone();
         std::iter::once(own).chain(lock(&self.others).iter().flatten().flatten().cloned()).collect()
     }
 
-    /// Why other processes are not known.
-    pub fn blindness(&self) -> Option<String> {
+    /// Returns the error that prevented reading the other processes.
+    pub fn exchange_error(&self) -> Option<String> {
         lock(&self.others).as_ref()?.as_ref().err().cloned()
     }
 
-    /// Rates add up. Of levels the worst counts.
+    /// Combines all processes by adding their rates and taking the worst value of each gauge.
     pub fn figures(&self) -> Figures {
         let mut all = BTreeMap::new();
         for Process { levels, rates, .. } in self.processes() {
@@ -90,14 +90,14 @@ impl Board {
         Figures(all)
     }
 
-    /// The last hour and the last day of a handoff, the oldest point first.
+    /// Returns one step's points for the last hour and the last day, oldest first.
     pub fn charts(&self, handoff: usize) -> [Vec<Option<f64>>; 2] {
         lock(&self.past).each_ref().map(|points| points.iter().map(|(_, point)| point[handoff]).collect())
     }
 
-    fn remember(&self, since_start: Duration, now: Point) {
-        for (points, span) in lock(&self.past).iter_mut().zip(SPANS) {
-            let step = since_start.as_millis() * u128::from(POINTS) / span.as_millis();
+    fn record(&self, since_start: Duration, now: Point) {
+        for (points, period) in lock(&self.past).iter_mut().zip(PERIODS) {
+            let step = since_start.as_millis() * u128::from(POINTS) / period.as_millis();
             match points.back_mut().filter(|(last, _)| *last == step) {
                 Some((_, point)) => {
                     *point = [0, 1, 2].map(|at| point[at].into_iter().chain(now[at]).reduce(f64::max));
@@ -110,7 +110,8 @@ impl Board {
 }
 
 impl Figures {
-    /// The series of a metric whose first labels are these, each with the first label of all. `*` stands for any.
+    /// Returns the first label and the value of each series whose labels start with `labels`. `*` matches any
+    /// label.
     pub fn each<'f>(&'f self, metric: Metric, labels: &'f [&str]) -> impl Iterator<Item = (&'f str, f64)> {
         let named = self.0.range(format!("{} ", metric.name)..format!("{}!", metric.name));
         named.filter_map(move |(series, number)| {
@@ -123,18 +124,18 @@ impl Figures {
         })
     }
 
-    /// Their sum; `None` when none is known.
+    /// Sums the matching series, or returns `None` if there are none.
     pub fn sum(&self, metric: Metric, labels: &[&str]) -> Option<f64> {
         self.each(metric, labels).map(|(_, number)| number).reduce(|sum, number| sum + number)
     }
 }
 
-/// Keeps this process's numbers and the charts up to date. Nobody is asked.
+/// Updates this process's report and the charts from memory.
 pub async fn count(dashboard: Arc<Dashboard>) {
     let (board, started) = (&dashboard.board, Instant::now());
     let mut recent = VecDeque::from([(Snapshot::default(), started)]);
     loop {
-        // The first numbers are wanted soon after the start.
+        // Take the first snapshots sooner, so that the page has numbers right after startup.
         sleep(COUNT_EVERY.min(started.elapsed() + COUNT_EVERY / 10)).await;
         let now = dashboard.registry.snapshot();
         if let (Some((before, then)), Some((oldest, since))) = (recent.back(), recent.front()) {
@@ -150,7 +151,7 @@ pub async fn count(dashboard: Arc<Dashboard>) {
             figures.sum(PUBLISHES, &["*", "*", "confirmed"]),
             figures.sum(DELIVERIES, &["*", "applied"]),
         ];
-        board.remember(started.elapsed(), point);
+        board.record(started.elapsed(), point);
     }
 }
 
@@ -178,8 +179,8 @@ impl Process {
                 (Value::Histogram(buckets, sum), Some(Value::Histogram(earlier, earlier_sum)))
                     if buckets != earlier =>
                 {
-                    let spans = buckets.iter().sum::<u64>() - earlier.iter().sum::<u64>();
-                    self.levels.insert(name, sum.saturating_sub(*earlier_sum).as_secs_f64() / real(spans))
+                    let samples = buckets.iter().sum::<u64>() - earlier.iter().sum::<u64>();
+                    self.levels.insert(name, sum.saturating_sub(*earlier_sum).as_secs_f64() / real(samples))
                 }
                 (Value::Counter(_) | Value::Histogram(..), _) => None,
             };
@@ -187,7 +188,8 @@ impl Process {
     }
 }
 
-/// Tells the others and hears them. Without the table, or the right to use it, the pages say so and the log stays quiet.
+/// Periodically writes this process's report and reads the others. Errors, such as a missing table or
+/// privilege, appear on the pages instead of in the log.
 pub async fn exchange(dashboard: Arc<Dashboard>) {
     loop {
         let others = others(&dashboard).await.map_err(|error| format!("{error:#}"));
@@ -199,15 +201,15 @@ pub async fn exchange(dashboard: Arc<Dashboard>) {
 async fn others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
     let (home, id) = (&dashboard.store().await?.home, &dashboard.id);
     let facts = serde_json::to_string(&*lock(&dashboard.board.own))?;
-    // An account that may only read still sees the others.
-    if let Err(error) = home.hold(id, id, &facts, SILENT).await {
-        tracing::debug!(%error, "other processes are not told of this one");
+    // A read-only account can still see the other processes.
+    if let Err(error) = home.hold(id, id, &facts, REPORT_TTL).await {
+        tracing::debug!(%error, "cannot write this process's report for other dashboards");
     }
     let others = home.held().await?.into_iter().filter(|(subject, _)| subject != id);
     Ok(others.filter_map(|(_, facts)| serde_json::from_str(&facts).ok()).collect())
 }
 
-/// Takes this process off the board, if it is there.
+/// Removes this process's report from the table.
 pub async fn leave(dashboard: &Dashboard) -> anyhow::Result<()> {
     if matches!(*lock(&dashboard.board.others), Some(Ok(_))) {
         dashboard.store().await?.home.hold(&dashboard.id, &dashboard.id, "", Duration::ZERO).await?;
@@ -274,7 +276,7 @@ mod tests {
     fn charts_keep_their_size_for_days_and_lose_no_peak() {
         let board = Board::new("a", "run");
         for second in (0..2 * 86_400).step_by(5) {
-            board.remember(Duration::from_secs(second), [Some(f64::from(second == 100_005)), None, None]);
+            board.record(Duration::from_secs(second), [Some(f64::from(second == 100_005)), None, None]);
         }
 
         let [hour, day] = board.charts(0);

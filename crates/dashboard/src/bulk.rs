@@ -1,5 +1,5 @@
-//! Deciding about many dead letters beside the request that asked for it. A requeue takes one, then ten, then the rest, and goes on
-//! only while all before have come through.
+//! Requeues or discards dead letters in a background task. A requeue starts with one dead letter, then ten,
+//! then the rest, and continues only while all earlier ones succeed.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -14,34 +14,34 @@ use crate::{Dashboard, lock};
 
 const FIRST_STEPS: [usize; 2] = [1, 10];
 const STEP: usize = 50;
-/// How long a step may take to come through, and how often that is looked at.
-const PATIENCE: Duration = Duration::from_mins(2);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Time allowed for the dead letters of one step to be processed.
+const STEP_TIMEOUT: Duration = Duration::from_mins(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub struct Task {
     pub id: String,
     pub verb: Verb,
     pub letters: Vec<LetterId>,
     pub is_stopped: AtomicBool,
-    /// For each letter that had its turn: what was done, or why nothing was.
+    /// The description or error for each dead letter handled so far.
     pub lines: Mutex<Vec<(LetterId, Result<String, String>)>>,
     pub end: Mutex<Option<End>>,
 }
 
-/// Letters that have no line by then are untouched.
+/// How a task ended. Dead letters without an entry in `lines` are unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
     Finished,
     Stopped,
-    /// With its reason.
-    DiedAgain(LetterId, String),
-    /// It is neither through nor dead.
+    /// A requeued dead letter failed again, with this reason.
+    DeadAgain(LetterId, String),
+    /// A requeued dead letter neither succeeded nor failed in time.
     Waits(LetterId),
     Failed(String),
 }
 
 impl Task {
-    /// Begins the work, which ends with the process at the latest: between two transactions.
+    /// Spawns the task. If the process exits, the task ends between two transactions.
     pub fn start(dashboard: Arc<Dashboard>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> Arc<Self> {
         let id = uuid::Uuid::new_v4().to_string();
         let task = Arc::new(Self {
@@ -77,7 +77,9 @@ impl Task {
                 && let Some(refusal) =
                     too_old(decider.store, decider.config, &step, &Filters::default()).await?
             {
-                return Ok(End::Failed(format!("{refusal}, with `consign dead requeue`")));
+                return Ok(End::Failed(format!(
+                    "{refusal} (--force needs the command `consign dead requeue`)"
+                )));
             }
             let mut requeued = Vec::new();
             for batch in batches(&step, STEP).collect::<Vec<_>>() {
@@ -86,15 +88,15 @@ impl Task {
                     lock(&self.lines).push((id.clone(), result.map_err(|error| format!("{error:#}"))));
                 }
             }
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + STEP_TIMEOUT;
             for id in requeued {
                 loop {
-                    match hindrance(&decider, &inbox, id).await? {
+                    match unfinished(&decider, &inbox, id).await? {
                         None => break,
                         Some(End::Waits(_)) if self.is_stopped.load(Ordering::Relaxed) => {
                             return Ok(End::Stopped);
                         }
-                        Some(End::Waits(_)) if Instant::now() < deadline => sleep(LOOK_EVERY).await,
+                        Some(End::Waits(_)) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
                         Some(end) => return Ok(end),
                     }
                 }
@@ -103,7 +105,8 @@ impl Task {
         Ok(End::Finished)
     }
 
-    /// The next letters that are as they were shown. An event that somebody requeued meanwhile could be discarded, too.
+    /// Takes the next `size` ids that are still dead. Otherwise a discard could hit an event that was just
+    /// requeued.
     async fn still_dead(
         &self,
         decider: &Decider<'_>,
@@ -117,16 +120,17 @@ impl Task {
             if find(decider.store, decider.config, id).await?.is_some_and(|letter| letter.is_dead()) {
                 step.push(id.clone());
             } else {
-                lock(&self.lines).push((id.clone(), Err("it is no longer dead".into())));
+                lock(&self.lines)
+                    .push((id.clone(), Err("skipped, because it is no longer a dead letter".into())));
             }
         }
         Ok(step)
     }
 }
 
-/// Why a letter that was requeued has not come through, unless it has.
-async fn hindrance(decider: &Decider<'_>, inbox: &Inbox, id: &LetterId) -> anyhow::Result<Option<End>> {
-    // A sent row may be deleted at once.
+/// Returns `None` if a requeued dead letter has succeeded, and otherwise its current state.
+async fn unfinished(decider: &Decider<'_>, inbox: &Inbox, id: &LetterId) -> anyhow::Result<Option<End>> {
+    // A sent row may be deleted immediately.
     let Some(letter) = find(decider.store, decider.config, id).await? else { return Ok(None) };
     let (waits, is_dead) = match &letter {
         Letter::Event { event, .. } => (matches!(event.status.as_str(), "NEW" | "SENDING"), letter.is_dead()),
@@ -135,6 +139,6 @@ async fn hindrance(decider: &Decider<'_>, inbox: &Inbox, id: &LetterId) -> anyho
             (traced.parked.is_some(), traced.dead.is_some_and(|record| record.resolution.is_none()))
         }
     };
-    let died = || End::DiedAgain(id.clone(), letter.reason().unwrap_or_default().to_owned());
-    Ok(is_dead.then(died).or_else(|| waits.then(|| End::Waits(id.clone()))))
+    let dead_again = || End::DeadAgain(id.clone(), letter.reason().unwrap_or_default().to_owned());
+    Ok(is_dead.then(dead_again).or_else(|| waits.then(|| End::Waits(id.clone()))))
 }

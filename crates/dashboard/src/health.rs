@@ -1,4 +1,4 @@
-//! Whether the process lives, and whether it can do its work. The first fails only for what a restart heals.
+//! Liveness and readiness. Liveness fails only for problems that a restart can fix.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -12,89 +12,91 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::lock;
 
-/// How often a loop shows that it turns.
-const TURN: Duration = Duration::from_secs(1);
-/// A loop that has not turned for so long is stuck, or has panicked.
+/// Interval between the heartbeats of a task.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+/// A task without a heartbeat for this long is stuck or has panicked.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
 
-/// What each part of the process last said.
+/// The last reported state of each part of the process.
 pub struct Health {
     shutdown: Shutdown,
-    /// When each loop turned last.
-    turns: Mutex<BTreeMap<String, Instant>>,
-    /// What is not ready, and why.
-    hindrances: Mutex<BTreeMap<String, &'static str>>,
-    /// The consumers whose progress counts, by their part.
+    /// The time of each task's last heartbeat.
+    heartbeats: Mutex<BTreeMap<String, Instant>>,
+    /// The parts that are not ready, with reasons.
+    problems: Mutex<BTreeMap<String, &'static str>>,
+    /// The consumers whose progress affects readiness, by part name.
     consumers: Mutex<BTreeMap<String, Arc<MeasuredConsumer>>>,
 }
 
 impl Health {
-    /// A process that starts.
+    /// Creates the state of a process that is still starting.
     pub fn new(shutdown: Shutdown) -> Self {
-        let hindrances = BTreeMap::from([(Self::PROCESS.to_owned(), "starts")]);
+        let problems = BTreeMap::from([(Self::PROCESS.to_owned(), "starting")]);
         Self {
             shutdown,
-            turns: Mutex::default(),
-            hindrances: Mutex::new(hindrances),
+            heartbeats: Mutex::default(),
+            problems: Mutex::new(problems),
             consumers: Mutex::default(),
         }
     }
 
-    /// The part that is the process itself.
+    /// The part name of the process itself.
     pub const PROCESS: &str = "process";
 
-    /// Says what keeps a part from being ready, or that nothing does.
-    pub fn tell(&self, part: &str, hindrance: Option<&'static str>) {
-        let mut hindrances = lock(&self.hindrances);
-        match hindrance {
-            Some(why) => hindrances.insert(part.to_owned(), why),
-            None => hindrances.remove(part),
+    /// Records why a part is not ready, or `None` if it is ready.
+    pub fn report(&self, part: &str, problem: Option<&'static str>) {
+        let mut problems = lock(&self.problems);
+        match problem {
+            Some(why) => problems.insert(part.to_owned(), why),
+            None => problems.remove(part),
         };
     }
 
-    /// Makes the process unready while this consumer makes no progress although messages wait. Returns the observer, for the
-    /// consumer's runtime.
+    /// Makes the process unready while messages wait and this consumer makes no progress. Returns the shared
+    /// observer.
     pub fn watch(&self, consumer: &str, observer: MeasuredConsumer) -> Arc<MeasuredConsumer> {
         let observer = Arc::new(observer);
         lock(&self.consumers).insert(format!("consumer {consumer}"), Arc::clone(&observer));
         observer
     }
 
-    /// Whether the process has begun its work.
+    /// Returns whether startup has finished.
     pub fn has_started(&self) -> bool {
-        !lock(&self.hindrances).contains_key(Self::PROCESS)
+        !lock(&self.problems).contains_key(Self::PROCESS)
     }
 
-    /// Runs a loop, and watches that its task turns.
-    pub async fn turning<T>(&self, name: String, work: impl Future<Output = T>) -> T {
+    /// Runs `work` and records heartbeats for its task.
+    pub async fn with_heartbeat<T>(&self, name: String, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
-        let mut turns = interval(TURN);
-        turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut heartbeats = interval(HEARTBEAT);
+        heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 ended = &mut work => {
-                    lock(&self.turns).remove(&name);
+                    lock(&self.heartbeats).remove(&name);
                     return ended;
                 }
-                now = turns.tick() => drop(lock(&self.turns).insert(name.clone(), now)),
+                now = heartbeats.tick() => drop(lock(&self.heartbeats).insert(name.clone(), now)),
             }
         }
     }
 
-    /// The loops that do not turn.
+    /// Describes each task whose heartbeat has stopped.
     pub fn stuck(&self) -> Vec<String> {
-        let turns = lock(&self.turns);
-        let still = turns.iter().map(|(name, turned)| (name, turned.elapsed()));
-        let stuck = still.filter(|(_, still)| *still > STUCK_AFTER);
-        stuck.map(|(name, still)| format!("{name}: has not turned for {} s", still.as_secs())).collect()
+        let heartbeats = lock(&self.heartbeats);
+        let silent_for = heartbeats.iter().map(|(name, last)| (name, last.elapsed()));
+        let stuck = silent_for.filter(|(_, silent_for)| *silent_for > STUCK_AFTER);
+        stuck
+            .map(|(name, silent_for)| format!("{name}: no heartbeat for {} s", silent_for.as_secs()))
+            .collect()
     }
 
-    /// What is not ready.
+    /// Describes each part that is not ready.
     pub fn unready(&self) -> Vec<String> {
         let mut unready: Vec<String> =
-            lock(&self.hindrances).iter().map(|(part, why)| format!("{part}: {why}")).collect();
+            lock(&self.problems).iter().map(|(part, why)| format!("{part}: {why}")).collect();
         if self.shutdown.clone().requested().now_or_never().is_some() {
-            unready.push(format!("{}: drains", Self::PROCESS));
+            unready.push(format!("{}: draining", Self::PROCESS));
         }
         for (part, consumer) in lock(&self.consumers).iter() {
             unready.extend(consumer.stall().map(|why| format!("{part}: {why}")));
@@ -117,18 +119,18 @@ mod tests {
         let health = Arc::new(Health::new(shutdown));
         let run = |name: &str, work: futures_util::future::BoxFuture<'static, ()>| {
             let (health, name) = (Arc::clone(&health), name.to_owned());
-            tokio::spawn(async move { health.turning(name, work).await })
+            tokio::spawn(async move { health.with_heartbeat(name, work).await })
         };
         run("relay a", std::future::pending().boxed());
         run("relay b", async {}.boxed()).await.unwrap();
         let panicked = async {
-            sleep(TURN * 3).await;
+            sleep(HEARTBEAT * 3).await;
             panic!("a broken invariant");
         };
         run("relay c", panicked.boxed()).await.unwrap_err();
-        assert_eq!(health.stuck(), Vec::<String>::new(), "it turned a moment ago");
+        assert_eq!(health.stuck(), Vec::<String>::new(), "the last heartbeat is recent");
 
-        sleep(STUCK_AFTER + TURN * 2).await;
+        sleep(STUCK_AFTER + HEARTBEAT * 2).await;
 
         assert!(
             matches!(&health.stuck()[..], [only] if only.starts_with("relay c: ")),
@@ -138,18 +140,18 @@ mod tests {
     }
 
     #[test]
-    fn whatever_hinders_the_process_is_told_until_it_is_gone() {
+    fn a_problem_is_reported_until_it_is_cleared() {
         let (trigger, shutdown) = shutdown();
         let health = Health::new(shutdown);
-        assert_eq!(health.unready(), ["process: starts"]);
+        assert_eq!(health.unready(), ["process: starting"]);
 
-        health.tell(Health::PROCESS, None);
-        health.tell("store", Some("is away"));
-        assert_eq!(health.unready(), ["store: is away"]);
-        health.tell("store", None);
+        health.report(Health::PROCESS, None);
+        health.report("store", Some("is unavailable"));
+        assert_eq!(health.unready(), ["store: is unavailable"]);
+        health.report("store", None);
         assert_eq!(health.unready(), Vec::<String>::new());
         trigger.request();
 
-        assert_eq!(health.unready(), ["process: drains"]);
+        assert_eq!(health.unready(), ["process: draining"]);
     }
 }

@@ -1,9 +1,10 @@
-//! What a running process tells over HTTP: metrics and health from memory, and pages on which people look and decide.
+//! The HTTP interface of a running process: metrics, health checks and the web dashboard.
 //!
-//! - *What is known*: [`health`]; [`sampler`], which asks databases and brokers so that nobody who asks the process does; `board`,
-//!   the numbers of all processes.
-//! - *Who asks*: `server` takes requests, `access` says whose they are, `pages` answers people, `otlp` tells a collector.
-//! - *What goes on beside*: `schedule` reconciles, `bulk` requeues step by step.
+//! - State: [`health`] tracks liveness and readiness, [`sampler`] polls databases and brokers so that scrapes
+//!   are served from memory, and `board` combines the metrics of all processes.
+//! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
+//!   telemetry.
+//! - Background work: `schedule` runs reconciliation, and `bulk` requeues dead letters in steps.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -34,37 +35,35 @@ use health::Health;
 use schedule::Schedule;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// The database of `[store]`.
+/// The name under which the database of `[store]` is reported.
 const HOME: &str = "store";
-/// Pages, board and schedule have so many connections to a database, and never those of relays or consumers.
+/// Size of the dashboard's pool per database, which is separate from the pools of relays and consumers.
 const CONNECTIONS: u32 = 2;
-/// How long the end of a process waits for others to be told.
-const FAREWELL: Duration = Duration::from_secs(2);
+/// Timeout for each of the final reports at shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a process is among the others.
+/// The role of this process.
 #[derive(Clone, Copy, Debug)]
 pub struct Part {
-    /// As it was started: `run`, `relay`, `consume` or `dashboard`.
+    /// The subcommand: `run`, `relay`, `consume` or `dashboard`.
     pub command: &'static str,
     pub watches_outboxes: bool,
     pub watches_inbox: bool,
 }
 
-/// What is known, shared by everybody who adds to it.
+/// The monitoring state that all tasks of a process share.
 pub struct Dashboard {
-    /// What is counted and measured.
     pub registry: Registry,
-    /// What turns, and what is not ready.
     pub health: Health,
     config: Arc<Config>,
-    /// The config of the last reload, whose routes decide which events have none.
+    /// The most recently loaded config, whose routes determine which events are unrouted.
     latest: Mutex<Arc<Config>>,
-    /// This life of this process.
+    /// A unique id for this run of the process.
     id: String,
-    /// The databases that this process works on, and whether they answer.
+    /// The availability gauge of each database that this process uses.
     stores: BTreeMap<String, Arc<Gauge>>,
-    /// The databases and brokers that do not answer, and the Unix time since which they have not.
-    away: Mutex<BTreeMap<String, Duration>>,
+    /// The unavailable databases and brokers, with the Unix time at which each outage began.
+    outages: Mutex<BTreeMap<String, Duration>>,
     /// The stuck events of each outbox, as the sampler last found them.
     stuck: Mutex<BTreeMap<String, Groups>>,
     store: OnceCell<Store>,
@@ -90,7 +89,7 @@ impl Dashboard {
             config: Arc::clone(config),
             latest: Mutex::new(Arc::clone(config)),
             id: uuid::Uuid::new_v4().to_string(),
-            away: Mutex::default(),
+            outages: Mutex::default(),
             stuck: Mutex::default(),
             store: OnceCell::new(),
             board: Board::new(&process_name(), part.command),
@@ -99,10 +98,7 @@ impl Dashboard {
         }
     }
 
-    /// Begins to answer where the config says, and to tell the collector that the environment names.
-    ///
-    /// # Errors
-    /// The address is taken, or the collector's cannot be used.
+    /// Starts the HTTP server and the OTLP exporter, if configured. Fails if either address is unusable.
     pub async fn listen(self: &Arc<Self>, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
         if let Some(settings) = &self.config.dashboard {
             let listener = server::listen(settings.listen).await?;
@@ -112,7 +108,7 @@ impl Dashboard {
         otlp::start(self, tasks).await
     }
 
-    /// Takes the config that the process has reloaded.
+    /// Stores the config after a reload.
     pub fn reloaded(&self, config: &Config) {
         *lock(&self.latest) = Arc::new(config.clone());
     }
@@ -121,49 +117,51 @@ impl Dashboard {
         Arc::clone(&lock(&self.latest))
     }
 
-    /// Whether anybody can learn what the sampler finds.
-    pub fn is_heard(&self) -> bool {
+    /// Returns whether the sampler's results are exposed, over HTTP or OTLP.
+    pub fn is_exported(&self) -> bool {
         self.collector.get().is_some() || self.config.dashboard.is_some()
     }
 
-    /// Begins what processes do together through their database: telling their numbers, and reconciling in turns.
+    /// Starts the tasks that coordinate with other processes through the database: sharing metrics and
+    /// reconciling.
     pub fn join_others(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
         if self.config.dashboard.is_some() {
             tasks.spawn(board::exchange(Arc::clone(self)));
         }
-        if self.is_heard() || self.config.reconcile.every.is_some() {
+        if self.is_exported() || self.config.reconcile.every.is_some() {
             tasks.spawn(schedule::keep(Arc::clone(self)));
         }
     }
 
-    /// Tells the other processes and the collector of the end. Who is not told finds out a little later.
+    /// Deregisters this process and flushes telemetry. If that fails, the registration expires shortly
+    /// afterwards.
     pub async fn leave(&self) {
-        let _ = tokio::time::timeout(FAREWELL, board::leave(self)).await;
-        let _ = tokio::time::timeout(FAREWELL, otlp::flush(self)).await;
+        let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, board::leave(self)).await;
+        let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, otlp::flush(self)).await;
     }
 
-    /// No database answers yet.
-    pub fn stores_are_away(&self) {
-        self.stores.keys().for_each(|store| self.tell_of(store, false));
+    /// Marks all databases as unavailable.
+    pub fn mark_stores_unavailable(&self) {
+        self.stores.keys().for_each(|store| self.set_available(store, false));
     }
 
-    /// Whether every database was asked once: before that, half of the numbers would be missing.
+    /// Returns whether every database has been polled once. Until then, the metrics are incomplete.
     fn is_sampled(&self) -> bool {
         self.stores.values().all(|up| up.get().is_some())
     }
 
-    /// Whether a database or a broker answered.
-    fn tell_of(&self, place: &str, answered: bool) {
+    /// Records whether a database or broker is available.
+    fn set_available(&self, place: &str, answered: bool) {
         self.stores.get(place).iter().for_each(|up| up.set(Some(f64::from(answered))));
-        self.health.tell(place, (!answered).then_some("is away"));
+        self.health.report(place, (!answered).then_some("is unavailable"));
         if answered {
-            lock(&self.away).remove(place);
+            lock(&self.outages).remove(place);
         } else {
-            lock(&self.away).entry(place.to_owned()).or_insert_with(unix_time);
+            lock(&self.outages).entry(place.to_owned()).or_insert_with(unix_time);
         }
     }
 
-    /// The databases, on connections of the dashboard's own.
+    /// Returns the dashboard's own database connections, opening them on first use.
     async fn store(&self) -> anyhow::Result<&Store> {
         let open = || async {
             let mut config = Config::clone(&self.config);
@@ -174,26 +172,26 @@ impl Dashboard {
     }
 }
 
-/// What people find this process by. Those of one config have everything else in common.
+/// Returns `host[pid]`, which is all that distinguishes processes with the same config.
 fn process_name() -> String {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     format!("{}[{}]", host.trim(), std::process::id())
 }
 
-/// The database of an outbox, as the config names it.
+/// Returns the config's name for the database of an outbox.
 fn store_of(outbox: &OutboxConfig) -> String {
     if outbox.database.is_some() { format!("outbox.{}", outbox.name) } else { HOME.to_owned() }
 }
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "people, cookies and collectors need dates; nothing about an event is decided by it"
+    reason = "pages, cookies and telemetry need the wall clock; it never affects the handling of an event"
 )]
 fn unix_time() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-#[expect(clippy::cast_precision_loss, reason = "nobody counts beyond 2^53")]
+#[expect(clippy::cast_precision_loss, reason = "counts stay below 2^53")]
 const fn real(count: u64) -> f64 {
     count as f64
 }

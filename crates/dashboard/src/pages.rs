@@ -1,9 +1,8 @@
-//! The pages: which request gets which, and the checks that every one of them passes first.
+//! Routes requests to pages, after the checks that all pages share.
 //!
-//! A page is whole without script. A GET changes nothing; a POST goes to the page whose form it is.
-//!
-//! - One file for each page. `visit`: one request. `frame`: what surrounds every page. `parts`: what pages are made of.
-//!   `payload`: what of a message somebody sees.
+//! Every page works without JavaScript. GET never changes data, and a form posts to its own page. Each page
+//! has one file. `visit` wraps a request, `frame` is the layout, `parts` has the components, and `payload`
+//! masks messages.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -22,7 +21,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::Dashboard;
-use crate::access::{Entrance, Gate};
+use crate::access::{AuthMethod, Gate};
 use crate::bulk::Task;
 use crate::reply::Reply;
 
@@ -45,21 +44,21 @@ mod visit;
 
 use visit::{Answer, Failure, Visit};
 
-/// A form with the ids of a whole page of dead letters.
+/// Maximum form size, enough for the ids of a full page of dead letters.
 const FORM_BYTES_MAX: usize = 512 << 10;
-/// Pages that ask a database side by side, and how long one may take with its wait for a turn.
+/// Maximum number of pages that query a database at once. The timeout below includes waiting for a slot.
 const PAGES_MAX: usize = 4;
 const PAGE_WITHIN: Duration = Duration::from_secs(30);
 
-/// What all requests share.
+/// The state that all requests share.
 pub struct Site {
     pub dashboard: Arc<Dashboard>,
     pub gate: Gate,
-    turns: Semaphore,
-    /// Kept once all of them could be opened.
+    slots: Semaphore,
+    /// Connections for traces, cached once all of them could be opened.
     places: Mutex<Option<Arc<Places>>>,
     inspection: Arc<Mutex<doctor::Inspection>>,
-    /// The last ones, the oldest first.
+    /// The most recent bulk tasks, oldest first.
     tasks: Mutex<VecDeque<Arc<Task>>>,
 }
 
@@ -68,14 +67,14 @@ impl Site {
         Self {
             dashboard,
             gate: Gate::new(settings),
-            turns: Semaphore::new(PAGES_MAX),
+            slots: Semaphore::new(PAGES_MAX),
             places: Mutex::default(),
             inspection: Arc::default(),
             tasks: Mutex::default(),
         }
     }
 
-    /// The path without the prefix, which a proxy may have kept or stripped.
+    /// Returns the path without the configured prefix, which a proxy may or may not have stripped.
     pub fn path<'u>(&self, uri: &'u Uri) -> &'u str {
         match uri.path().strip_prefix(self.prefix()) {
             Some("") => "/",
@@ -93,7 +92,7 @@ impl Site {
         if !self.gate.is_addressed(&head.headers) {
             return Reply::text(
                 StatusCode::MISDIRECTED_REQUEST,
-                "this name is not known here: write it into url of [dashboard]",
+                "unknown host name: set url in [dashboard] to this address",
             );
         }
         let mut visit = Visit::new(self, peer, &head);
@@ -101,10 +100,10 @@ impl Site {
             Method::GET | Method::HEAD => self.show(&visit).await,
             Method::POST => {
                 let Ok(form) = Limited::new(body, FORM_BYTES_MAX).collect().await else {
-                    return Reply::text(StatusCode::PAYLOAD_TOO_LARGE, "the form is too long, or broke off");
+                    return Reply::text(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large or incomplete");
                 };
                 visit.add_form(&form.to_bytes());
-                return self.act(&visit, self.gate.is_from_here(&head.headers)).await;
+                return self.act(&visit, self.gate.is_same_origin(&head.headers)).await;
             }
             _ => {
                 Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET or POST").with(ALLOW, "GET, HEAD, POST")
@@ -144,18 +143,19 @@ impl Site {
             ("audit", false) => audit::show(visit).boxed(),
             _ => return frame::failure(visit, &visit.not_found()),
         };
-        self.in_turn(visit, page).await
+        self.with_slot(visit, page).await
     }
 
-    async fn act(&self, visit: &Visit<'_>, is_from_here: bool) -> Reply {
+    async fn act(&self, visit: &Visit<'_>, is_same_origin: bool) -> Reply {
         let forbidden =
             |english, chinese| frame::failure(visit, &visit.failure(StatusCode::FORBIDDEN, english, chinese));
         if let (Err(refusal), false) = (&visit.visitor, visit.page == "login") {
             return login::form(visit, *refusal);
         }
-        if !is_from_here && !visit.came_by(Entrance::Bearer) {
+        if !is_same_origin && !visit.came_by(AuthMethod::Bearer) {
             return forbidden(
-                "The request came from no page of this dashboard. Behind a proxy, write the address that browsers see into url of [dashboard].",
+                "The request did not come from a page of this dashboard. Behind a proxy, set url in \
+                 [dashboard] to the address that browsers use.",
                 "请求不是来自本仪表盘的页面。若经过代理，请把浏览器看到的地址写入 [dashboard] 的 url。",
             );
         }
@@ -164,7 +164,7 @@ impl Site {
             "logout" => return login::leave(visit),
             _ if !visit.may_act() => {
                 return forbidden(
-                    "Only operators act, and nobody does on a readonly dashboard.",
+                    "Only operators can make changes, and only if the dashboard is not readonly.",
                     "只有操作员可以操作；只读仪表盘上任何人都不能操作。",
                 );
             }
@@ -177,18 +177,18 @@ impl Site {
             }
             _ => return frame::failure(visit, &visit.not_found()),
         };
-        self.in_turn(visit, action).await
+        self.with_slot(visit, action).await
     }
 
-    async fn in_turn(&self, visit: &Visit<'_>, page: BoxFuture<'_, Answer>) -> Reply {
+    async fn with_slot(&self, visit: &Visit<'_>, page: BoxFuture<'_, Answer>) -> Reply {
         let answer = timeout(PAGE_WITHIN, async {
-            let _turn = self.turns.acquire().await;
+            let _slot = self.slots.acquire().await;
             page.await
         });
         let late = |_| -> Result<Reply, Failure> {
             Err(visit.failure(
                 StatusCode::GATEWAY_TIMEOUT,
-                "No answer came in time. Whether an action was done stands in the audit.",
+                "The request timed out. Check the Audit page to see whether the action was carried out.",
                 "未能及时得到响应。操作是否已执行，请查看审计记录。",
             ))
         };

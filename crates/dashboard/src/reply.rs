@@ -1,4 +1,4 @@
-//! Answers, each with the headers that keep a browser from making more of it than it is.
+//! HTTP responses with security headers.
 
 use hyper::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, REFERRER_POLICY,
@@ -8,7 +8,7 @@ use hyper::{Response, StatusCode};
 
 use crate::access::{GUESSES, Refusal};
 
-/// Nothing runs or loads but our own three files, and no script can turn text into markup.
+/// Allows only the dashboard's own assets, and prevents scripts from turning text into markup.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
                       trusted-types 'none'";
@@ -23,17 +23,17 @@ impl Reply {
             .with(CONTENT_TYPE, &format!("{media_type}; charset=utf-8"))
             .with(CONTENT_SECURITY_POLICY, POLICY)
             .with(X_CONTENT_TYPE_OPTIONS, "nosniff")
-            // Under `no-referrer` browsers send `Origin: null` with our own forms (Fetch, "append a request `Origin` header").
+            // With `no-referrer`, browsers would send `Origin: null` for our own forms (Fetch, "append a
+            // request `Origin` header").
             .with(REFERRER_POLICY, "same-origin")
             .with(CACHE_CONTROL, "no-store")
     }
 
-    /// A line of plain text.
     pub fn text(status: StatusCode, line: &str) -> Self {
         Self::new(status, "text/plain", format!("{line}\n"))
     }
 
-    /// For who does not get in; `body` says how to.
+    /// Rejects an unauthenticated request. `body` explains how to authenticate.
     pub fn refusal(refusal: Refusal, media_type: &str, body: &str) -> Self {
         match refusal {
             Refusal::Unknown => {
@@ -51,7 +51,7 @@ impl Reply {
         Self::text(StatusCode::SEE_OTHER, link).with(LOCATION, link)
     }
 
-    /// A value that no header can have is left out.
+    /// Adds a header, unless the value is invalid.
     pub fn with(mut self, name: HeaderName, value: &str) -> Self {
         if let Ok(value) = HeaderValue::from_str(value) {
             self.0.headers_mut().insert(name, value);

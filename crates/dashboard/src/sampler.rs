@@ -1,4 +1,5 @@
-//! Asks databases and brokers for what no process can count by itself. The same answers serve everybody who asks the process.
+//! Polls databases and brokers for the metrics that a process cannot count itself. All scrapes share the
+//! results.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,107 +23,107 @@ use tokio::time::{Instant, sleep_until};
 use super::health::Health;
 use super::{Dashboard, HOME, lock, real, store_of};
 
-/// How long a question rests at least, and how many times as long as its answers take: asking costs about a hundredth of a
-/// connection at most.
-const REST: (Duration, u32) = (Duration::from_secs(5), 100);
-/// The same while something is not ready, which does not last, and which a deployment waits for.
-const REST_UNREADY: (Duration, u32) = (Duration::from_secs(1), 1);
+/// Minimum delay between polls, and its minimum multiple of the query time. A query thus uses at most about 1
+/// % of a connection.
+const DELAY: (Duration, u32) = (Duration::from_secs(5), 100);
+/// The shorter delay while a part is not ready, because a deployment may be waiting for readiness.
+const DELAY_UNREADY: (Duration, u32) = (Duration::from_secs(1), 1);
 
-/// Stuck events are counted among this many rows of each kind. Commands read more, since they ask only once.
+/// Rows of each kind read to count stuck events. Commands read more, because they do not poll.
 const SAMPLED_MAX: u32 = 1_000;
 
-/// What waits in the consumer's database.
+/// The kinds of open records in a consumer's database.
 const KINDS: [&str; 3] = ["dead", "conflict", "parked"];
 
-/// What to ask, and where the answer goes.
-struct Question {
-    ask: Ask,
-    /// One for each number of the answer, in its order.
+/// A periodic query and the gauges that receive its results.
+struct Poll {
+    query: Query,
+    /// One gauge per value of the result, in order.
     gauges: Vec<Arc<Gauge>>,
     due: Instant,
     pace: Pace,
 }
 
-/// How long the answer before took.
+/// The duration of the previous query.
 #[derive(Default)]
 struct Pace(Duration);
 
 impl Pace {
-    /// The rest after an answer. The quicker of the last two counts: one stall of 2 s would leave a gauge stale for 200.
-    fn rest(&mut self, took: Duration, (least, times): (Duration, u32)) -> Duration {
+    /// Returns the delay until the next poll. Uses the faster of the last two queries, because a single 2 s
+    /// stall would otherwise leave a gauge stale for 200 s.
+    fn delay(&mut self, took: Duration, (least, times): (Duration, u32)) -> Duration {
         let before = std::mem::replace(&mut self.0, took);
         least.max(took.min(before) * times)
     }
 }
 
-enum Ask {
-    /// Of the outbox with this name.
+enum Query {
+    /// The string is the outbox name.
     OldestPending(Outbox, String),
     Unsent(Outbox),
-    /// Of the outbox with this name: events without a route, then the failing events of each destination.
+    /// Counts the named outbox's unrouted events, then its failing events per destination.
     Stuck(Outbox, String, Arc<Dashboard>),
-    /// At the provider with this name.
+    /// The string is the provider name.
     Effects(Outbox, String),
     Order(OrderedOutbox),
-    /// Of these consumers.
+    /// The strings are consumer names.
     Open(Inbox, Vec<String>),
-    /// Of these consumers, each with its queue.
+    /// The pairs are consumer and queue names.
     Queues(AnyQueueCounter, Vec<(String, String)>),
 }
 
-/// Why there are no numbers.
-enum Silence {
-    /// The database or the broker does not answer.
-    Away,
-    /// A table does not fit.
-    Misfit,
-    /// It took too long, or somebody has locked the table.
-    GaveUp,
+/// Why a query failed.
+enum QueryError {
+    Unavailable,
+    /// A table is missing or incompatible.
+    BadSchema,
+    /// The query timed out or a table is locked.
+    TimedOut,
 }
 
-impl From<StoreError> for Silence {
+impl From<StoreError> for QueryError {
     fn from(error: StoreError) -> Self {
         match error {
-            StoreError::Unavailable(_) | StoreError::CommitUnknown(_) => Self::Away,
-            StoreError::Schema(_) => Self::Misfit,
-            StoreError::Contended(_) | StoreError::Data(_) | StoreError::Mismatch(_) => Self::GaveUp,
+            StoreError::Unavailable(_) | StoreError::CommitUnknown(_) => Self::Unavailable,
+            StoreError::Schema(_) => Self::BadSchema,
+            StoreError::Contended(_) | StoreError::Data(_) | StoreError::Mismatch(_) => Self::TimedOut,
         }
     }
 }
 
-/// Starts asking the databases, in a task for each.
-pub fn ask_stores(
+/// Spawns one polling task per database.
+pub fn poll_stores(
     config: &Config,
     outboxes: &[(String, RelayOutbox)],
     inbox: Option<&Inbox>,
     dashboard: &Arc<Dashboard>,
     tasks: &mut JoinSet<()>,
 ) {
-    let mut questions: BTreeMap<String, Vec<Question>> = BTreeMap::new();
+    let mut polls: BTreeMap<String, Vec<Poll>> = BTreeMap::new();
     let gauge = |metric: Metric, labels: &[(&'static str, &str)]| dashboard.registry.gauge(metric, labels);
     for (outbox, (name, opened)) in config.outboxes.iter().zip(outboxes) {
         let own = ("outbox", name.as_str());
         let events = ["new", "sending", "dead"].map(|status| gauge(EVENTS, &[own, ("status", status)]));
-        let of_store = questions.entry(store_of(outbox)).or_default();
-        let oldest = Ask::OldestPending(opened.table().clone(), name.clone());
-        of_store.push(Question::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
-        of_store.push(Question::new(Ask::Unsent(opened.table().clone()), events.into()));
+        let of_store = polls.entry(store_of(outbox)).or_default();
+        let oldest = Query::OldestPending(opened.table().clone(), name.clone());
+        of_store.push(Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
+        of_store.push(Poll::new(Query::Unsent(opened.table().clone()), events.into()));
         let failing =
             config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
         let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
-        of_store.push(Question::new(
-            Ask::Stuck(opened.table().clone(), name.clone(), Arc::clone(dashboard)),
+        of_store.push(Poll::new(
+            Query::Stuck(opened.table().clone(), name.clone(), Arc::clone(dashboard)),
             stuck,
         ));
         for (provider, _) in config.providers() {
             let open = ["doubtful", "doubled"]
                 .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
             of_store
-                .push(Question::new(Ask::Effects(opened.table().clone(), provider.to_string()), open.into()));
+                .push(Poll::new(Query::Effects(opened.table().clone(), provider.to_string()), open.into()));
         }
         if let RelayOutbox::Ordered(ordered, _) = opened {
             let order = [FREE_PARTITIONS, BLOCKED_AGGREGATES].map(|metric| gauge(metric, &[own]));
-            of_store.push(Question::new(Ask::Order(ordered.clone()), order.into()));
+            of_store.push(Poll::new(Query::Order(ordered.clone()), order.into()));
         }
     }
     if let Some(inbox) = inbox {
@@ -131,19 +132,16 @@ pub fn ask_stores(
             KINDS.map(|kind| gauge(INBOX_OPEN, &[("consumer", consumer), ("kind", kind)]))
         });
         let open = open.collect();
-        let ask = Ask::Open(inbox.clone(), consumers);
-        questions.entry(HOME.into()).or_default().push(Question::new(ask, open));
+        let query = Query::Open(inbox.clone(), consumers);
+        polls.entry(HOME.into()).or_default().push(Poll::new(query, open));
     }
-    for (store, questions) in questions {
-        start(store, questions, dashboard, tasks);
+    for (store, polls) in polls {
+        start(store, polls, dashboard, tasks);
     }
 }
 
-/// Starts asking the brokers that consumers read from, in a task for each.
-///
-/// # Errors
-/// A broker's url cannot be used.
-pub fn ask_brokers(
+/// Spawns one polling task per broker that consumers read from. Fails if a broker URL is invalid.
+pub fn poll_brokers(
     config: &Config,
     broker: &Broker,
     dashboard: &Arc<Dashboard>,
@@ -161,13 +159,14 @@ pub fn ask_brokers(
             [QUEUE_MESSAGES, QUEUE_CONSUMERS].map(|metric| dashboard.registry.gauge(metric, &own))
         });
         let gauges = gauges.collect();
-        let question = Question::new(Ask::Queues(counter, queues), gauges);
-        start(format!("destination.{source}"), vec![question], dashboard, tasks);
+        let poll = Poll::new(Query::Queues(counter, queues), gauges);
+        start(format!("destination.{source}"), vec![poll], dashboard, tasks);
     }
     Ok(())
 }
 
-/// Who may have deliveries that are not done with: consumers, and queues whose consumers choose by event type.
+/// Returns the names that open deliveries may have: those of consumers, and of shared queues for unhandled
+/// messages.
 fn consumers(config: &Config) -> Vec<String> {
     let names = config.consumers.iter().map(|consumer| consumer.consumer.name().to_owned());
     let choosing = config.consumers.iter().filter(|consumer| !consumer.events.is_empty());
@@ -178,61 +177,62 @@ fn consumers(config: &Config) -> Vec<String> {
     names
 }
 
-fn start(place: String, questions: Vec<Question>, dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) {
+fn start(place: String, polls: Vec<Poll>, dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) {
     let dashboard = Arc::clone(dashboard);
     tasks.spawn(async move {
         let name = format!("sampler of {place}");
-        dashboard.health.turning(name, sample(&place, questions, &dashboard)).await;
+        dashboard.health.with_heartbeat(name, sample(&place, polls, &dashboard)).await;
     });
 }
 
-/// Asks one database or broker, a question at a time.
-async fn sample(place: &str, mut questions: Vec<Question>, dashboard: &Dashboard) {
+/// Polls one database or broker, one query at a time.
+async fn sample(place: &str, mut polls: Vec<Poll>, dashboard: &Dashboard) {
     loop {
         let mut answers = true;
-        for question in questions.iter_mut().filter(|question| question.due <= Instant::now()) {
-            answers = question.is_answered(&dashboard.health).await;
+        for poll in polls.iter_mut().filter(|poll| poll.due <= Instant::now()) {
+            answers = poll.run(&dashboard.health).await;
             if !answers {
                 break;
             }
         }
         if !answers {
-            // What was known is old now, and all of it is wanted once the place is back.
-            questions.iter_mut().for_each(Question::forget);
+            // Clear the stale values, and repeat all queries as soon as the server is back.
+            polls.iter_mut().for_each(Poll::clear);
         }
-        dashboard.tell_of(place, answers);
-        let due = questions.iter().map(|question| question.due).min();
-        sleep_until(due.expect("nobody starts without a question")).await;
+        dashboard.set_available(place, answers);
+        let due = polls.iter().map(|poll| poll.due).min();
+        sleep_until(due.expect("every sampler has at least one query")).await;
     }
 }
 
-impl Question {
-    fn new(ask: Ask, gauges: Vec<Arc<Gauge>>) -> Self {
-        Self { ask, gauges, due: Instant::now(), pace: Pace::default() }
+impl Poll {
+    fn new(query: Query, gauges: Vec<Arc<Gauge>>) -> Self {
+        Self { query, gauges, due: Instant::now(), pace: Pace::default() }
     }
 
-    /// Asks, and rests. A number that is not in the answer is unknown. False when the place does not answer at all.
-    async fn is_answered(&mut self, health: &Health) -> bool {
-        let asked = Instant::now();
-        let answer = self.ask.numbers().await;
-        if matches!(answer, Err(Silence::Away)) {
+    /// Runs the query, updates the gauges and schedules the next poll. Returns `false` if the server is
+    /// unavailable.
+    async fn run(&mut self, health: &Health) -> bool {
+        let started = Instant::now();
+        let answer = self.query.numbers().await;
+        if matches!(answer, Err(QueryError::Unavailable)) {
             return false;
         }
-        let rest = if self.ask.is_ready(&answer, health) { REST } else { REST_UNREADY };
+        let delay = if self.query.is_ready(&answer, health) { DELAY } else { DELAY_UNREADY };
         let numbers = answer.unwrap_or_default().into_iter().chain(std::iter::repeat(None));
         self.gauges.iter().zip(numbers).for_each(|(gauge, number)| gauge.set(number));
-        self.due = Instant::now() + self.pace.rest(asked.elapsed(), rest);
+        self.due = Instant::now() + self.pace.delay(started.elapsed(), delay);
         true
     }
 
-    fn forget(&mut self) {
+    fn clear(&mut self) {
         self.gauges.iter().for_each(|gauge| gauge.set(None));
-        self.due = Instant::now() + REST_UNREADY.0;
+        self.due = Instant::now() + DELAY_UNREADY.0;
     }
 }
 
-impl Ask {
-    async fn numbers(&mut self) -> Result<Vec<Option<f64>>, Silence> {
+impl Query {
+    async fn numbers(&mut self) -> Result<Vec<Option<f64>>, QueryError> {
         Ok(match self {
             Self::OldestPending(outbox, _) => {
                 vec![Some(outbox.oldest_pending().await?.unwrap_or_default().as_secs_f64())]
@@ -269,7 +269,7 @@ impl Ask {
             Self::Queues(counter, consumers) => {
                 let mut numbers = Vec::new();
                 for (_, queue) in consumers {
-                    let counted = counter.count(queue).await.map_err(|_| Silence::Away)?;
+                    let counted = counter.count(queue).await.map_err(|_| QueryError::Unavailable)?;
                     numbers.push(counted.and_then(|queue| number(queue.messages)));
                     numbers.push(counted.and_then(|queue| queue.consumers).and_then(number));
                 }
@@ -278,26 +278,26 @@ impl Ask {
         })
     }
 
-    /// Tells what the answer says about the process's own work.
-    fn is_ready(&self, answer: &Result<Vec<Option<f64>>, Silence>, health: &Health) -> bool {
+    /// Updates readiness from the query's result, and returns whether the affected parts are ready.
+    fn is_ready(&self, answer: &Result<Vec<Option<f64>>, QueryError>, health: &Health) -> bool {
         match self {
             Self::OldestPending(_, outbox) => {
-                let misfit = matches!(answer, Err(Silence::Misfit));
-                let why = "its table does not fit, see consign doctor";
-                health.tell(&format!("outbox {outbox}"), misfit.then_some(why));
-                !misfit
+                let bad_schema = matches!(answer, Err(QueryError::BadSchema));
+                let why = "its table is missing or incompatible; run consign doctor";
+                health.report(&format!("outbox {outbox}"), bad_schema.then_some(why));
+                !bad_schema
             }
             Self::Queues(_, consumers) => {
                 let numbers = answer.as_deref().unwrap_or_default();
                 let mut is_ready = true;
                 for ((consumer, _), numbers) in consumers.iter().zip(numbers.chunks(2)) {
-                    let hindrance = match numbers {
-                        [None, _] => Some("is not there"),
+                    let problem = match numbers {
+                        [None, _] => Some("does not exist"),
                         [_, Some(readers)] if *readers < 1.0 => Some("has no consumer"),
                         _ => None,
                     };
-                    health.tell(&format!("queue of {consumer}"), hindrance);
-                    is_ready &= hindrance.is_none();
+                    health.report(&format!("queue of {consumer}"), problem);
+                    is_ready &= problem.is_none();
                 }
                 is_ready
             }
@@ -316,12 +316,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_rests_long_while_its_answers_are_slow_but_not_for_one_stall() {
+    fn polling_slows_down_for_slow_queries_but_not_for_one_stall() {
         let mut pace = Pace::default();
 
-        let rests = [10, 2_000, 10, 2_000, 3_000, 3_000, 10]
-            .map(|millis| pace.rest(Duration::from_millis(millis), REST).as_secs());
+        let delays = [10, 2_000, 10, 2_000, 3_000, 3_000, 10]
+            .map(|millis| pace.delay(Duration::from_millis(millis), DELAY).as_secs());
 
-        assert_eq!(rests, [5, 5, 5, 5, 200, 300, 5]);
+        assert_eq!(delays, [5, 5, 5, 5, 200, 300, 5]);
     }
 }

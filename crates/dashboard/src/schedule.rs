@@ -1,4 +1,4 @@
-//! Reconciling inside running processes: when a check is due or somebody asks, and in one process at a time.
+//! Runs reconciliation on a schedule or on request, in one process at a time.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,71 +12,71 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::{Dashboard, lock, real, unix_time};
 
-/// The subject in `consign_process` whose holder reconciles.
-const TURN: &str = "reconcile";
+/// The subject in `consign_process` whose lease holder may reconcile.
+const LEASE_SUBJECT: &str = "reconcile";
 const LEASE: Duration = Duration::from_mins(1);
-/// How often the history is read, and the lease renewed.
-const LOOK_EVERY: Duration = Duration::from_secs(15);
+/// Interval for reading the history and renewing the lease.
+const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub struct Schedule {
-    wish: Notify,
-    standing: Mutex<Standing>,
+    request: Notify,
+    state: Mutex<RunState>,
 }
 
-/// What this process does about it.
+/// The state of reconciliation in this process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Standing {
+pub enum RunState {
     #[default]
-    Rests,
-    /// How far it is.
-    Runs(String),
-    /// Why the last run could not begin or end.
+    Idle,
+    /// Holds the latest progress line.
+    Running(String),
+    /// Holds the error of the last run.
     Failed(String),
 }
 
 impl Schedule {
-    /// Asks for a run of all checks, unless one is under way.
-    pub fn wish(&self) {
-        let mut standing = lock(&self.standing);
-        if !matches!(*standing, Standing::Runs(_)) {
-            *standing = Standing::Runs(String::new());
-            self.wish.notify_one();
+    /// Requests a run of all checks, unless one is in progress.
+    pub fn request(&self) {
+        let mut state = lock(&self.state);
+        if !matches!(*state, RunState::Running(_)) {
+            *state = RunState::Running(String::new());
+            self.request.notify_one();
         }
     }
 
-    pub fn standing(&self) -> Standing {
-        lock(&self.standing).clone()
+    pub fn state(&self) -> RunState {
+        lock(&self.state).clone()
     }
 }
 
-/// Keeps the metrics of all checks up to date, and runs those that are due.
+/// Keeps the metrics of all checks up to date, and runs the checks that are due.
 pub async fn keep(dashboard: Arc<Dashboard>) {
     let (schedule, every) = (&dashboard.schedule, dashboard.config.reconcile.every);
     let mut checks = reconcile::checks(&dashboard.config);
-    // A run that cannot be recorded stays due, and is not to be repeated at once for that.
-    let (mut is_wished, mut ran) = (false, None::<Instant>);
+    // A run that cannot be recorded stays due, so `ran` keeps it from being repeated immediately.
+    let (mut is_requested, mut ran) = (false, None::<Instant>);
     loop {
         let due = due(&dashboard, &checks).await;
-        let has_rested = every.is_some_and(|every| ran.is_none_or(|ran| ran.elapsed() >= every));
-        if is_wished || has_rested && !due.is_ok_and(|due| due.is_empty()) {
+        let is_time = every.is_some_and(|every| ran.is_none_or(|ran| ran.elapsed() >= every));
+        if is_requested || is_time && !due.is_ok_and(|due| due.is_empty()) {
             checks = reconcile::checks(&dashboard.config);
-            let standing = match Box::pin(take_turn(&dashboard, &checks, is_wished, &mut ran)).await {
-                Ok(()) => Standing::Rests,
-                Err(error) => Standing::Failed(format!("{error:#}")),
+            let state = match Box::pin(run_with_lease(&dashboard, &checks, is_requested, &mut ran)).await {
+                Ok(()) => RunState::Idle,
+                Err(error) => RunState::Failed(format!("{error:#}")),
             };
-            if let Standing::Failed(error) = &standing
-                && standing != schedule.standing()
+            if let RunState::Failed(error) = &state
+                && state != schedule.state()
             {
-                tracing::warn!(error, "nothing is reconciled");
+                tracing::warn!(error, "reconciliation failed");
             }
-            *lock(&schedule.standing) = standing;
+            *lock(&schedule.state) = state;
         }
-        is_wished = timeout(LOOK_EVERY, schedule.wish.notified()).await.is_ok();
+        is_requested = timeout(POLL_INTERVAL, schedule.request.notified()).await.is_ok();
     }
 }
 
-/// Reads the history into the metrics, and tells which checks are due.
+/// Updates the metrics from the history, and returns the checks that are due.
 async fn due(dashboard: &Dashboard, checks: &[String]) -> anyhow::Result<Vec<String>> {
     let (home, every) = (&dashboard.store().await?.home, dashboard.config.reconcile.every);
     let mut due = Vec::new();
@@ -103,54 +103,62 @@ async fn due(dashboard: &Dashboard, checks: &[String]) -> anyhow::Result<Vec<Str
     Ok(due)
 }
 
-async fn take_turn(
+async fn run_with_lease(
     dashboard: &Dashboard,
     checks: &[String],
-    is_wished: bool,
+    is_requested: bool,
     ran: &mut Option<Instant>,
 ) -> anyhow::Result<()> {
     let home = &dashboard.store().await?.home;
-    if !home.hold(TURN, &dashboard.id, "", LEASE).await? {
-        ensure!(!is_wished, "another process reconciles at present: its results will stand here");
+    if !home.hold(LEASE_SUBJECT, &dashboard.id, "", LEASE).await? {
+        ensure!(!is_requested, "another process is reconciling; its results will appear here");
         return Ok(());
     }
-    // Who had the turn before may just have done them.
-    let chosen = if is_wished { checks.to_vec() } else { due(dashboard, checks).await? };
+    // The previous lease holder may have just run these checks.
+    let chosen = if is_requested { checks.to_vec() } else { due(dashboard, checks).await? };
     let mut ended = Ok(());
     if !chosen.is_empty() {
         ended = tokio::select! {
             ended = run(dashboard, home, chosen) => ended,
-            () = keep_turn(dashboard, home) => Err(anyhow::anyhow!("another process has taken the turn")),
+            () = renew_lease(dashboard, home) => Err(anyhow::anyhow!("another process has taken over the reconciliation lease")),
         };
         *ran = Some(Instant::now());
     }
-    home.hold(TURN, &dashboard.id, "", Duration::ZERO).await?;
+    home.hold(LEASE_SUBJECT, &dashboard.id, "", Duration::ZERO).await?;
     due(dashboard, checks).await?;
     ended
 }
 
-/// Returns when somebody else has the turn. Two runs at once would only cost time, so a renewal that fails ends nothing.
-async fn keep_turn(dashboard: &Dashboard, home: &Database) {
+/// Renews the lease until another process holds it. Errors are ignored, because concurrent runs only waste
+/// time.
+async fn renew_lease(dashboard: &Dashboard, home: &Database) {
     loop {
-        sleep(LOOK_EVERY).await;
-        if home.hold(TURN, &dashboard.id, "", LEASE).await == Ok(false) {
+        sleep(POLL_INTERVAL).await;
+        if home.hold(LEASE_SUBJECT, &dashboard.id, "", LEASE).await == Ok(false) {
             return;
         }
     }
 }
 
 async fn run(dashboard: &Dashboard, home: &Database, checks: Vec<String>) -> anyhow::Result<()> {
-    let tell = |line| *lock(&dashboard.schedule.standing) = Standing::Runs(line);
-    let reconciler =
-        Reconciler::open(&dashboard.config, Options { checks, ..Options::of(&dashboard.config) }, &tell)
-            .await;
+    let on_progress = |line| *lock(&dashboard.schedule.state) = RunState::Running(line);
+    let reconciler = Reconciler::open(
+        &dashboard.config,
+        Options { checks, ..Options::of(&dashboard.config) },
+        &on_progress,
+    )
+    .await;
     for Checked { name: check, outcome } in reconciler.run(home).await? {
         match outcome.map(|outcome| outcome.counts) {
             Ok(counts) if counts.discrepancies() == 0 => tracing::info!(check, ?counts, "reconciled"),
             Ok(counts) => {
-                tracing::warn!(check, ?counts, "the check found discrepancies: consign reconcile names them");
+                tracing::warn!(
+                    check,
+                    ?counts,
+                    "the check found discrepancies: run consign reconcile to list them"
+                );
             }
-            Err(error) => tracing::warn!(check, error, "the check came to no end"),
+            Err(error) => tracing::warn!(check, error, "the check failed"),
         }
     }
     Ok(())

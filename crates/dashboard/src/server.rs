@@ -1,4 +1,5 @@
-//! HTTP/1.1. Requests are bounded in size, time and number; probes and scrapers are answered from memory, whatever pages wait for.
+//! The HTTP/1.1 server. Requests are limited in size, time and number. Probes and scrapes never wait for
+//! pages.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -20,32 +21,27 @@ use tokio::time::{sleep, timeout};
 use crate::pages::Site;
 use crate::reply::Reply;
 
-/// Connections side by side. A further one ends the oldest: a probe that asks at once is not to wait for clients that do not.
+/// Maximum number of connections. A new one closes the oldest, so that slow clients cannot block a probe.
 const CONNECTIONS_MAX: usize = 128;
-/// How long a client may take for its headers, and a connection for everything.
+/// Timeouts for the request headers and for the whole connection.
 const HEADERS_WITHIN: Duration = Duration::from_secs(10);
 const REQUEST_WITHIN: Duration = Duration::from_mins(1);
-/// A request line with its headers. Proxies that sign people in add cookies of several kilobytes.
+/// Maximum size of the request line and headers. Authenticating proxies add cookies of several kilobytes.
 const REQUEST_BYTES_MAX: usize = 32 << 10;
-/// The pause after a connection could not be taken, as when no file can be opened any more.
+/// Delay after `accept` fails, for example when file descriptors run out.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Takes the configured address.
-///
-/// # Errors
-/// Somebody else has it, or this machine does not.
 pub async fn listen(address: SocketAddr) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await.with_context(|| {
         format!(
-            "cannot listen at dashboard.listen, which is {address}: give this process an address of its own, there or in \
-             the variable CONSIGN__DASHBOARD__LISTEN"
+            "cannot listen on {address} (dashboard.listen): give this process its own address, in the \
+             config or in the variable CONSIGN__DASHBOARD__LISTEN"
         )
     })?;
-    tracing::info!(address = %listener.local_addr()?, "the dashboard answers");
+    tracing::info!(address = %listener.local_addr()?, "the dashboard is listening");
     Ok(listener)
 }
 
-/// Answers for as long as it runs.
 pub async fn answer(listener: TcpListener, site: Site) {
     let (site, mut requests, mut open) = (Arc::new(site), JoinSet::new(), VecDeque::<AbortHandle>::new());
     loop {
@@ -54,7 +50,7 @@ pub async fn answer(listener: TcpListener, site: Site) {
                 open.push_back(requests.spawn(request(stream, peer.ip(), Arc::clone(&site))));
             }
             Err(error) => {
-                tracing::warn!(%error, "a request to the dashboard could not be taken");
+                tracing::warn!(%error, "cannot accept a connection to the dashboard");
                 sleep(PAUSE).await;
             }
         }
@@ -64,7 +60,7 @@ pub async fn answer(listener: TcpListener, site: Site) {
     }
 }
 
-/// One connection for one request. A client that goes away or takes too long is its own affair.
+/// Serves one request. Disconnects and timeouts are the client's problem and are not logged.
 async fn request(stream: TcpStream, peer: IpAddr, site: Arc<Site>) {
     let service = service_fn(|request| async { Ok::<_, Infallible>(*respond(&site, peer, request).await.0) });
     let mut server = http1::Builder::new();
@@ -93,7 +89,7 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
                 "metrics are not served under this host name without a token: scrape by IP address, use a token, or set url in [dashboard]",
             ),
             Ok(_) if !dashboard.is_sampled() => {
-                Reply::text(StatusCode::SERVICE_UNAVAILABLE, "the databases are asked for the first time")
+                Reply::text(StatusCode::SERVICE_UNAVAILABLE, "the first database poll has not finished yet")
                     .with(RETRY_AFTER, "1")
             }
             Ok(_) => Reply::new(
@@ -106,11 +102,11 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
     }
 }
 
-/// A word when all is well, else what is not.
-fn health(well: &str, troubles: &[String]) -> Reply {
-    match troubles {
+/// Responds with `well` if there are no problems, and otherwise lists them with status 503.
+fn health(well: &str, problems: &[String]) -> Reply {
+    match problems {
         [] => Reply::text(StatusCode::OK, well),
-        _ => Reply::text(StatusCode::SERVICE_UNAVAILABLE, &troubles.join("\n")),
+        _ => Reply::text(StatusCode::SERVICE_UNAVAILABLE, &problems.join("\n")),
     }
 }
 
@@ -125,8 +121,8 @@ mod tests {
     use super::*;
     use crate::{Dashboard, Part};
 
-    /// A process that answers until the test ends, and has not asked its database yet.
-    async fn answering() -> (SocketAddr, Arc<Dashboard>) {
+    /// Starts a server whose sampler has not polled yet.
+    async fn start_server() -> (SocketAddr, Arc<Dashboard>) {
         let text = "[store]\nurl = \"sqlite:points.db\"\n[dashboard]\nlisten = \"127.0.0.1:0\"";
         let config =
             Arc::new(Config::read("consign.toml", text, Path::new(""), &Environment::default()).unwrap());
@@ -140,20 +136,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn metrics_are_late_rather_than_half() {
+    async fn metrics_are_unavailable_until_the_first_poll() {
         const METRICS: &[u8] = b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n";
-        let (address, dashboard) = answering().await;
+        let (address, dashboard) = start_server().await;
 
-        assert!(ask(address, METRICS).await.starts_with("HTTP/1.1 503"));
-        dashboard.stores_are_away();
+        assert!(send(address, METRICS).await.starts_with("HTTP/1.1 503"));
+        dashboard.mark_stores_unavailable();
 
-        assert!(ask(address, METRICS).await.starts_with("HTTP/1.1 200"));
-        let rebound = ask(address, b"GET /metrics HTTP/1.1\r\nHost: other.example\r\n\r\n").await;
+        assert!(send(address, METRICS).await.starts_with("HTTP/1.1 200"));
+        let rebound = send(address, b"GET /metrics HTTP/1.1\r\nHost: other.example\r\n\r\n").await;
         assert!(rebound.starts_with("HTTP/1.1 421"), "{rebound}");
     }
 
-    /// What the server answers to these bytes; empty when it hangs up.
-    async fn ask(address: SocketAddr, request: &[u8]) -> String {
+    /// Sends raw bytes and returns the response, which is empty if the server closes the connection.
+    async fn send(address: SocketAddr, request: &[u8]) -> String {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let _ = stream.write_all(request).await;
         let mut answer = Vec::new();
@@ -163,9 +159,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_thousand_slow_clients_and_long_requests_keep_no_probe_waiting() {
-        /// One after another they would take more than twice as long.
+        /// Serving the slow clients in sequence would take more than twice as long.
         const DEADLINE: Duration = Duration::from_secs(30);
-        let (address, _) = answering().await;
+        let (address, _) = start_server().await;
         let mut slow = Vec::new();
         for _ in 0..1000 {
             let mut stream = TcpStream::connect(address).await.unwrap();
@@ -173,13 +169,15 @@ mod tests {
             slow.push(stream);
         }
 
-        let probe = timeout(DEADLINE, ask(address, b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")).await;
+        let probe = timeout(DEADLINE, send(address, b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")).await;
 
         assert!(probe.unwrap().starts_with("HTTP/1.1 200 OK"));
         let long = format!("GET /metrics HTTP/1.1\r\nHost: {}\r\n\r\n", "a".repeat(4 * REQUEST_BYTES_MAX));
-        let refused = ask(address, long.as_bytes()).await;
+        let refused = send(address, long.as_bytes()).await;
         assert!(refused.is_empty() || refused.starts_with("HTTP/1.1 431"), "{refused}");
-        assert!(ask(address, b"GET / HTTP/1.1\r\nHost: a\r\n\r\n").await.starts_with("HTTP/1.1 421"));
-        assert!(ask(address, b"POST /metrics HTTP/1.1\r\nHost: a\r\n\r\n").await.starts_with("HTTP/1.1 405"));
+        assert!(send(address, b"GET / HTTP/1.1\r\nHost: a\r\n\r\n").await.starts_with("HTTP/1.1 421"));
+        assert!(
+            send(address, b"POST /metrics HTTP/1.1\r\nHost: a\r\n\r\n").await.starts_with("HTTP/1.1 405")
+        );
     }
 }

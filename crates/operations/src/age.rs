@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
-/// A hundred years: longer ages are a misunderstanding, and no database takes them off its dates.
+/// A hundred years. A longer age is almost certainly a typo, and databases cannot subtract it from a
+/// timestamp.
 const AGE_MAX: Duration = Duration::from_hours(36_500 * 24);
 
-/// Reads an age.
-///
-/// # Errors
-/// It is no whole number with a unit, or longer than a hundred years.
+/// Parses a whole number with a unit, up to a hundred years.
 pub fn parse(text: &str) -> Result<Duration, String> {
     const FORM: &str = "write a whole number and s, m, h, d or w, such as 2h or 30d";
     let unit = text.chars().last().ok_or_else(|| FORM.to_owned())?;
@@ -26,10 +24,10 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     }
     let age =
         number.parse::<u64>().ok().and_then(|number| number.checked_mul(seconds)).map(Duration::from_secs);
-    age.filter(|age| *age <= AGE_MAX).ok_or_else(|| "is longer than a hundred years".into())
+    age.filter(|age| *age <= AGE_MAX).ok_or_else(|| "the maximum age is a hundred years".into())
 }
 
-/// An age in its largest whole unit, as [`parse`] reads it.
+/// Formats an age in its largest whole unit, in the syntax of [`parse`].
 pub fn shown(age: Duration) -> String {
     let seconds = age.as_secs();
     let whole = |(length, _): &(u64, char)| seconds > 0 && seconds.is_multiple_of(*length);
@@ -59,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_refused_with_the_form() {
+    fn malformed_and_excessive_ages_are_rejected() {
         for text in
             ["", "h", "2", "-2h", "+2h", "2.5h", "2 h", "2H", "2小时", "99999999999999999999d", "36501d"]
         {

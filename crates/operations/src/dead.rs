@@ -1,7 +1,7 @@
-//! What was given up on either side, and what is decided about it.
+//! Dead letters: DEAD outbox events and messages that a consumer could not process.
 //!
-//! - `letter`: events and deliveries under one name. `listing`: filters, and both sides in one list.
-//! - `elsewhere`: dead letters that went to a queue of the broker. `decision`: requeue and discard.
+//! - `letter`: one type for both kinds. `listing`: filters and lists. `decision`: requeue and discard.
+//! - `elsewhere`: notes about dead letters that were published to a broker queue.
 
 use consign_config::Config;
 use consign_config::parts::Store;
@@ -19,7 +19,7 @@ pub use decision::{Decider, Verb, batches};
 pub use letter::{Letter, LetterId};
 pub use listing::{COUNTED_MAX, Filters, Listing};
 
-/// The letter of this name, whatever was decided about it before.
+/// Returns the dead letter with this id, even if it has already been resolved.
 pub async fn find(store: &Store, config: &Config, id: &LetterId) -> anyhow::Result<Option<Letter>> {
     Ok(match id {
         LetterId::Event { outbox, event_id } => {
@@ -31,17 +31,20 @@ pub async fn find(store: &Store, config: &Config, id: &LetterId) -> anyhow::Resu
     })
 }
 
-/// What is said of a name without a letter.
+/// Returns the error message for an id that matches nothing.
 pub fn missing(id: &LetterId) -> String {
     match id {
         LetterId::Event { .. } => {
-            format!("there is no event for {id}: `consign dead list` shows what is dead")
+            format!("there is no event for {id}: run `consign dead list` to see the dead letters")
         }
-        LetterId::Delivery(_) => format!("there is no dead {id}: `consign dead list` shows what is dead"),
+        LetterId::Delivery(_) => {
+            format!("there is no dead {id}: run `consign dead list` to see the dead letters")
+        }
     }
 }
 
-/// Why the chosen must not be requeued, when a marker of one of them may be gone. A requeue is a replay.
+/// Returns why a requeue needs `--force`: as in a replay, the marker of a selected message may have been
+/// purged.
 pub async fn too_old(
     store: &Store,
     config: &Config,
@@ -66,13 +69,13 @@ pub async fn too_old(
         }
     }
     Ok(oldest.map(|letter| {
-        let oldest = format!("{} is of {}", letter.id(), letter.at());
+        let oldest = format!("{} dates from {}", letter.id(), letter.at());
         let refusal = horizon::refusal(config, &oldest);
-        format!("{refusal}; see whether its consumers have applied it, and give --force if not")
+        format!("{refusal}; check whether its consumers have applied it, and give --force if not")
     }))
 }
 
-/// One of the chosen deliveries that waits because its marker may have been purged.
+/// Finds a selected delivery that was dead-lettered because its marker may have been purged.
 async fn before_cutoff(
     store: &Store,
     config: &Config,

@@ -1,4 +1,4 @@
-//! Everything that a config names, inspected.
+//! The checks of `consign doctor`.
 
 use consign_config::parts::Store;
 use consign_config::{Config, parts, topology};
@@ -8,7 +8,7 @@ use consign_store::diagnostic::counted;
 
 use crate::stuck::{self, Cause, GRACE, Group, Groups, SAMPLED_MAX};
 
-/// What is fine and what is not, each with its fix.
+/// Inspects the config and all its databases and brokers.
 pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
     let summary = [
         counted(config.outboxes.len(), "outbox"),
@@ -23,7 +23,7 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
             findings.extend(store.findings(config).await?);
             failing = stuck_events(config, &store, &mut findings).await?;
             if config.consumes() {
-                let parked = looked_at(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
+                let parked = or_empty(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
                 findings
                     .extend(parked.shown().iter().filter_map(|group| of_messages(group, parked.truncated)));
             }
@@ -36,7 +36,7 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
         )),
     }
     findings.extend(topology::check(config).await?);
-    // A provider that accepts connections and fails the requests is not fine.
+    // Drop the "fine" finding of a provider that accepts connections but fails requests.
     findings.retain(|finding| finding.code != "provider" || !failing.contains(&finding.subject));
     Ok(findings)
 }
@@ -49,8 +49,8 @@ async fn stuck_events(
 ) -> anyhow::Result<Vec<String>> {
     let mut failing = Vec::new();
     for outbox in &config.outboxes {
-        let mut stuck = looked_at(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
-        // Whatever else happens in the outbox beside a service that only consumes concerns another service's relay.
+        let mut stuck = or_empty(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
+        // If this service only consumes, other problems in the outbox belong to another service's relay.
         stuck.groups.retain(|group| config.produces() || group.cause == Cause::NoRoute);
         findings.extend(stuck.shown().iter().map(|group| of_events(&outbox.name, group, stuck.truncated)));
         let failed = stuck.groups.into_iter().filter(|group| group.cause == Cause::Failed);
@@ -59,8 +59,8 @@ async fn stuck_events(
     Ok(failing)
 }
 
-/// A missing table or index and an unreachable database have findings of their own.
-fn looked_at(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
+/// Ignores missing tables and unavailable databases, which other findings report.
+fn or_empty(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
     match groups {
         Err(StoreError::Schema(_) | StoreError::Unavailable(_) | StoreError::Contended(_)) => {
             Ok(Groups::default())
@@ -98,7 +98,7 @@ fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
             "fix the cause that the error names; the relay retries by itself, and `consign trace ID` lists an event's \
              attempts",
         ),
-        // No error: `doctor` may run as a check before the relay is started.
+        // Only a warning, because `doctor` may run before the relay is started.
         Cause::Unclaimed | Cause::Queued => Finding::warning(
             "events-waiting",
             subject,
@@ -115,7 +115,7 @@ fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
     }
 }
 
-/// The store reports held messages, and a message that was parked a moment ago is no finding.
+/// Skips held messages, which the store reports, and messages that were parked only recently.
 fn of_messages(group: &Group, truncated: bool) -> Option<Finding> {
     let fix = if group.cause == Cause::OlderThanPurge {
         "list them with `consign dead list --reason \"marker purge\"`, and discard or requeue each"

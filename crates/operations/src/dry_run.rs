@@ -1,10 +1,8 @@
-//! What one message would do, in a transaction that is rolled back whatever happens.
+//! Applies one message in a transaction that is always rolled back. The broker is not involved.
 //!
 //! ```text
 //! Message ─► validate ─► Operation ─► begin ─► marker ─► guard ─► statements ─► ROLLBACK
 //! ```
-//!
-//! No broker is asked, nothing is acknowledged, and nothing is committed.
 
 use anyhow::Context;
 use consign_config::ConsumerConfig;
@@ -16,13 +14,13 @@ use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_store::Inbox;
 use consign_store::diagnostic::counted;
 
-/// What the message would come to.
+/// The result that the message would have.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Outcome {
     Applied,
     Skipped,
     Duplicate,
-    /// The marker's comparison, as the database holds it.
+    /// Holds the content that the existing marker stores.
     Conflict(String),
     Stale,
     Gap {
@@ -32,13 +30,12 @@ pub enum Outcome {
     Refused(String),
 }
 
-/// One statement that ran.
+/// The row count of one executed statement.
 pub struct Ran {
     pub rows: u64,
     pub expected: ExpectRows,
 }
 
-/// How far a message came.
 pub struct Report<'a> {
     pub consumer: &'a str,
     pub operation: Option<Operation>,
@@ -46,13 +43,14 @@ pub struct Report<'a> {
     pub ran: Vec<Ran>,
 }
 
-/// Tries a message. The inbox is opened only for one that can be read.
-pub async fn rehearse<'a>(
+/// Dry-runs a message. Opens the inbox only if the message can be parsed.
+pub async fn try_message<'a>(
     consumer: &'a ConsumerConfig,
     message: &Message,
     inbox: impl Future<Output = anyhow::Result<Inbox>>,
 ) -> anyhow::Result<Report<'a>> {
-    let read = passed_by(consumer, message).map_or_else(|| consumer.interpreter().operation(message), Err);
+    let read =
+        type_mismatch(consumer, message).map_or_else(|| consumer.interpreter().operation(message), Err);
     let report = match read {
         Err(refusal) => Report {
             consumer: consumer.consumer.name(),
@@ -68,14 +66,17 @@ pub async fn rehearse<'a>(
     Ok(report)
 }
 
-/// Why the consumer never sees the message, when it chooses by event type.
-fn passed_by(consumer: &ConsumerConfig, message: &Message) -> Option<String> {
+/// Returns an error message if the consumer's event type filter excludes the message.
+fn type_mismatch(consumer: &ConsumerConfig, message: &Message) -> Option<String> {
     let events = &consumer.events;
     let takes =
         events.is_empty() || message.message_type.as_ref().is_some_and(|found| events.contains(found));
     let found = message.message_type.as_deref().unwrap_or("none");
     (!takes).then(|| {
-        format!("its type is {found}, and the consumer takes {}: say which with --type", events.join(", "))
+        format!(
+            "the message type is {found}, but the consumer only handles {}: set the type with --type",
+            events.join(", ")
+        )
     })
 }
 
@@ -91,12 +92,12 @@ async fn attempt<S: InboxStore>(
     tx.rollback().await.context("the rollback failed; the server rolls back when the connection ends")?;
     let outcome = match outcome? {
         Some(outcome) => outcome,
-        None => repeat(inbox, operation).await?,
+        None => compare_with_marker(inbox, operation).await?,
     };
     Ok((outcome, ran))
 }
 
-/// `None` when the key is taken.
+/// Returns `None` if the key already has a marker.
 async fn steps<Tx: InboxTransaction>(
     tx: &mut Tx,
     operation: &Operation,
@@ -129,7 +130,7 @@ async fn steps<Tx: InboxTransaction>(
     Ok(Some(if change.is_skipped() { Outcome::Skipped } else { Outcome::Applied }))
 }
 
-/// What the guard says against the operation.
+/// Returns the outcome if the ordering guard blocks the operation.
 async fn held_back<Tx: InboxTransaction>(
     tx: &mut Tx,
     consumer: &str,
@@ -150,7 +151,7 @@ async fn held_back<Tx: InboxTransaction>(
     })
 }
 
-/// A value that the database refuses is the message's fault; everything else is not.
+/// Treats rejected data as a failure of the message, and any other error as a failure of the dry run.
 fn refused(error: StoreError) -> Result<Outcome, StoreError> {
     match error {
         StoreError::Data(reason) => Ok(Outcome::Refused(reason)),
@@ -158,9 +159,10 @@ fn refused(error: StoreError) -> Result<Outcome, StoreError> {
     }
 }
 
-async fn repeat<S: InboxStore>(inbox: &S, operation: &Operation) -> anyhow::Result<Outcome> {
+async fn compare_with_marker<S: InboxStore>(inbox: &S, operation: &Operation) -> anyhow::Result<Outcome> {
     let marker = inbox.marker(operation).await?;
-    let marker = marker.context("the marker vanished: somebody else is processing this key, try again")?;
+    let marker =
+        marker.context("the marker disappeared because another process is working on this key: try again")?;
     Ok(if operation.same_as(&marker)? { Outcome::Duplicate } else { Outcome::Conflict(content(&marker)) })
 }
 
@@ -173,8 +175,8 @@ fn content(marker: &StoredMarker) -> String {
 }
 
 impl Outcome {
-    /// Whether the consumer would be done with the message.
-    pub const fn goes_through(&self) -> bool {
+    /// Returns whether the consumer would finish the message without a retry or conflict.
+    pub const fn succeeds(&self) -> bool {
         match self {
             Self::Applied | Self::Skipped | Self::Duplicate | Self::Stale => true,
             Self::Conflict(_) | Self::Gap { .. } | Self::Refused(_) => false,
@@ -195,13 +197,17 @@ impl Outcome {
 
     pub fn explanation(&self) -> String {
         match self {
-            Self::Applied => "it would be applied".into(),
-            Self::Skipped => "the consumer passes it by: it would get a marker, and run no statement".into(),
+            Self::Applied => "the message would be applied".into(),
+            Self::Skipped => {
+                "the consumer skips this message: it would write a marker and run no statements".into()
+            }
             Self::Duplicate => "the same operation was applied before: nothing would change".into(),
             Self::Conflict(existing) => {
-                format!("the key was applied with other content, {existing}: nothing would change")
+                format!("the key was applied with different content, {existing}: nothing would change")
             }
-            Self::Stale => "something newer was applied to its aggregate: nothing would change".into(),
+            Self::Stale => {
+                "a newer version of the aggregate was already applied: nothing would change".into()
+            }
             Self::Gap { expected, version } => {
                 format!("version {version} would wait for version {expected} of its aggregate")
             }

@@ -1,4 +1,4 @@
-//! Effects at providers, for people: what is open, and what may be decided about it.
+//! Lists and resolves HTTP calls that are in doubt or were executed twice.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,22 +15,22 @@ use consign_store::effect::{InDoubtRecord, OpenEffects, ResultRecord};
 use consign_store::record::Audit;
 use serde::Serialize;
 
-/// An effect that is not in order.
+/// An HTTP call that is in doubt or was executed twice.
 #[derive(Clone, Debug, Serialize)]
 pub struct Open {
     pub event_id: String,
     pub destination: String,
     /// `doubled` or `doubtful`.
     pub kind: &'static str,
-    /// What to ask the provider for.
+    /// The idempotency key to look up at the provider.
     pub key: String,
     pub references: Vec<String>,
-    /// What is known, and what happens next.
+    /// The call's state and the next step, phrased to follow a subject such as "the HTTP call".
     pub text: String,
 }
 
 impl Open {
-    /// Those that were named, the doubled first.
+    /// Converts the records in `open`, duplicated calls first.
     pub fn all(config: &Config, open: &OpenEffects) -> Vec<Self> {
         let doubts = open.doubts.iter().filter_map(|record| Self::doubtful(config, record, None));
         open.doubles.iter().map(Self::doubled).chain(doubts).collect()
@@ -40,28 +40,28 @@ impl Open {
         let references: Vec<String> =
             result.answer.reference.iter().chain(&result.second_reference).cloned().collect();
         let next = if result.doubled {
-            "undo one at the provider, then run `consign effects resolve`"
+            "undo one of them at the provider, then run `consign effects resolve`"
         } else {
-            "somebody has dealt with that"
+            "an operator has resolved this"
         };
         Self {
             event_id: result.event_id.clone(),
             destination: result.destination.clone(),
             kind: "doubled",
             key: result.key.clone(),
-            text: format!("was done twice, as {}: {next}", references.join(" and ")),
+            text: format!("was executed twice, as {}: {next}", references.join(" and ")),
             references,
         }
     }
 
-    /// `status` is that of the event, where the caller has read it.
+    /// Describes an in-doubt call. `status` is the event's status, if the caller has read it.
     pub(crate) fn doubtful(config: &Config, record: &InDoubtRecord, status: Option<&str>) -> Option<Self> {
         let doubt = record.doubt.as_ref()?;
         let heard = doubt.heard.as_ref();
         let next = match provider(config, &record.destination) {
-            _ if heard.is_some() => "its answer came late, and is recorded at the next attempt",
-            Some(options) if options.lookup.is_some() => "the next attempt looks it up",
-            Some(_) | None => "the next attempt sends it under the same key",
+            _ if heard.is_some() => "its response arrived late, and the next attempt records it",
+            Some(options) if options.lookup.is_some() => "the next attempt looks it up at the provider",
+            Some(_) | None => "the next attempt sends it with the same key",
         };
         let next = match status {
             Some("DEAD") => format!("after `consign dead requeue`, {next}"),
@@ -79,8 +79,8 @@ impl Open {
                 .into_iter()
                 .chain(record.second_reference.clone())
                 .collect(),
-            text: needs_people(config, record)
-                .unwrap_or_else(|| format!("may have been done at {} UTC; {next}", doubt.at)),
+            text: operator_action(config, record)
+                .unwrap_or_else(|| format!("may have been executed at {} UTC; {next}", doubt.at)),
         })
     }
 }
@@ -89,12 +89,12 @@ fn provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
     config.destinations.get(&DestinationName::new(name))?.provider()
 }
 
-fn needs_people(config: &Config, record: &InDoubtRecord) -> Option<String> {
+fn operator_action(config: &Config, record: &InDoubtRecord) -> Option<String> {
     let (options, doubt) = (provider(config, &record.destination)?, record.doubt.as_ref()?);
     options.terms().needs_people(&doubt.destination, doubt, options.limits.deadline)
 }
 
-/// What is open in an outbox at every provider, up to `limit` of each kind there.
+/// Returns up to `limit` in-doubt calls and `limit` duplicated calls for each provider.
 pub async fn open(config: &Config, outbox: &Outbox, limit: u32) -> anyhow::Result<Vec<Open>> {
     let mut all = Vec::new();
     for (name, _) in config.providers() {
@@ -103,7 +103,8 @@ pub async fn open(config: &Config, outbox: &Outbox, limit: u32) -> anyhow::Resul
     Ok(all)
 }
 
-/// Those of the events that a relay would not send again, and why. The relay is the guard; this only says so beforehand.
+/// Returns the events that a relay would not send again, with reasons. The relay enforces this; here it only
+/// produces an early error message.
 pub async fn withheld(
     config: &Config,
     outbox: &Outbox,
@@ -115,12 +116,13 @@ pub async fn withheld(
     let records = outbox.effects(ids).await?;
     let why = |id: &EventId| {
         let Some(result) = records.done(id.as_str()) else {
-            return needs_people(config, records.doubts.get(id.as_str())?);
+            return operator_action(config, records.doubts.get(id.as_str())?);
         };
         let options = provider(config, &result.destination)?;
         (!options.terms().bears_copy(result.since, options.limits.deadline)).then(|| {
             format!(
-                "was done at {}, which would do it again: write a new event if that is meant",
+                "was already executed at {}, which would execute it again: write a new event if you want \
+                 that",
                 result.destination
             )
         })
@@ -128,7 +130,8 @@ pub async fn withheld(
     Ok(ids.iter().filter_map(|id| Some((id.clone(), why(id)?))).collect())
 }
 
-/// Records that the effect of a dead event was done, under the provider's `reference`; gives the type of the follow-up event.
+/// Records that a dead event's call succeeded with the provider's `reference`. Returns the follow-up event
+/// type.
 pub async fn resolve(
     config: &Config,
     outbox: &Outbox,
@@ -136,12 +139,14 @@ pub async fn resolve(
     (reference, follow_up): (&str, Option<String>),
     audit: &Audit,
 ) -> anyhow::Result<Option<String>> {
-    let traced =
-        outbox.trace(id).await?.context("there is no such event: `consign dead list` shows what is dead")?;
+    let traced = outbox
+        .trace(id)
+        .await?
+        .context("there is no such event: run `consign dead list` to see the dead letters")?;
     let event = traced.event.map_err(anyhow::Error::msg)?;
     let destination = config.routes.resolve(&event)?.destination;
     let options = provider(config, destination.as_str()).with_context(|| {
-        format!("it goes to {destination}, which is no provider of effects: requeue or discard it")
+        format!("the event goes to {destination}, which is not an HTTP provider: requeue or discard it")
     })?;
     let follow_up = match follow_up {
         Some(named) => {
@@ -153,7 +158,7 @@ pub async fn resolve(
             let known: Vec<&String> = known.flatten().collect();
             ensure!(
                 known.contains(&&named),
-                "--event {named:?} is no follow-up event of {destination}: use one of {known:?}"
+                "--event {named:?} is not a follow-up event of {destination}: use one of {known:?}"
             );
             Some(named)
         }
@@ -174,13 +179,13 @@ pub async fn resolve(
     let ending = Ending { event: Arc::new(event), destination, key, answer, conclusive: true, harmless };
     ensure!(
         outbox.resolve_effect(ending, audit).await?,
-        "the event is {}, and only one that is DEAD can be resolved",
+        "the event is {}, but only a DEAD event can be resolved",
         traced.status
     );
     Ok(follow_up)
 }
 
-/// The follow-up event that says "done".
+/// Returns the type of the follow-up event that is configured for a successful call.
 fn success(options: &Options) -> anyhow::Result<Option<String>> {
     let rules = options.answers.iter().filter(|rule| {
         rule.meaning == Meaning::Decided(Verdict::Confirmed)
@@ -193,7 +198,7 @@ fn success(options: &Options) -> anyhow::Result<Option<String>> {
         (Some(event), _) | (None, &[event]) => Ok(Some(event.clone())),
         (None, []) => Ok(None),
         (None, _) => {
-            bail!("several follow-up events may mean that it was done: give --event with one of {events:?}")
+            bail!("several follow-up events can mean success: give --event with one of {events:?}")
         }
     }
 }

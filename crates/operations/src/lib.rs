@@ -1,19 +1,21 @@
-//! What operators ask and decide. Commands and pages both come here, so that they give the same answers and keep the same guards.
+//! Operator tasks that the command line and the dashboard share, so that both give the same results.
 //!
-//! - *Asking*: [`trace`] follows one event, [`reconcile`] compares all of them, [`doctor`] inspects the parts, and [`rehearsal`]
-//!   shows what a message would do. [`stuck`] groups what waits by its last error.
-//! - *Deciding*: [`dead`] letters, doubtful [`effects`]; [`horizon`] says why what is old does not come again unasked.
-//! - [`places`] opens the databases of this service and of others, `reach` knows where a route leads, [`age`] reads ages.
+//! - Inspect: [`trace`] follows one event, [`reconcile`] compares all events, [`doctor`] checks the setup,
+//!   [`dry_run`] tries one message, and [`stuck`] groups waiting events by error.
+//! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
+//!   by age.
+//! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, and [`output`]
+//!   prints.
 
 pub mod age;
 pub mod dead;
 pub mod doctor;
+pub mod dry_run;
 pub mod effects;
 pub mod horizon;
 pub mod output;
 pub mod places;
 mod reach;
 pub mod reconcile;
-pub mod rehearsal;
 pub mod stuck;
 pub mod trace;

@@ -1,4 +1,4 @@
-//! What commands say: aligned tables on stdout that read well without colour, JSON with the same facts, and an exit code.
+//! Command output: aligned tables that need no colour, JSON with the same data, and exit codes.
 
 use std::fmt::{self, Write as _};
 use std::io::{self, Write};
@@ -15,7 +15,7 @@ pub use exit::Exit;
 pub use payload::Payload;
 pub use progress::Progress;
 
-/// A table of text, aligned in columns. Cells that are numbers are aligned to the right.
+/// A text table with aligned columns. Numeric columns are aligned to the right.
 #[derive(Clone, Debug)]
 pub struct Table {
     header: Vec<String>,
@@ -23,12 +23,11 @@ pub struct Table {
 }
 
 impl Table {
-    /// An empty table under these headings.
     pub fn new(header: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         Self { header: cells(header), rows: Vec::new() }
     }
 
-    /// Adds a row. Missing cells stay empty; further ones than there are headings are a mistake of the caller.
+    /// Adds a row. Missing cells stay empty. Panics if there are more cells than headings.
     pub fn row(&mut self, row: impl IntoIterator<Item = impl AsRef<str>>) -> &mut Self {
         let row = cells(row);
         assert!(row.len() <= self.header.len(), "a row has at most as many cells as there are headings");
@@ -36,7 +35,6 @@ impl Table {
         self
     }
 
-    /// True when there is no row.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
@@ -76,8 +74,8 @@ impl fmt::Display for Table {
     }
 }
 
-/// Text that is safe to show in a terminal: control characters, line breaks and marks that reorder text are written
-/// as visible escapes, so that stored data can neither forge lines nor drive the terminal.
+/// Escapes control characters, line breaks and bidirectional marks, so that stored data cannot forge output
+/// lines or send escape sequences to a terminal.
 pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -90,7 +88,7 @@ pub fn printable(text: &str) -> String {
     out
 }
 
-/// A text of at most so many characters; a longer one ends in dots.
+/// Truncates `text` to `characters` characters, and appends `...` if it was longer.
 pub fn shortened(text: &str, characters: usize) -> String {
     match text.char_indices().nth(characters) {
         Some((end, _)) => format!("{}...", &text[..end]),
@@ -98,12 +96,12 @@ pub fn shortened(text: &str, characters: usize) -> String {
     }
 }
 
-/// Tells on stderr why a command ended. Line breaks within `text` may come from stored data too; each line is printable.
+/// Prints an error on stderr. Each line is escaped, because the text may contain stored data.
 pub fn print_error(text: impl fmt::Display) {
     remark("error", text);
 }
 
-/// The same for what people should know beside the answer.
+/// Prints a note on stderr, escaped like an error.
 pub fn print_note(text: impl fmt::Display) {
     remark("note", text);
 }
@@ -114,11 +112,8 @@ fn remark(kind: &str, text: impl fmt::Display) {
     eprintln!("{kind}: {}", lines.join("\n"));
 }
 
-/// Writes one JSON document, indented, with a line break at its end. JSON lets characters stand in texts that drive a terminal or
-/// reorder what it shows; they are written as `\u…`, which is the same document.
-///
-/// # Errors
-/// The value cannot be written as JSON, or the output is gone.
+/// Writes an indented JSON document and a line break. JSON allows some characters that control a terminal or
+/// reorder text, so these are written as equivalent `\u…` escapes.
 pub fn write_json(out: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
     let text = serde_json::to_string_pretty(value)?;
     let mut visible = String::with_capacity(text.len() + 1);
@@ -137,17 +132,11 @@ pub fn write_json(out: &mut impl Write, value: &impl Serialize) -> io::Result<()
 }
 
 /// Prints one JSON document on stdout.
-///
-/// # Errors
-/// The value cannot be written as JSON, or stdout is gone.
 pub fn print_json(value: &impl Serialize) -> io::Result<()> {
     write_json(&mut io::stdout().lock(), value)
 }
 
-/// Prints text on stdout.
-///
-/// # Errors
-/// Stdout is gone, as when a pager was closed.
+/// Prints text on stdout. Unlike `print!`, returns an error if stdout is closed, for example by a pager.
 pub fn print(text: impl fmt::Display) -> io::Result<()> {
     let mut out = io::stdout().lock();
     write!(out, "{text}")?;
@@ -165,8 +154,8 @@ fn is_number(cell: &str) -> bool {
             && digits.bytes().all(|byte| byte.is_ascii_digit() || b".,".contains(&byte))
 }
 
-/// Control characters, which drive a terminal; and zero-width characters and marks that change the direction of text, which make
-/// two different keys look the same.
+/// Matches control characters, and the zero-width and bidirectional marks that make different keys look the
+/// same.
 fn is_hidden(character: char) -> bool {
     character.is_control()
         || matches!(
@@ -225,7 +214,6 @@ mod tests {
         assert_eq!(table.to_string(), "KEY   NOTE\n订单  a\nabcd  b\n");
     }
 
-    /// A stored id with line breaks or escape sequences must not forge output or drive the terminal.
     #[test]
     fn control_characters_never_reach_the_terminal() {
         let mut table = Table::new(["ID"]);
@@ -248,10 +236,10 @@ mod tests {
         assert_eq!(shortened("订单", 2), "订单");
     }
 
-    mod strangers {
+    mod escaping {
         use super::*;
 
-        /// X11: JSON leaves characters as they are that drive a terminal.
+        /// serde_json does not escape all the characters that can control a terminal.
         #[test]
         fn json_is_one_document_that_ends_its_line() {
             let mut out = Vec::new();

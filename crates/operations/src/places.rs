@@ -1,4 +1,5 @@
-//! The places where events leave traces, of this service and of its neighbours. They are only read, and each fails alone.
+//! Read-only access to the outboxes, inboxes and queues ("places") of this service and of its neighbours, the
+//! services in `[database.NAME]`. A failure of one place does not affect the others.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,66 +20,65 @@ use futures_util::future::join_all;
 
 use crate::trace::report::Reason;
 
-/// How long a place may take for one answer while somebody waits.
-pub const PATIENCE: Duration = Duration::from_secs(2);
+/// Timeout for one query in an interactive command.
+pub const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a place answered, or why it did not.
-pub type Answer<T> = Result<T, Silence>;
+pub type Answer<T> = Result<T, QueryError>;
 
-/// Why a place told nothing.
+/// Why a query to a database or broker failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Silence {
+pub struct QueryError {
     pub reason: Reason,
     pub text: String,
 }
 
-/// What a queue tells about a message.
+/// The information that a queue can give about a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum QueueLook {
-    /// How many messages wait, and for how many consumers.
+pub enum QueueInfo {
+    /// Only the numbers of waiting messages and connected consumers.
     Depth { messages: u32, consumers: u32 },
-    /// The broker knows none of this name, or does not show it.
+    /// The queue does not exist, or this user cannot see it.
     Hidden,
-    /// Whether the message is in it.
+    /// The result of searching the queue for the message.
     Searched(Look),
-    /// Where the message is in its topic, and whether the consumer's group has come further.
+    /// The message's position in its RocketMQ topic, and whether the consumer group has passed it.
     Stored { queue: u32, offset: u64, is_passed: bool },
-    /// Nothing, and why.
-    Untold(&'static str),
+    /// No information, with the reason.
+    Unknown(&'static str),
 }
 
-/// Every outbox and every consumer that a config leads to. Those of a neighbour are called `DATABASE/NAME`.
+/// All outboxes and consumers reachable from a config. A neighbour's are named `DATABASE/NAME`.
 pub struct Places {
     pub(crate) senders: Vec<Sender>,
     pub(crate) receivers: Vec<Receiver>,
-    /// The configs of the neighbours that name one.
+    /// The config of each neighbour that has one.
     pub(crate) neighbours: BTreeMap<String, Answer<Arc<Config>>>,
 }
 
-/// An outbox.
+/// An outbox and its connection.
 pub(crate) struct Sender {
     pub name: String,
-    /// The neighbour whose it is.
+    /// `None` for this service's own outboxes.
     pub neighbour: Option<String>,
-    /// That of its own service.
+    /// The config of the service that owns the outbox.
     pub config: Arc<Config>,
     pub outbox: OutboxConfig,
     pub store: Answer<Outbox>,
 }
 
-/// A consumer.
+/// A consumer and its inbox.
 #[derive(Clone)]
 pub(crate) struct Receiver {
     pub name: String,
-    /// That of its own service.
+    /// The config of the service that owns the consumer.
     pub config: Arc<Config>,
     pub consumer: ConsumerConfig,
     pub inbox: Answer<Inbox>,
 }
 
 impl Places {
-    /// Opens all of them at once, and waits no longer than `patience`.
-    pub async fn open(config: &Arc<Config>, patience: Duration) -> Self {
+    /// Opens all databases concurrently, waiting at most `timeout`.
+    pub async fn open(config: &Arc<Config>, timeout: Duration) -> Self {
         let neighbours = neighbours(config);
         let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
         let services: Vec<_> = std::iter::once((None, config)).chain(others).collect();
@@ -91,12 +91,12 @@ impl Places {
                         neighbour: neighbour.cloned(),
                         config: Arc::clone(config),
                         outbox: outbox.clone(),
-                        store: ask_within(patience, parts::outbox_to_look(config, outbox)).await,
+                        store: query_within(timeout, parts::outbox_to_look(config, outbox)).await,
                     }
                 });
             }
             receivers.push(async move {
-                let inbox = ask_within(patience, parts::inbox_to_look(config)).await;
+                let inbox = query_within(timeout, parts::inbox_to_look(config)).await;
                 let receivers = config.consumers.iter().map(|consumer| Receiver {
                     name: name(neighbour, consumer.consumer.name()),
                     config: Arc::clone(config),
@@ -110,7 +110,7 @@ impl Places {
         Self { senders, receivers: receivers.concat(), neighbours }
     }
 
-    /// Whether every place could be opened. One that could not stays closed.
+    /// Returns whether everything was opened. Failed connections are not retried.
     pub fn are_open(&self) -> bool {
         self.senders.iter().all(|sender| sender.store.is_ok())
             && self.receivers.iter().all(|receiver| receiver.inbox.is_ok())
@@ -118,23 +118,25 @@ impl Places {
     }
 }
 
-/// Reads the configs of the neighbours that name one.
 pub(crate) fn neighbours(config: &Config) -> BTreeMap<String, Answer<Arc<Config>>> {
     let read = config.neighbours.iter().filter_map(|(name, neighbour)| {
-        let unfit =
-            |error| Silence { reason: Reason::Unfit, text: format!("database.{name}.config: {error:#}") };
+        let unfit = |error| QueryError {
+            reason: Reason::BadSchema,
+            text: format!("database.{name}.config: {error:#}"),
+        };
         Some((name.clone(), neighbour.config().transpose()?.map(Arc::new).map_err(unfit)))
     });
     read.collect()
 }
 
-/// What an outbox or a consumer is called among those of several services.
+/// Qualifies an outbox or consumer name with its neighbour's name.
 pub(crate) fn name(neighbour: Option<&String>, own: &str) -> String {
     neighbour.map_or_else(|| own.to_owned(), |neighbour| format!("{neighbour}/{own}"))
 }
 
 impl Receiver {
-    /// The event as the consumer gets it, and what it reads out of that or why it cannot. What copies differ in tells nothing here.
+    /// Builds the message that the consumer would receive for `event`, and parses it. Properties that vary
+    /// between deliveries do not affect the result.
     pub fn read(&self, event: &Event) -> (Message, Result<Operation, String>) {
         let message = Message {
             id: Some(event.id.as_str().to_owned()),
@@ -149,18 +151,18 @@ impl Receiver {
         (message, operation)
     }
 
-    /// What became of a message.
+    /// Looks up a message in the consumer's tables.
     pub async fn delivery(&self, message: &Message, operation: Option<&Operation>) -> Answer<TracedDelivery> {
-        ask(self.inbox.clone()?.trace(self.consumer.consumer.name(), message, operation)).await
+        query(self.inbox.clone()?.trace(self.consumer.consumer.name(), message, operation)).await
     }
 
-    /// What the consumer met under a key.
+    /// Looks up a business key in the consumer's tables.
     pub async fn key(&self, key: &str) -> Answer<TracedKey> {
-        ask(self.inbox.clone()?.trace_key(self.consumer.consumer.name(), key)).await
+        query(self.inbox.clone()?.trace_key(self.consumer.consumer.name(), key)).await
     }
 
-    /// What its queue tells about a message.
-    pub async fn queue(&self, event_id: &str, patience: Duration) -> Answer<QueueLook> {
+    /// Looks for an event in the consumer's queue.
+    pub async fn queue(&self, event_id: &str, timeout: Duration) -> Answer<QueueInfo> {
         let consumer = &self.consumer;
         match self.config.destinations.get(&consumer.source) {
             Some(DestinationConfig::RabbitMq(broker)) => {
@@ -168,30 +170,32 @@ impl Receiver {
                     let connect = parts::connect_options(&broker.url, &broker.tls)?;
                     anyhow::Ok(QueueCounter::new(connect, "consign trace").count(&consumer.queue).await?)
                 };
-                Ok(ask_within(patience, depth).await?.map_or(QueueLook::Hidden, |status| QueueLook::Depth {
+                Ok(query_within(timeout, depth).await?.map_or(QueueInfo::Hidden, |status| QueueInfo::Depth {
                     messages: status.messages,
                     consumers: status.consumers,
                 }))
             }
             Some(DestinationConfig::Embedded(file)) => {
-                ask_within(patience, embedded::look_for(&file.path, &consumer.queue, event_id))
+                query_within(timeout, embedded::look_for(&file.path, &consumer.queue, event_id))
                     .await
-                    .map(QueueLook::Searched)
+                    .map(QueueInfo::Searched)
             }
             Some(DestinationConfig::RocketMq(cluster)) => {
-                ask_within(patience, stored(cluster, &consumer.queue, event_id)).await
+                query_within(timeout, stored(cluster, &consumer.queue, event_id)).await
             }
             Some(DestinationConfig::Http(_)) | None => {
-                Ok(QueueLook::Untold("its source is not in the config"))
+                Ok(QueueInfo::Unknown("the consumer's source is not in the config"))
             }
         }
     }
 }
 
-/// Where a message is in the topic of a consumer group, and whether the group has passed it.
-async fn stored(cluster: &RocketMqConfig, group: &str, event_id: &str) -> anyhow::Result<QueueLook> {
+/// Finds a message in a consumer group's topic, and checks whether the group has passed it.
+async fn stored(cluster: &RocketMqConfig, group: &str, event_id: &str) -> anyhow::Result<QueueInfo> {
     let (Some(admin), Some(reader)) = (parts::rocketmq::admin(cluster)?, cluster.group(group)) else {
-        return Ok(QueueLook::Untold("the config has no name_servers, by which the cluster is asked"));
+        return Ok(QueueInfo::Unknown(
+            "the cluster cannot be queried, because the config has no name_servers",
+        ));
     };
     let topic = &reader.subscription.topic;
     for broker in admin.masters().await? {
@@ -199,48 +203,50 @@ async fn stored(cluster: &RocketMqConfig, group: &str, event_id: &str) -> anyhow
         if let Some(copy) = copies.last() {
             let (queue, offset) = (copy.queue_id, copy.queue_offset);
             let next = admin.group_offset(&broker.address, group, topic, queue).await?;
-            return Ok(QueueLook::Stored {
+            return Ok(QueueInfo::Stored {
                 queue,
                 offset,
                 is_passed: next.is_some_and(|next| next > offset),
             });
         }
     }
-    Ok(QueueLook::Untold("the cluster finds no copy by its id: it deleted it, or has no index of ids"))
+    Ok(QueueInfo::Unknown(
+        "the cluster finds no message with this id: the message was deleted, or ids are not indexed",
+    ))
 }
 
-/// Waits for an answer as long as a place may take.
-pub(crate) async fn ask<T, E: Into<anyhow::Error>>(
-    question: impl Future<Output = Result<T, E>>,
+/// Runs a query with the default timeout.
+pub(crate) async fn query<T, E: Into<anyhow::Error>>(
+    future: impl Future<Output = Result<T, E>>,
 ) -> Answer<T> {
-    ask_within(PATIENCE, question).await
+    query_within(TIMEOUT, future).await
 }
 
-/// Waits for an answer no longer than `patience`.
-pub async fn ask_within<T, E: Into<anyhow::Error>>(
-    patience: Duration,
-    question: impl Future<Output = Result<T, E>>,
+/// Runs a query with the timeout `timeout`.
+pub async fn query_within<T, E: Into<anyhow::Error>>(
+    timeout: Duration,
+    future: impl Future<Output = Result<T, E>>,
 ) -> Answer<T> {
-    let answer = tokio::time::timeout(patience, question).await.map_err(|_| {
-        let text = format!("no answer within {} s", patience.as_secs());
-        Silence { reason: Reason::GaveUp, text }
+    let answer = tokio::time::timeout(timeout, future).await.map_err(|_| {
+        let text = format!("no answer within {} s", timeout.as_secs());
+        QueryError { reason: Reason::TimedOut, text }
     });
-    answer?.map_err(|error| silence(&error.into()))
+    answer?.map_err(|error| failure(&error.into()))
 }
 
-fn silence(error: &anyhow::Error) -> Silence {
+fn failure(error: &anyhow::Error) -> QueryError {
     let reason = match error.chain().find_map(|cause| cause.downcast_ref::<StoreError>()) {
-        Some(StoreError::Contended(_)) => Reason::GaveUp,
-        Some(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) => Reason::Unfit,
-        Some(StoreError::Unavailable(_) | StoreError::CommitUnknown(_)) | None => Reason::Away,
+        Some(StoreError::Contended(_)) => Reason::TimedOut,
+        Some(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) => Reason::BadSchema,
+        Some(StoreError::Unavailable(_) | StoreError::CommitUnknown(_)) | None => Reason::Unavailable,
     };
-    Silence { reason, text: format!("{error:#}") }
+    QueryError { reason, text: format!("{error:#}") }
 }
 
-impl fmt::Display for Silence {
+impl fmt::Display for QueryError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.text)
     }
 }
 
-impl std::error::Error for Silence {}
+impl std::error::Error for QueryError {}

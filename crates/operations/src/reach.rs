@@ -1,4 +1,4 @@
-//! Where a route leads, as far as the config tells. Brokers show no bindings.
+//! Determines from the config which queues a route leads to, since brokers do not report their bindings.
 
 use std::sync::Arc;
 
@@ -10,20 +10,18 @@ use consign_core::route::{DestinationName, NoRoute, Route};
 
 use crate::places::Receiver;
 
-/// Whether a queue, or a consumer group, gets what is published on a route.
+/// Whether a queue or consumer group receives the messages of a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// It gets a copy.
     Gets,
-    /// It shares the messages with other queues by hash: one of them gets it.
+    /// A consistent-hash exchange sends each message to one of several queues.
     Shares,
-    /// The config does not say what it gets.
-    Untold,
-    /// It gets none.
+    /// The config does not contain the queue's bindings.
+    Unknown,
     Misses,
 }
 
-/// Whether a consumer gets an event that is published by the routes of `producer`.
+/// Returns whether a consumer receives an event that is published with the routes of `producer`.
 pub fn of_consumer(producer: &Config, event: &Event, to: &Receiver) -> Reach {
     let consumer = &to.consumer;
     if !consumer.events.is_empty() && !consumer.events.contains(&event.event_type) {
@@ -37,13 +35,13 @@ pub fn of_consumer(producer: &Config, event: &Event, to: &Receiver) -> Reach {
             &consumer.queue,
         ),
         Ok(_) => Reach::Misses,
-        // Who publishes it has another config.
-        Err(_) => Reach::Untold,
+        // The event is published by a relay with a different config.
+        Err(_) => Reach::Unknown,
     }
 }
 
-/// Whether a route leads to where a consumer reads. Two services have their own names for a destination and their own addresses
-/// for its broker, so the exchange or the file decides.
+/// Returns whether a route leads to the consumer's source. Two services may use different names and addresses
+/// for one broker, so this compares the exchange or the queue file.
 pub fn is_source(producer: &Config, route: &Route, to: &Receiver) -> bool {
     if std::ptr::eq(producer, Arc::as_ptr(&to.config)) {
         return route.destination == to.consumer.source;
@@ -60,7 +58,7 @@ pub fn is_source(producer: &Config, route: &Route, to: &Receiver) -> bool {
     }
 }
 
-/// The queues of the config that get events of this type on a route.
+/// Returns the configured queues that receive events of this type on a route.
 pub fn queues(config: &Config, route: &Route, event_type: &str) -> Vec<String> {
     let Some(destination) = config.destinations.get(&route.destination) else { return Vec::new() };
     if let DestinationConfig::RabbitMq(broker) = destination
@@ -72,7 +70,7 @@ pub fn queues(config: &Config, route: &Route, event_type: &str) -> Vec<String> {
     destination.queue_names().into_iter().filter(gets).map(str::to_owned).collect()
 }
 
-/// Where the routes send events of this type, whose rows may name a destination themselves.
+/// Returns the destination for an event type. `named` is the destination in the event's row, if any.
 pub fn destination(
     config: &Config,
     event_type: &str,
@@ -92,7 +90,6 @@ pub fn destination(
     Ok(config.routes.resolve(&event)?.destination)
 }
 
-/// Whether a queue of the route's destination gets events of this type.
 fn of(config: &Config, route: &Route, event_type: &str, queue: &str) -> Reach {
     match config.destinations.get(&route.destination) {
         Some(DestinationConfig::RabbitMq(broker)) => of_rabbitmq(broker, &route.key, queue),
@@ -105,7 +102,7 @@ fn of(config: &Config, route: &Route, event_type: &str, queue: &str) -> Reach {
             Some(subscription) if subscription.topic == route.key => match &subscription.filter {
                 Filter::All => Reach::Gets,
                 Filter::Tag(tags) => gets(tags.split("||").any(|tag| tag.trim() == event_type)),
-                Filter::Sql(_) => Reach::Untold,
+                Filter::Sql(_) => Reach::Unknown,
             },
             Some(_) | None => Reach::Misses,
         },
@@ -116,7 +113,7 @@ fn of(config: &Config, route: &Route, event_type: &str, queue: &str) -> Reach {
 fn of_rabbitmq(broker: &RabbitMqConfig, key: &str, queue: &str) -> Reach {
     let Some(exchange) = broker.exchange() else { return gets(queue == key) };
     let declared = broker.topology.queues.iter().find(|declared| declared.name == queue);
-    let Some(declared) = declared else { return Reach::Untold };
+    let Some(declared) = declared else { return Reach::Unknown };
     let matches = |Binding { exchange: bound, key: binding }: &Binding| {
         *bound == exchange.name
             && match exchange.kind {
@@ -131,11 +128,11 @@ fn of_rabbitmq(broker: &RabbitMqConfig, key: &str, queue: &str) -> Reach {
             }
     };
     match exchange.kind {
-        ExchangeKind::Headers | ExchangeKind::Other(_) => Reach::Untold,
+        ExchangeKind::Headers | ExchangeKind::Other(_) => Reach::Unknown,
         ExchangeKind::ConsistentHash if declared.bindings.iter().any(matches) => Reach::Shares,
         _ if declared.bindings.iter().any(matches) => Reach::Gets,
-        // Others bind it as they like.
-        _ if declared.external => Reach::Untold,
+        // Another service manages the queue and may have added bindings.
+        _ if declared.external => Reach::Unknown,
         _ => Reach::Misses,
     }
 }
@@ -144,7 +141,7 @@ const fn gets(gets: bool) -> Reach {
     if gets { Reach::Gets } else { Reach::Misses }
 }
 
-/// The topic exchange's rule: `*` is one word, `#` is any number of words.
+/// Matches like a topic exchange: `*` is one word, and `#` is any number of words.
 fn is_topic_match(pattern: &[&str], words: &[&str]) -> bool {
     match (pattern.split_first(), words.split_first()) {
         (None, None) => true,
@@ -158,7 +155,7 @@ fn is_topic_match(pattern: &[&str], words: &[&str]) -> bool {
     }
 }
 
-/// The embedded queue's rule: the topic itself, or its beginning before a `*`.
+/// Matches like the embedded queue: exactly, or by the prefix before a trailing `*`.
 fn is_prefix_match(topic: &str, key: &str) -> bool {
     topic == key || topic.strip_suffix('*').is_some_and(|prefix| key.starts_with(prefix))
 }

@@ -1,17 +1,18 @@
-//! Business rows, events and effects, compared key by key.
+//! Compares business rows, events and effects key by key.
 //!
 //! ```text
-//! right side ─ walk ─► sorted keys ─┐
-//!                                   ├ compare ─► suspects ─ second look ─► discrepancies ─► history
-//! left side ── walk ─► sorted keys ─┘
+//! right side ─ scan ─► sorted keys ─┐
+//!                                   ├ compare ─► candidates ─ recheck ─► discrepancies ─► history
+//! left side ── scan ─► sorted keys ─┘
 //! ```
 //!
-//! Keys are sorted here, on disk, so that neither collations nor indexes matter (`docs/internals/decisions/0016`).
+//! Keys are sorted here, on disk, so collations and indexes do not matter (`docs/internals/decisions/0016`).
 //!
-//! - `effects`: the check that each consumer has, `provider`: that of each provider.
-//!   `declared`: the checks of the config. [`repair`]: what can be mended safely.
-//! - `key` says which rows are paired, and `equality` which values agree.
-//! - `walk` reads a side, `sorted` keeps its keys, `folder` keeps whatever is finished, and `outcome` is what comes of a check.
+//! - Checks: `effects` for each consumer, `provider` for each HTTP provider, `declared` for those in the
+//!   config.
+//! - `key` pairs rows, `equality` compares values, `outcome` holds results, and [`repair`] makes safe
+//!   repairs.
+//! - `walk` scans one side, `sorted` sorts its keys, and `folder` stores finished work.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use consign_config::Config;
 use consign_config::reconcile::DeclaredCheck;
 use consign_store::Database;
 
-use crate::places::{self, Places, Receiver, Silence};
+use crate::places::{self, Places, QueryError, Receiver};
 
 mod declared;
 mod effects;
@@ -38,41 +39,40 @@ mod walk;
 use folder::{Folder, Work};
 pub use outcome::{Checked, Discrepancy, Kind, Outcome, Place};
 
-/// How long a database or a broker may take to let a run in.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for connecting to a database or broker.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How a run goes.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The names of the checks; none for all.
+    /// The checks to run. Empty means all.
     pub checks: Vec<String>,
-    /// What is younger is not judged.
+    /// Rows newer than this are skipped.
     pub grace: Duration,
     pub rows_per_second: Option<NonZeroU32>,
-    /// Whether to go on where the last run ended early.
+    /// Whether to resume an interrupted run.
     pub continues: bool,
 }
 
-/// Compares, and repairs.
+/// Runs checks and repairs.
 pub struct Reconciler<'r> {
     config: &'r Config,
     places: Places,
     options: Options,
-    /// Hears how far the work is, after each page.
+    /// Called with a progress line after each page.
     progress: &'r (dyn Fn(String) + Sync),
 }
 
 enum Check<'c> {
     Effects(&'c Receiver),
     Declared(&'c DeclaredCheck),
-    /// The effects at a destination.
+    /// The HTTP calls to a destination.
     Provider(&'c str),
-    /// Stands for the consumers of a neighbour whose config cannot be read.
-    Unread(&'c Silence),
+    /// A placeholder for the consumers of a neighbour whose config cannot be read.
+    Unread(&'c QueryError),
 }
 
 impl Options {
-    /// All checks from the beginning, as the config says.
+    /// Returns the options for a fresh run of all checks with the configured settings.
     pub const fn of(config: &Config) -> Self {
         let settings = &config.reconcile;
         Self {
@@ -84,7 +84,7 @@ impl Options {
     }
 }
 
-/// The names of all checks. Consumers have one only where an outbox is known to compare them with.
+/// Returns the names of all checks. Consumers have a check only if there is an outbox to compare them with.
 pub fn checks(config: &Config) -> Vec<String> {
     let neighbours = places::neighbours(config);
     let mut names: Vec<String> = config.reconcile.checks.iter().map(|check| check.name.clone()).collect();
@@ -107,7 +107,7 @@ pub fn checks(config: &Config) -> Vec<String> {
 }
 
 impl<'r> Reconciler<'r> {
-    /// Opens every place that the config leads to. One that is away fails its own checks.
+    /// Opens all databases. An unavailable database fails only the checks that need it.
     pub async fn open(
         config: &'r Arc<Config>,
         mut options: Options,
@@ -116,14 +116,12 @@ impl<'r> Reconciler<'r> {
         if options.checks.is_empty() {
             options.checks = checks(config);
         }
-        Self { config, places: Places::open(config, PATIENCE).await, options, progress }
+        Self { config, places: Places::open(config, TIMEOUT).await, options, progress }
     }
 
-    /// Runs the checks one after another, and records each in `history`. Dropping the future loses no more than a kill does: what
-    /// is finished stays in the work folder.
-    ///
-    /// # Errors
-    /// The work folder cannot be used, or holds nothing to continue.
+    /// Runs the checks in sequence and records each in `history`. Finished work stays in the work folder if
+    /// the future is dropped or the process is killed. Fails if that folder is unusable or the run cannot be
+    /// resumed.
     pub async fn run(&self, history: &Database) -> anyhow::Result<Vec<Checked>> {
         let neighbours: Vec<_> =
             self.places.neighbours.values().flatten().map(|config| &config.written).collect();
@@ -149,7 +147,7 @@ impl<'r> Reconciler<'r> {
             let found = outcome.iter().flat_map(|outcome| &outcome.named).map(Discrepancy::record).collect();
             let counts = outcome.as_ref().map(|outcome| outcome.counts).map_err(Clone::clone);
             if let Err(error) = history.record_run(name, counts, found).await {
-                tracing::warn!(check = name, %error, "the run is not recorded, so metrics and pages will not tell of it");
+                tracing::warn!(check = name, %error, "cannot record the run, so metrics and the dashboard will not show it");
             }
             if let Ok(outcome) = &outcome {
                 folder.write(&finished, outcome)?;
@@ -168,7 +166,7 @@ impl<'r> Reconciler<'r> {
             Check::Effects(receiver) => effects::check(self, receiver, folder).await,
             Check::Declared(check) => declared::check(self, check, folder).await,
             Check::Provider(destination) => provider::check(self, destination).await,
-            Check::Unread(silence) => Err(silence.clone().into()),
+            Check::Unread(failure) => Err(failure.clone().into()),
         }
     }
 

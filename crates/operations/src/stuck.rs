@@ -1,7 +1,4 @@
-//! Events and messages that are stuck, grouped by their last error. `status`, `doctor`, the metrics and the dashboard all read
-//! these groups, so they cannot disagree.
-//!
-//! - `pattern`: which errors count as the same.
+//! Groups stuck events and messages by their last error, for `status`, `doctor`, metrics and the dashboard.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +21,7 @@ pub const GROUPS_SHOWN: usize = 20;
 pub const GRACE: Duration = Duration::from_secs(30);
 /// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
 const POSTPONED_MAX: Duration = Duration::from_hours(1);
-/// How the reasons begin that a relay stores when it puts an event back although nothing failed.
+/// Prefixes of the reasons that a relay stores when it postpones an event that did not fail.
 const NO_FAILURES: [&str; 5] = [
     "an earlier event of its aggregate",
     "the destination is slow",
@@ -48,14 +45,14 @@ pub enum Cause {
     OlderThanPurge,
     /// The event is due, and no relay claims it.
     Unclaimed,
-    /// Nothing failed, but it has long waited for its turn.
+    /// Nothing failed, but the event or message has been queued for a long time.
     Queued,
     /// The event is not due, and its table does not record whether it failed.
     Unrecorded,
 }
 
 impl Cause {
-    /// Its name in JSON.
+    /// Returns the name used in JSON output.
     pub const fn word(self) -> &'static str {
         match self {
             Self::NoRoute => "no_route",
@@ -96,14 +93,13 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// The number of members with this cause and target.
+    /// Returns the number of members with this cause and target.
     pub fn count(&self, cause: Cause, target: Option<&str>) -> u64 {
         let groups =
             self.groups.iter().filter(|group| group.cause == cause && group.target.as_deref() == target);
         groups.map(|group| group.count).sum()
     }
 
-    /// The first [`GROUPS_SHOWN`] groups.
     pub fn shown(&self) -> &[Group] {
         &self.groups[..self.groups.len().min(GROUPS_SHOWN)]
     }
@@ -127,20 +123,20 @@ impl Groups {
     }
 }
 
-/// The stuck events of an outbox, among `limit` rows of each kind.
+/// Groups the stuck events of an outbox, reading up to `limit` rows of each kind.
 pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Groups, StoreError> {
     let WaitingEvents { events, truncated, keeps_errors, .. } = outbox.waiting(limit).await?;
     let members = events.into_iter().filter_map(|event| stuck_event(config, event, keeps_errors));
     Ok(Groups::of(members.collect(), truncated))
 }
 
-/// The parked messages of all consumers, among `limit` of each consumer, and up to `limit` that are older than a marker purge.
+/// Groups up to `limit` parked messages per consumer, and up to `limit` that are older than a marker purge.
 pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     let messages = inbox.parked_messages(limit).await?;
     let truncated =
         messages.chunk_by(|one, next| one.consumer == next.consumer).any(|own| own.len() >= limit as usize);
     let old = match inbox.messages_before_cutoff(limit).await {
-        // Without the table of dead deliveries there are none.
+        // The table of dead deliveries does not exist.
         Err(StoreError::Schema(_)) => Vec::new(),
         old => old?,
     };
@@ -162,10 +158,10 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
     Ok(Groups::of(members.collect(), truncated))
 }
 
-/// `None` for an event that is on its way, or that its producer has scheduled.
+/// Returns `None` for an event that is progressing normally or that its producer has scheduled.
 fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Option<Group> {
     let route = reach::destination(config, &event.event_type, event.destination.as_deref());
-    // What a relay stores whose routes differ from this config's, as before a reload.
+    // The error stored by a relay whose routes differ from this config's, for example before a reload.
     let no_rule = NoRoute::NoRule { event_type: event.event_type.clone() }.to_string();
     let overdue = match event.due {
         Due::Since(overdue) if !event.leased => Some(overdue).filter(|overdue| *overdue >= GRACE),
@@ -174,7 +170,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
     let mut age = event.age;
     let (cause, error) = match (&route, event.last_error) {
         (_, Some(error)) if error == no_rule => (Cause::NoRoute, error),
-        // The outbox beside a service that only consumes may belong to a relay with another config.
+        // If this service only consumes, the outbox may belong to a relay with a different config.
         (Err(no_route), error) if config.produces() || error.is_none() && overdue.is_some() => {
             (Cause::NoRoute, no_route.to_string())
         }

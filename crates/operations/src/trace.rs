@@ -1,10 +1,12 @@
-//! One event through the three handoffs, and what cannot be known of it.
+//! Follows an event from the outbox through the broker to its consumers, and reports what cannot be
+//! determined.
 //!
 //! ```text
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! - `search`: which events are meant. `judge`: what the answers of the places mean. [`report`]: the lines.
+//! `search` finds the events, `judge` and `provider` interpret the query results, and [`report`] formats
+//! them.
 
 use std::time::Duration;
 
@@ -15,7 +17,7 @@ use consign_store::Outbox;
 use consign_store::trace::TracedEvent;
 use futures_util::future::join_all;
 
-use crate::places::{PATIENCE, Places, Receiver, Sender, ask};
+use crate::places::{Places, Receiver, Sender, TIMEOUT, query};
 use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
@@ -26,19 +28,18 @@ mod search;
 use judge::{Addressee, Copies, Journey};
 use report::{Evidence, Handoff, Lines, Reason, Report};
 
-/// Of an event, so many of the last attempts are told.
+/// Maximum number of recent attempts reported per event.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// Follows events for somebody.
 #[derive(Clone, Copy)]
 pub struct Tracer<'p> {
     pub places: &'p Places,
     pub contents: Contents,
-    /// Without an index, a search looks at so many rows of each status.
+    /// Number of rows per status that a search reads if there is no index.
     pub depth: u32,
 }
 
-/// Whether somebody may see the values that consumers compare, which come out of payloads.
+/// Whether the user may see compared values, which come from payloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contents {
     Shown,
@@ -46,7 +47,7 @@ pub enum Contents {
 }
 
 impl Contents {
-    /// What is seen of such values.
+    /// Returns `text`, or a mask if values are hidden.
     pub const fn of(self, text: &str) -> &str {
         match self {
             Self::Shown => text,
@@ -55,7 +56,7 @@ impl Contents {
     }
 }
 
-/// An event's row, and where it is.
+/// An event's row and its outbox.
 struct Found<'p> {
     sender: &'p Sender,
     store: &'p Outbox,
@@ -63,27 +64,26 @@ struct Found<'p> {
 }
 
 impl Tracer<'_> {
-    /// Follows the event of an id; without one, the events under a business key.
+    /// Traces the event with this id or, if there is none, the events with this business key.
     pub async fn id_or_key(self, text: &str) -> Report {
         let mut report = Report::default();
         search::by_id_or_key(self, &mut report, text).await;
         report
     }
 
-    /// Follows the newest events of an aggregate.
+    /// Traces the newest events of an aggregate.
     pub async fn aggregate(self, aggregate: &str) -> Report {
         let mut report = Report::default();
         search::by_aggregate(self, &mut report, aggregate).await;
         report
     }
 
-    /// Follows one event to the broker and to each consumer.
     async fn follow(self, report: &mut Report, found: &Found<'_>) {
         let Found { sender, store, traced } = found;
         let (config, event_id) = (&sender.config, traced.event_id.as_str());
         let mut lines = Lines::of(event_id, report);
         judge::intent(&mut lines, &sender.name, traced);
-        let attempts = ask(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
+        let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;
         let route = traced.event.as_ref().ok().map(|event| config.routes.resolve(event));
         let destination = match &route {
             Some(Ok(route)) => route.destination.as_str(),
@@ -91,8 +91,8 @@ impl Tracer<'_> {
         };
         let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
         if config.relay.exclusive && traced.status == "NEW" {
-            let why = "the owner of an outbox writes to a row only when its publish has ended";
-            lines.gap("whether it is being published", Reason::Unaskable, why);
+            let why = "in exclusive mode, the leader updates a row only after the publish has ended";
+            lines.gap("whether the event is being published", Reason::NotQueryable, why);
             copies = if copies == Copies::None { Copies::Perhaps } else { copies };
         }
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
@@ -102,13 +102,13 @@ impl Tracer<'_> {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
         }
         if config.providers().any(|(name, _)| name.as_str() == destination) {
-            // A result that an earlier event left under the same id proves nothing about an unsent one.
+            // A result that an earlier event left under the same id proves nothing about an unsent event.
             let records = if traced.status == "SENT" {
-                ask(store.effects(std::slice::from_ref(&event.id))).await
+                query(store.effects(std::slice::from_ref(&event.id))).await
             } else {
-                ask(store.effects_of(event)).await
+                query(store.effects_of(event)).await
             };
-            return provider::tell(
+            return provider::report(
                 &mut lines,
                 config,
                 (event_id, destination),
@@ -130,7 +130,7 @@ impl Tracer<'_> {
         if let (Ok(route), Copies::Out | Copies::Perhaps) = (route, copies) {
             self.undeclared(config, &mut lines, event, route);
             if effects.is_empty() {
-                let why = "no consumer of this config gets the event";
+                let why = "no consumer in this config receives the event";
                 lines.unknown((Handoff::Effect, route.destination.as_str()), Reason::Undeclared, why);
             }
         }
@@ -140,7 +140,7 @@ impl Tracer<'_> {
         }
     }
 
-    /// The queues that get the event, and that no known consumer reads.
+    /// Reports the queues that receive the event but have no known consumer.
     fn undeclared(self, config: &Config, lines: &mut Lines<'_>, event: &Event, route: &Route) {
         let is_read = |queue: &String| {
             let mut receivers = self.places.receivers.iter();
@@ -149,22 +149,22 @@ impl Tracer<'_> {
             })
         };
         for queue in reach::queues(config, route, &event.event_type).iter().filter(|queue| !is_read(queue)) {
-            let why = "no consumer of this config reads it";
-            lines.gap(format!("what became of the copy in queue {queue}"), Reason::Undeclared, why);
+            let why = "no consumer in this config reads the queue";
+            lines.gap(format!("what happened to the message in queue {queue}"), Reason::Undeclared, why);
         }
     }
 
-    /// The neighbours whose consumers nobody can name.
+    /// Reports the neighbours whose config cannot be read.
     fn unread(self, lines: &mut Lines<'_>) {
         for (name, config) in &self.places.neighbours {
-            if let Err(silence) = config {
-                lines.unknown((Handoff::Effect, name), silence.reason, &silence.text);
+            if let Err(failure) = config {
+                lines.unknown((Handoff::Effect, name), failure.reason, &failure.text);
             }
         }
     }
 }
 
-/// What became of an event at one consumer.
+/// Traces an event at one consumer.
 async fn effect(receiver: &Receiver, reach: Reach, event: &Event, journey: Journey<'_>) -> Report {
     let (message, operation) = receiver.read(event);
     let to = Addressee {
@@ -178,13 +178,13 @@ async fn effect(receiver: &Receiver, reach: Reach, event: &Event, journey: Journ
     let mut report = Report::default();
     let mut lines = Lines::of(journey.event_id, &mut report);
     judge::effect(&mut lines, journey, to, &answer);
-    if judge::is_worth_a_look(journey, to, &answer) {
-        judge::whereabouts(&mut lines, to, &receiver.queue(journey.event_id, PATIENCE).await);
+    if judge::should_query_queue(journey, to, &answer) {
+        judge::whereabouts(&mut lines, to, &receiver.queue(journey.event_id, TIMEOUT).await);
     }
     report
 }
 
-/// From what age on markers may have been purged.
+/// Returns the age from which markers may have been purged.
 fn markers_kept(config: &Config) -> Duration {
     config.inbox.retention.unwrap_or(config.horizon.total())
 }

@@ -1,4 +1,4 @@
-//! `consign conflicts list|show|resolve`: keys that came again with other content, and what is decided about them.
+//! `consign conflicts list|show|resolve`: business keys that arrived again with different content.
 
 use anyhow::{Context, bail};
 use consign_config::parts;
@@ -10,16 +10,15 @@ use serde_json::{Map, Value, json};
 
 use crate::actor::ActorArguments;
 
-/// Of a compared content, a list shows at most this many characters.
+/// Maximum number of characters of compared content in a list.
 const SHOWN: usize = 60;
 
-/// What `consign conflicts` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign conflicts list --consumer points-award\n  consign conflicts show 3\n  \
-                  consign conflicts resolve 3 --keep --note \"the shop sent a wrong amount\"\n\n\
-                  A conflict is a business key that came again with other content. What was applied first stands until \
-                  somebody decides otherwise."
+    after_help = "Examples:\n  consign conflicts list --consumer points-award\n  consign conflicts show 3\n  consign \
+         conflicts resolve 3 --keep --note \"the shop sent a wrong amount\"\n\nA conflict is a message \
+         whose business key was already applied with different content. The first message stays in effect \
+         until you resolve the conflict."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -30,43 +29,41 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// List conflicts, the newest first.
+    /// List conflicts, newest first.
     List(List),
     /// Show one conflict with both payloads.
     Show {
-        /// The conflict's id.
+        /// The conflict id, as shown by `consign conflicts list`.
         #[arg(value_name = "ID")]
         id: String,
         /// Print one JSON document.
         #[arg(long)]
         json: bool,
     },
-    /// Decide about conflicts; each decision is written into the audit.
+    /// Resolve conflicts. Each decision is recorded in the audit log.
     #[command(after_help = RESOLVE_HELP)]
     Resolve(Resolve),
 }
 
-const RESOLVE_HELP: &str = "--keep: what was applied first stands. Nothing else happens; should the same content come \
-                            again, the conflict is open again.\n\n\
-                            --reprocess: the old marker is deleted, and the message that conflicted is processed by the \
-                            running consumers as a NEW operation, in addition to the first one. The effect of the first \
-                            operation is NOT undone: points it awarded stay awarded. Correct the business tables yourself \
-                            when only one of the two may count.\n\n\
-                            Examples:\n  consign conflicts resolve 3 4 --keep --actor mei --note \"typing error\"\n  \
-                            consign conflicts resolve 5 --reprocess --note TICKET-812";
+const RESOLVE_HELP: &str = "--keep: keep the change that was applied first. If the same conflicting content arrives again, the \
+     conflict is reopened.\n\n--reprocess: delete the deduplication record, so that the running consumers \
+     apply the conflicting message as a NEW operation, in addition to the first one. The first operation is \
+     NOT undone: points that it awarded stay awarded. If only one of the two may count, correct the \
+     business tables yourself.\n\nExamples:\n  consign conflicts resolve 3 4 --keep --actor mei --note \
+     \"typing error\"\n  consign conflicts resolve 5 --reprocess --note TICKET-812";
 
 #[derive(Debug, clap::Args)]
 struct List {
-    /// Of this consumer.
+    /// Only conflicts of this consumer.
     #[arg(long, value_name = "NAME")]
     consumer: Option<String>,
-    /// Of this business key.
+    /// Only conflicts with this business key.
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Resolved ones, too.
+    /// Include resolved conflicts.
     #[arg(long)]
     all: bool,
-    /// At most this many.
+    /// Maximum number of conflicts to list.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
     /// Print one JSON document.
@@ -77,13 +74,13 @@ struct List {
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("decision").required(true))]
 struct Resolve {
-    /// The conflicts' ids.
+    /// The ids of the conflicts to resolve.
     #[arg(value_name = "ID", required = true)]
     ids: Vec<String>,
-    /// What was applied first stands.
+    /// Keep the change that was applied first, and ignore the conflicting message.
     #[arg(long, group = "decision")]
     keep: bool,
-    /// Process the message that conflicted as a new operation; the effect of the first one stays.
+    /// Apply the conflicting message as a new operation. The first operation is not undone.
     #[arg(long, group = "decision")]
     reprocess: bool,
     #[command(flatten)]
@@ -93,7 +90,6 @@ struct Resolve {
     json: bool,
 }
 
-/// Lists, shows or resolves.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     match arguments.action {
@@ -109,7 +105,7 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
         consumer: list.consumer.clone(),
         key: list.key.clone(),
         unresolved_only: !list.all,
-        // One more than asked for tells whether there are more.
+        // Read one extra row to detect whether the list is truncated.
         limit: list.limit + 1,
     };
     let found = store.inbox(config)?.conflicts(&filter).await;
@@ -123,7 +119,7 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
         return Ok(Exit::Fine);
     }
     let mut table =
-        Table::new(["ID", "CONSUMER", "KEY", "CAME", "APPLIED", "COUNT", "LAST SEEN", "RESOLUTION"]);
+        Table::new(["ID", "CONSUMER", "KEY", "RECEIVED", "APPLIED", "COUNT", "LAST SEEN", "RESOLUTION"]);
     for conflict in &conflicts {
         table.row([
             &conflict.id.to_string(),
@@ -139,13 +135,13 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
     if table.is_empty() {
         eprintln!(
             "no conflicts{}",
-            if list.all { "" } else { " wait for a decision; --all lists resolved ones, too" }
+            if list.all { "" } else { " to resolve; add --all to include resolved conflicts" }
         );
     } else {
         output::print(&table)?;
     }
     if more {
-        eprintln!("there are more than {}: raise --limit, or narrow with --consumer and --key", list.limit);
+        eprintln!("the list stops at {}: raise --limit, or filter with --consumer and --key", list.limit);
     }
     Ok(Exit::Fine)
 }
@@ -159,7 +155,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
             let mut document = facts(&conflict);
             document.insert("reprocessable".into(), reprocessable(&conflict).into());
             document.insert("headers".into(), headers(&conflict));
-            document.insert("payload".into(), came(&conflict).json());
+            document.insert("payload".into(), received(&conflict).json());
             document.insert("existing_payload".into(), applied(&conflict).map_or(Value::Null, Payload::json));
             output::print_json(&json!({ "conflict": document }))?;
         }
@@ -169,7 +165,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
 }
 
 async fn resolve(config: &Config, resolve: &Resolve) -> anyhow::Result<Exit> {
-    // Every id is read before anything is decided, so that a slip of the hand decides nothing.
+    // Parse all ids first, so that a typo in one id changes nothing.
     let ids: Vec<i64> = resolve.ids.iter().map(|id| parse(id)).collect::<anyhow::Result<_>>()?;
     let store = parts::open_store(config).await?;
     let inbox = store.inbox(config)?;
@@ -182,12 +178,12 @@ async fn resolve(config: &Config, resolve: &Resolve) -> anyhow::Result<Exit> {
             inbox.reprocess_conflict(id, &audit).await
         };
         match decided {
-            Ok(true) if resolve.keep => decisions.done(id, "kept", "what was applied first stands")?,
+            Ok(true) if resolve.keep => decisions.done(id, "kept", "the first message stays in effect")?,
             Ok(true) => decisions.done(
                 id,
                 "reprocessed",
-                "the old marker is gone, and the running consumers process the message as a new operation; the effect of \
-                 the first one stays",
+                "deleted the deduplication record; the running consumers will apply the message as a new \
+                 operation, and the first operation is not undone",
             )?,
             Ok(false) => decisions.failed(id, &unresolvable(&inbox, id).await),
             Err(error) => decisions.failed(id, &error.into()),
@@ -196,13 +192,13 @@ async fn resolve(config: &Config, resolve: &Resolve) -> anyhow::Result<Exit> {
     Ok(decisions.end("resolved", Map::new())?)
 }
 
-/// Why no unresolved conflict has this id.
+/// Explains why the conflict `id` could not be resolved.
 async fn unresolvable(inbox: &Inbox, id: i64) -> anyhow::Error {
     match inbox.conflict(id).await {
         Ok(Some(conflict)) => anyhow::anyhow!(
-            "was {} at {} already: it opens again when the same content comes again",
+            "the conflict was already {} at {}; it reopens if the same content arrives again",
             conflict.resolution.as_deref().unwrap_or("resolved"),
-            conflict.resolved_at.as_deref().unwrap_or("some time")
+            conflict.resolved_at.as_deref().unwrap_or("an unknown time")
         ),
         Ok(None) => anyhow::anyhow!(missing(id)),
         Err(error) => error.into(),
@@ -212,15 +208,15 @@ async fn unresolvable(inbox: &Inbox, id: i64) -> anyhow::Error {
 fn parse(id: &str) -> anyhow::Result<i64> {
     match id.parse() {
         Ok(number) if number > 0 => Ok(number),
-        _ => bail!("{id:?} is no conflict's id: give the number that `consign conflicts list` shows"),
+        _ => bail!("{id:?} is not a conflict id: use the number that `consign conflicts list` shows"),
     }
 }
 
 fn missing(id: i64) -> String {
-    format!("there is no conflict {id}: `consign conflicts list --all` shows them all")
+    format!("there is no conflict {id}: run `consign conflicts list --all` to see all conflicts")
 }
 
-/// What both lists and pages say, payloads left out.
+/// Returns the JSON fields that `list` and `show` share, without payloads.
 fn facts(conflict: &ConflictRecord) -> Map<String, Value> {
     let facts = json!({
         "id": conflict.id,
@@ -247,7 +243,7 @@ fn facts(conflict: &ConflictRecord) -> Map<String, Value> {
     }
 }
 
-/// A message of which only a part was kept is no message.
+/// A message that was stored truncated cannot be reprocessed.
 fn reprocessable(conflict: &ConflictRecord) -> bool {
     u64::try_from(conflict.payload.len()).is_ok_and(|kept| kept == conflict.payload_bytes)
 }
@@ -261,7 +257,7 @@ fn headers(conflict: &ConflictRecord) -> Value {
         .into()
 }
 
-fn came(conflict: &ConflictRecord) -> Payload<'_> {
+fn received(conflict: &ConflictRecord) -> Payload<'_> {
     Payload::new(&conflict.payload, conflict.payload_bytes)
 }
 
@@ -271,7 +267,7 @@ fn applied(conflict: &ConflictRecord) -> Option<Payload<'_>> {
     Some(Payload::new(kept, conflict.existing_payload_bytes.unwrap_or(length)))
 }
 
-/// One conflict as a text: what both have in common, then both side by side, then both payloads.
+/// Formats a conflict for `show`: shared fields, both versions side by side, then both payloads.
 fn page(conflict: &ConflictRecord) -> String {
     let or_none = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".into());
     let mut common = Table::new(["CONFLICT", &conflict.id.to_string()]);
@@ -294,29 +290,30 @@ fn page(conflict: &ConflictRecord) -> String {
         common.row([&format!("header {name}"), text]);
     }
     let bytes = |bytes: Option<u64>| bytes.map_or_else(|| "-".into(), |bytes| format!("{bytes} bytes"));
-    let mut sides = Table::new(["", "CAME", "APPLIED"]);
+    let mut sides = Table::new(["", "RECEIVED", "APPLIED"]);
     sides
         .row(["event id", &or_none(&conflict.event_id), &or_none(&conflict.existing_event_id)])
         .row(["comparison", &conflict.comparison, &conflict.existing])
         .row(["payload", &bytes(Some(conflict.payload_bytes)), &bytes(conflict.existing_payload_bytes)]);
     let existing = applied(conflict).map_or_else(
-        || "    (not known: the applied event is in no outbox of this database)\n".into(),
+        || "    (unknown: the applied event is not in any outbox of this database)\n".into(),
         Payload::lines,
     );
     let hint = match (&conflict.resolution, reprocessable(conflict)) {
         (Some(_), _) => String::new(),
         (None, true) => format!(
-            "\nDecide with `consign conflicts resolve {0} --keep`, or `consign conflicts resolve {0} --reprocess`.\n",
+            "\nResolve it with `consign conflicts resolve {0} --keep` or `consign conflicts resolve {0} \
+             --reprocess`.\n",
             conflict.id
         ),
         (None, false) => format!(
-            "\nOnly a part of the message was kept, so it cannot be reprocessed here: decide with\n\
-             `consign conflicts resolve {0} --keep` once it is dealt with.\n",
+            "\nThe message was stored truncated, so it cannot be reprocessed. Handle it manually, then \
+             run\n`consign conflicts resolve {0} --keep`.\n",
             conflict.id
         ),
     };
     format!(
-        "{common}\n{sides}\npayload that came:\n{}\npayload that was applied:\n{existing}{hint}",
-        came(conflict).lines()
+        "{common}\n{sides}\nreceived payload:\n{}\napplied payload:\n{existing}{hint}",
+        received(conflict).lines()
     )
 }

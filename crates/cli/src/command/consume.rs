@@ -1,4 +1,4 @@
-//! `consign consume`: the consumers alone, until a drain; or, without consuming, a look at whether they could.
+//! `consign consume`: runs the consumers without the relay, or checks them without consuming.
 
 use std::path::PathBuf;
 
@@ -9,36 +9,34 @@ use crate::command::run::{self, Role};
 mod check;
 mod dry_run;
 
-/// What `consign consume` is asked to do.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(
-    group = clap::ArgGroup::new("look"),
-    after_help = "Examples:\n  consign consume --config consign.toml\n  consign consume --check\n  \
-                  consign consume --dry-run order.json --consumer points-award\n  \
-                  echo '{\"orderId\":42}' | consign consume --dry-run - --type OrderPaid --header consign-aggregate-version=3\n\n\
-                  SIGTERM or Ctrl-C drains; a second signal ends at once, and nothing is lost either way.\n\
-                  --check exits 3 when something would stop a consumer. --dry-run exits 3 when the message would be \
-                  refused, wait for a gap, or contradict an applied one."
+    group = clap::ArgGroup::new("inspect"),
+    after_help = "Examples:\n  consign consume --config consign.toml\n  consign consume --check\n  consign consume \
+         --dry-run order.json --consumer points-award\n  echo '{\"orderId\":42}' | consign consume \
+         --dry-run - --type OrderPaid --header consign-aggregate-version=3\n\nSIGTERM or Ctrl-C starts a \
+         graceful shutdown, and a second signal exits immediately. Neither loses messages.\n--check exits \
+         with 3 if a consumer could not run. --dry-run exits with 3 if the message would fail, wait for an \
+         earlier version, or conflict with an applied message."
 )]
 pub struct Arguments {
     #[command(flatten)]
     run: run::Arguments,
-    /// Compare queues, tables and statements with the config, and consume nothing.
-    #[arg(long, group = "look")]
+    /// Check queues, tables and statements against the config, without consuming.
+    #[arg(long, group = "inspect")]
     check: bool,
-    /// Show what the message in this file would do (- is stdin): its payload as JSON. Everything is rolled back, as
-    /// far as the tables have transactions.
-    #[arg(long, group = "look", value_name = "FILE")]
+    /// Show what the JSON payload in FILE would do (- reads stdin). All changes to transactional tables are
+    /// rolled back.
+    #[arg(long, group = "inspect", value_name = "FILE")]
     dry_run: Option<PathBuf>,
     /// Print one JSON document.
-    #[arg(long, requires = "look")]
+    #[arg(long, requires = "inspect")]
     json: bool,
     #[command(flatten)]
     message: dry_run::MessageArguments,
 }
 
-/// Consumes, or looks.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let Arguments { run, check, dry_run, json, message } = arguments;
     if check {

@@ -1,4 +1,4 @@
-//! `consign dashboard`: pages, metrics and health in a process that neither relays nor consumes.
+//! `consign dashboard`: serves pages, metrics and health checks without running a relay or consumers.
 
 use std::sync::Arc;
 
@@ -14,21 +14,19 @@ use tokio::task::JoinSet;
 
 use crate::{signals, supervisor};
 
-/// What `consign dashboard` is asked to do.
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "Examples:\n  consign dashboard --config consign.toml\n  consign dashboard --listen 127.0.0.1:9186\n\n\
-                  `run`, `relay` and `consume` serve the same pages when the config has [dashboard], which also says who gets in."
-)]
+#[command(after_help = "Examples:\n  consign dashboard --config consign.toml\n  consign dashboard --listen \
+         127.0.0.1:9186\n\n`run`, `relay` and `consume` serve the same pages if the config has a \
+         [dashboard] section. That section also configures authentication.")]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
-    /// An IP address and a port [default: listen of [dashboard], else 127.0.0.1:9185].
+    /// IP address and port to listen on [default: dashboard.listen, or 127.0.0.1:9185].
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<String>,
 }
 
-/// Serves until a signal comes. No database has to answer: the pages tell of one that is away.
+/// Serves until a signal arrives. Starts even if a database is unavailable, which the pages then report.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.load()?);
     let (trigger, mut shutdown) = shutdown();
@@ -51,18 +49,18 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         ));
     }
     let inbox = part.watches_inbox.then(|| store.inbox(&config)).transpose()?;
-    sampler::ask_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut tasks);
+    sampler::poll_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut tasks);
     let broker = Box::pin(Broker::open(&config, ProcessClock::start())).await?;
-    sampler::ask_brokers(&config, &broker, &dashboard, &mut tasks)?;
+    sampler::poll_brokers(&config, &broker, &dashboard, &mut tasks)?;
     dashboard.join_others(&mut tasks);
-    dashboard.health.tell(Health::PROCESS, None);
+    dashboard.health.report(Health::PROCESS, None);
     shutdown.requested().await;
     dashboard.leave().await;
     Ok(Exit::Fine)
 }
 
 impl Arguments {
-    /// The address goes the way of an override, so that it is checked like any other.
+    /// Applies `--listen` as an environment override, so that the address is validated like any config value.
     fn load(&self) -> anyhow::Result<Config> {
         let config = self.config.load()?;
         let usual = || config.dashboard.is_none().then(|| consign_config::LISTEN.to_owned());

@@ -1,4 +1,4 @@
-//! `consign dead list|show|requeue|resolve|discard`: what was given up on either side, and what is decided about it.
+//! `consign dead list|show|requeue|resolve|discard`: dead letters of the outbox and of consumers.
 
 use anyhow::Context;
 use consign_config::parts;
@@ -16,22 +16,19 @@ use crate::pace::{Pace, Rate, parse_rate};
 mod decision;
 mod resolve;
 
-/// Of a reason, a list shows at most this many characters.
+/// Maximum number of characters of a failure reason in a list.
 const REASON_SHOWN: usize = 100;
 
-/// What `consign dead` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign dead list --reason \"rows\" --older-than 2h\n  consign dead show delivery:3\n  \
-                  consign dead requeue delivery:3 outbox:e-17 --note \"the account exists now\"\n  \
-                  consign dead requeue --type OrderCreated --rate 100\n  \
-                  consign dead requeue --all --yes --rate 50/s\n  \
-                  consign dead resolve e-19 --done re_123\n  \
-                  consign dead discard outbox:e-18 --note TICKET-812\n  \
-                  consign dead discard --reason \"too large\" --older-than 30d --dry-run\n\n\
-                  Both sides in one list: DEAD rows of the outbox (outbox:EVENT_ID, or outbox/NAME:EVENT_ID when there are \
-                  several) and deliveries a consumer gave up (delivery:ID). An event's id alone, as logs and messages have it, \
-                  names the event, too."
+    after_help = "Examples:\n  consign dead list --reason \"rows\" --older-than 2h\n  consign dead show \
+         delivery:3\n  consign dead requeue delivery:3 outbox:e-17 --note \"the account exists now\"\n  \
+         consign dead requeue --type OrderCreated --rate 100\n  consign dead requeue --all --yes --rate \
+         50/s\n  consign dead resolve e-19 --done re_123\n  consign dead discard outbox:e-18 --note \
+         TICKET-812\n  consign dead discard --reason \"too large\" --older-than 30d --dry-run\n\nA dead \
+         letter is either a DEAD event in the outbox (outbox:EVENT_ID, or outbox/NAME:EVENT_ID with several \
+         outboxes) or a message that a consumer could not process (delivery:ID). You can also give a plain \
+         event id, as it appears in logs and messages."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -42,11 +39,11 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// List what waits for a decision, the oldest first.
+    /// List unresolved dead letters, oldest first.
     List {
         #[command(flatten)]
         filters: Filters,
-        /// At most this many.
+        /// Maximum number of dead letters to list.
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
         limit: u32,
         /// Print one JSON document.
@@ -55,58 +52,60 @@ enum Action {
     },
     /// Show one dead letter with its payload.
     Show {
-        /// The dead letter, as the list calls it.
+        /// The dead letter's id, as shown by `consign dead list`.
         #[arg(value_name = "ID")]
         id: String,
         /// Print one JSON document.
         #[arg(long)]
         json: bool,
     },
-    /// Try again: an event is published under the same event id, a delivery is processed by its consumer.
+    /// Retry dead letters: publish events again with the same event id, and process deliveries again.
     Requeue {
         #[command(flatten)]
-        choice: Choice,
-        /// The provider says that a doubtful effect was not done: send it under a new key. Only for events that are named.
+        selection: Selection,
+        /// Send an in-doubt HTTP call again with a new idempotency key, after the provider has confirmed that
+        /// the call had no effect. Requires explicit ids.
         #[arg(long, requires = "ids", conflicts_with = "all")]
         new_effect: bool,
     },
-    /// The provider says that a doubtful effect was done: record that, and send the follow-up event.
+    /// Record that an in-doubt HTTP call succeeded at the provider, and send its follow-up event.
     Resolve(resolve::Arguments),
-    /// Give up for good: an event becomes DISCARDED, a delivery is noted as discarded; both stay in their tables.
-    Discard(Choice),
+    /// Mark dead letters as discarded, so that they are never retried. The rows stay in their tables.
+    Discard(Selection),
 }
 
-/// What `consign dead requeue` and `consign dead discard` are asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Names or filters choose. --all chooses everything that its filters let through, and without --yes only \
-                  tells how many. What died again meanwhile is not taken twice.\n\n\
-                  Events go in small batches. Each batch is a transaction with its lines of consign_audit; Ctrl-C stops \
-                  between two and tells how far it got."
+    after_help = "Select dead letters by id or with filters. --all selects everything that matches the filters, and \
+         only prints the count unless you add --yes. A dead letter that fails again during the run is not \
+         retried a second time.\n\nEvents are changed in small batches. Each batch is one transaction, \
+         which includes its rows in consign_audit. Ctrl-C stops after the current batch and prints the \
+         progress."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
-struct Choice {
-    /// The dead letters, as the list calls them.
+struct Selection {
+    /// The ids of the dead letters, as shown by `consign dead list`.
     #[arg(value_name = "ID", conflicts_with = "all")]
     ids: Vec<String>,
-    /// Everything that the filters let through.
+    /// Select all dead letters that match the filters.
     #[arg(long)]
     all: bool,
-    /// With --all: do it, rather than tell how many.
+    /// Confirm --all. Without this flag, --all only prints the count.
     #[arg(long)]
     yes: bool,
-    /// Tell how many, and do nothing.
+    /// Print how many dead letters are selected, and change nothing.
     #[arg(long, conflicts_with_all = ["yes", "ids"])]
     dry_run: bool,
     #[command(flatten)]
     filters: Filters,
-    /// At most this many.
+    /// Maximum number of dead letters to change.
     #[arg(long, value_name = "N", conflicts_with = "ids", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// Not faster than this, such as 50/s or 300/m.
+    /// Maximum rate, such as 50/s or 300/m.
     #[arg(long, value_name = "N/s", value_parser = parse_rate)]
     rate: Option<Rate>,
-    /// Requeue what is older than replay_horizon_days or than a purge of markers, too: consumers whose markers are gone apply it a second time.
+    /// Also requeue dead letters that are older than replay_horizon_days or than a marker purge. Consumers
+    /// whose deduplication records are gone will apply them again.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -116,23 +115,22 @@ struct Choice {
     json: bool,
 }
 
-/// Lists, shows, requeues or discards.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     match arguments.action {
         Action::List { filters, limit, json } => list(&config, &filters, limit, Form::of(json)).await,
         Action::Show { id, json } => show(&config, &id, Form::of(json)).await,
-        Action::Requeue { choice, new_effect } => {
-            decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, choice).await
+        Action::Requeue { selection, new_effect } => {
+            decide(&config, if new_effect { Verb::Renew } else { Verb::Requeue }, selection).await
         }
         Action::Resolve(arguments) => resolve::run(&config, arguments).await,
-        Action::Discard(choice) => decide(&config, Verb::Discard, choice).await,
+        Action::Discard(selection) => decide(&config, Verb::Discard, selection).await,
     }
 }
 
 async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> anyhow::Result<Exit> {
-    if let Some(mistake) = filters.mistake() {
-        output::print_error(mistake);
+    if let Some(usage_error) = filters.usage_error() {
+        output::print_error(usage_error);
         return Ok(Exit::Usage);
     }
     let store = parts::open_store(config).await?;
@@ -141,21 +139,19 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
         let dead: Vec<Value> = letters.iter().map(|letter| letter.facts().into()).collect();
         output::print_json(&json!({ "dead": dead, "notes": notes, "more": more }))?;
     } else if letters.is_empty() {
-        eprintln!("nothing dead waits for a decision");
+        eprintln!("no unresolved dead letters");
     } else {
         output::print(table(&letters))?;
     }
-    decision::tell(&notes);
+    decision::print_notes(&notes);
     if more {
-        eprintln!(
-            "there are more than {limit}: raise --limit, or narrow with --type, --consumer or --reason"
-        );
+        eprintln!("the list stops at {limit}: raise --limit, or filter with --type, --consumer or --reason");
     }
     Ok(Exit::Fine)
 }
 
 fn table(letters: &[Letter]) -> Table {
-    let mut table = Table::new(["ID", "TYPE", "FOR", "KEY", "ATTEMPTS", "AT", "REASON"]);
+    let mut table = Table::new(["ID", "TYPE", "TARGET", "KEY", "ATTEMPTS", "TIME", "REASON"]);
     for letter in letters {
         let attempts = letter.attempts().map_or_else(|| "-".into(), |attempts| attempts.to_string());
         let reason =
@@ -175,7 +171,7 @@ fn table(letters: &[Letter]) -> Table {
 
 async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     const ATTEMPTS_READ: u32 = 10;
-    let id = LetterId::meant(config, id)?;
+    let id = LetterId::parse_for(config, id)?;
     let store = parts::open_store(config).await?;
     let letter = find(&store, config, &id).await?.with_context(|| missing(&id))?;
     let mut facts = letter.facts();
@@ -183,7 +179,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
         let outbox = store.outbox(letter::outbox(config, Some(outbox))?)?;
         let id = EventId::stored(event.event_id.as_str());
         let maybe_sent = !outbox.maybe_sent(std::slice::from_ref(&id)).await?.is_empty();
-        // The reason may only say why no further attempt is safe; the failure that led to it is in the attempt log.
+        // The stored reason may only say why a retry is unsafe. The original failure is in the attempt log.
         let mut earlier: Vec<String> = Vec::new();
         for error in
             outbox.attempts(&id, ATTEMPTS_READ).await?.into_iter().flatten().filter_map(|it| it.detail)
@@ -209,7 +205,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// One dead letter as a text.
+/// Formats a dead letter for `show`.
 fn page(letter: &Letter, facts: Map<String, Value>) -> String {
     let mut table = Table::new(["DEAD LETTER", &letter.id().to_string()]);
     for (name, fact) in facts.into_iter().filter(|(name, _)| name != "id") {
@@ -229,65 +225,66 @@ fn page(letter: &Letter, facts: Map<String, Value>) -> String {
     format!("{table}\npayload:\n{payload}")
 }
 
-impl Choice {
-    /// A choice that cannot be meant.
-    fn mistake(&self) -> Option<String> {
+impl Selection {
+    /// Returns an error message if the selection is empty or contradictory.
+    fn usage_error(&self) -> Option<String> {
         if !self.ids.is_empty() {
             return self.filters.any().then(|| {
-                "names and filters both choose: give names, or filters with or without --all".into()
+                "ids cannot be combined with filters: give either ids, or filters with or without --all"
+                    .into()
             });
         }
         if !self.all && !self.filters.any() {
-            return Some("say which: <ID>..., filters such as --type, or --all".into());
+            return Some("no dead letters selected: give <ID>..., a filter such as --type, or --all".into());
         }
-        self.filters.mistake()
+        self.filters.usage_error()
     }
 
-    /// Whether it only asks how many.
-    const fn asks(&self) -> bool {
+    /// Returns whether the command only counts the selection.
+    const fn only_counts(&self) -> bool {
         self.dry_run || self.all && !self.yes
     }
 }
 
-async fn decide(config: &Config, verb: Verb, choice: Choice) -> anyhow::Result<Exit> {
-    if let Some(mistake) = choice.mistake() {
-        output::print_error(mistake);
+async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Result<Exit> {
+    if let Some(usage_error) = selection.usage_error() {
+        output::print_error(usage_error);
         return Ok(Exit::Usage);
     }
-    let form = Form::of(choice.json);
-    let ids = parse(config, &choice.ids)?;
+    let form = Form::of(selection.json);
+    let ids = parse(config, &selection.ids)?;
     let store = parts::open_store(config).await?;
-    let decider = Decider { store: &store, config, audit: choice.actor.audit() };
-    let limit = choice.limit.unwrap_or(u64::MAX);
+    let decider = Decider { store: &store, config, audit: selection.actor.audit() };
+    let limit = selection.limit.unwrap_or(u64::MAX);
     let refusal = match verb {
-        Verb::Requeue | Verb::Renew if !choice.force => {
-            too_old(&store, config, &ids, &choice.filters).await?
+        Verb::Requeue | Verb::Renew if !selection.force => {
+            too_old(&store, config, &ids, &selection.filters).await?
         }
         Verb::Requeue | Verb::Renew | Verb::Discard => None,
     };
-    if choice.asks() {
+    if selection.only_counts() {
         if let Some(refusal) = refusal {
-            output::print_note(format_args!("without --force it would be refused: {refusal}"));
+            output::print_note(format_args!("this would be rejected without --force: {refusal}"));
         }
-        return decision::plan(&decider, verb, &choice.filters, limit, form).await;
+        return decision::plan(&decider, verb, &selection.filters, limit, form).await;
     }
     if let Some(refusal) = refusal {
         output::print_error(refusal);
         return Ok(Exit::Usage);
     }
-    let pace = Pace::new(choice.rate)?;
+    let pace = Pace::new(selection.rate)?;
     if ids.is_empty() {
-        decision::decide_all(&decider, verb, &choice.filters, limit, form, pace).await
+        decision::decide_all(&decider, verb, &selection.filters, limit, form, pace).await
     } else {
         decision::decide(&decider, verb, &ids, form, pace).await
     }
 }
 
-/// Reads every id before anything is decided, so that a slip of the hand decides nothing.
+/// Parses all ids first, so that a typo in one id changes nothing.
 fn parse(config: &Config, ids: &[String]) -> anyhow::Result<Vec<LetterId>> {
     let mut parsed = Vec::with_capacity(ids.len());
     for id in ids {
-        let id = LetterId::meant(config, id)?;
+        let id = LetterId::parse_for(config, id)?;
         if let LetterId::Event { outbox, .. } = &id {
             letter::outbox(config, outbox.as_deref())?;
         }

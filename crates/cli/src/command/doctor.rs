@@ -1,4 +1,4 @@
-//! `consign doctor`: config, schema, isolation, clock and time zone, broker durability; each finding with its fix.
+//! `consign doctor`: checks the config, databases and brokers, and prints a fix for each problem.
 
 use consign_config::ConfigArguments;
 use consign_core::finding::{Finding, Severity};
@@ -7,10 +7,11 @@ use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use serde_json::json;
 
-/// What `consign doctor` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign doctor --config consign.toml\n  consign doctor --json\n\nExit 1 when any finding is an error."
+    after_help = "Examples:\n  consign doctor --config consign.toml\n  consign doctor --json\n\nChecks the config, \
+         schema, isolation level, clock, time zone, broker durability and stuck events.\nExits with 1 if \
+         any finding is an error."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -20,7 +21,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Looks at everything the config names.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let findings = findings(&config).await?;
@@ -29,7 +29,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     Ok(if errors { Exit::Failed } else { Exit::Fine })
 }
 
-/// Prints findings, the worst first.
+/// Prints findings, most severe first.
 pub fn print(findings: &[Finding], json: bool) -> anyhow::Result<()> {
     let mut sorted: Vec<&Finding> = findings.iter().collect();
     sorted.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
@@ -55,7 +55,7 @@ pub fn print(findings: &[Finding], json: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// One finding as text, with its fix on a second line.
+/// Formats a finding, with its fix on a second line.
 pub fn lines(finding: &Finding) -> String {
     let [subject, text, fix] =
         [&finding.subject, &finding.text, &finding.fix].map(|text| output::printable(text));

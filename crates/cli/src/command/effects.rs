@@ -1,4 +1,4 @@
-//! `consign effects list|resolve`: effects at providers that may have been done, or were done twice.
+//! `consign effects list|resolve`: HTTP calls whose outcome is unknown or that were executed twice.
 
 use anyhow::{Context, anyhow};
 use consign_config::{ConfigArguments, parts};
@@ -9,12 +9,11 @@ use serde_json::{Map, json};
 
 use crate::actor::ActorArguments;
 
-/// What `consign effects` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign effects list\n  consign effects resolve e-17 --note \"re_2 was reversed\"\n\n\
-                        Exit code 3: a provider did an effect twice. A doubtful effect that is DEAD is decided by \
-                        `consign dead resolve` or `consign dead requeue --new-effect`."
+    after_help = "Examples:\n  consign effects list\n  consign effects resolve e-17 --note \"re_2 was \
+         reversed\"\n\nExits with 3 if a provider executed a call twice. For an in-doubt call whose event \
+         is DEAD, use `consign dead resolve` or `consign dead requeue --new-effect`."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -28,15 +27,15 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// List what was done twice and what is in doubt, with the key to ask the provider for.
+    /// List duplicated and in-doubt calls, with the idempotency key to look up at the provider.
     List {
-        /// At most this many of each kind at each provider.
+        /// Maximum number of calls of each kind per provider.
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
         limit: u32,
     },
-    /// Note that an effect that was done twice has been dealt with.
+    /// Mark a call that was executed twice as handled.
     Resolve {
-        /// Its event, as the list calls it.
+        /// The id of the call's event, as shown by `consign effects list`.
         #[arg(value_name = "ID")]
         id: String,
         #[command(flatten)]
@@ -49,7 +48,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let store = parts::open_store(&config).await?;
     match arguments.action {
         Action::List { limit } => {
-            let (mut all, mut table) = (Vec::new(), Table::new(["ID", "AT", "KEY", "WHAT"]));
+            let (mut all, mut table) = (Vec::new(), Table::new(["ID", "PROVIDER", "KEY", "DETAILS"]));
             for outbox in &config.outboxes {
                 let open = effects::open(&config, &store.outbox(outbox)?, limit).await;
                 for open in open.with_context(|| format!("outbox {:?}", outbox.name))? {
@@ -65,7 +64,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             if arguments.json {
                 output::print_json(&json!({ "effects": all }))?;
             } else if all.is_empty() {
-                eprintln!("no effect is in doubt, and none was done twice");
+                eprintln!("no HTTP call is in doubt or was executed twice");
             } else {
                 output::print(&table)?;
             }
@@ -75,11 +74,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             let (outbox, event_id) = letter::event(&config, &id)?;
             let mut decisions = Decisions::new(Form::of(arguments.json));
             if store.outbox(outbox)?.resolve_double(&event_id, &actor.audit()).await? {
-                decisions.done(id, "resolved", "both references stay in its result")?;
+                decisions.done(id, "resolved", "both provider references stay in the call's result")?;
             } else {
                 decisions.failed(
                     id,
-                    &anyhow!("no second effect of it waits for anybody: see `consign effects list`"),
+                    &anyhow!("this event has no unresolved duplicate call: see `consign effects list`"),
                 );
             }
             Ok(decisions.end("resolved", Map::new())?)

@@ -1,4 +1,4 @@
-//! `consign health`: how a running process fares, for images and scripts without an HTTP client.
+//! `consign health`: queries a running process, for container images and scripts without an HTTP client.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -10,34 +10,33 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// How long the process may take for an answer, which it has in memory.
-const WITHIN: Duration = Duration::from_secs(5);
+/// Timeout for each probe. The process responds from memory, so a short timeout is enough.
+const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What `consign health` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign health --config consign.toml\n\nExits with 0 when the process that runs with this config is alive \
-                  and ready, else with 1."
+    after_help = "Examples:\n  consign health --config consign.toml\n\nExits with 0 if the process that runs with \
+         this config is alive and ready, and with 1 otherwise."
 )]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
 }
 
-/// Asks whether the process is alive, and whether it is ready.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let Some(dashboard) = &config.dashboard else {
         bail!(
-            "the config has no [dashboard], so the process answers nowhere: add it, and start the process again"
+            "the config has no [dashboard] section, so the process serves no health checks: add the section \
+             and restart the process"
         );
     };
     let address = reachable(dashboard.listen);
     let mut exit = Exit::Fine;
     for path in ["/healthz", "/readyz"] {
-        let asking = timeout(WITHIN, ask(address, path));
-        let answer = asking.await.context("no answer in time").and_then(|answer| answer);
-        let answer = answer.with_context(|| format!("nothing answers at {address}{path}"))?;
+        let request = timeout(TIMEOUT, get(address, path));
+        let answer = request.await.context("the request timed out").and_then(|answer| answer);
+        let answer = answer.with_context(|| format!("no response from {address}{path}"))?;
         let (head, text) = answer.split_once("\r\n\r\n").unwrap_or_default();
         output::print(text)?;
         if head.split(' ').nth(1) != Some("200") {
@@ -47,7 +46,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// Where a process can be asked that listens at every address of this machine.
+/// Replaces a wildcard listen address with the loopback address.
 fn reachable(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
@@ -57,7 +56,7 @@ fn reachable(listen: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, listen.port())
 }
 
-async fn ask(address: SocketAddr, path: &str) -> anyhow::Result<String> {
+async fn get(address: SocketAddr, path: &str) -> anyhow::Result<String> {
     const ANSWER_BYTES_MAX: u64 = 1 << 20;
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n").as_bytes()).await?;

@@ -1,4 +1,4 @@
-//! `consign migrate`: creates the tables, or adds what is missing to them.
+//! `consign migrate`: creates missing tables, columns and indexes.
 
 use std::io::{IsTerminal, stderr, stdin};
 
@@ -9,19 +9,18 @@ use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
 
-/// What `consign migrate` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign migrate --config consign.toml --print\n  consign migrate --config consign.toml\n\n\
-                        No row is lost. Your own tables gain nullable columns and indexes; consign's own may also be widened, or \
-                        copied into a new one (SQLite). May be repeated.\n\n\
-                        Before a statement that rebuilds a table or blocks writes, the command asks on a terminal. Without a \
-                        terminal it prints a warning and continues, unless --online is given."
+    after_help = "Examples:\n  consign migrate --config consign.toml --print\n  consign migrate --config \
+         consign.toml\n\nMigrations never delete rows and are safe to repeat. Your own tables only gain \
+         nullable columns and indexes. consign's tables may also have columns widened or, on SQLite, be \
+         copied into a new table.\n\nOn a terminal, the command asks before it rebuilds a table or blocks \
+         writes. Without a terminal it prints a warning and continues, unless --online is given."
 )]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
-    /// Print the statements and run nothing.
+    /// Print the SQL statements without running them.
     #[arg(long)]
     print: bool,
     /// Do not ask before rebuilding a table or blocking writes.
@@ -32,7 +31,6 @@ pub struct Arguments {
     online: bool,
 }
 
-/// Prints or applies what is missing.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let store = parts::open_store(&config).await?;
@@ -58,7 +56,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// Prints SQL that can be given to any client. Notes and warnings are comments.
+/// Prints SQL that any client can run. Notes and warnings become SQL comments.
 fn print(elsewhere: Option<&str>, migration: &Migration) -> anyhow::Result<()> {
     if let Some(outbox) = elsewhere
         && !migration.steps.is_empty()
@@ -77,7 +75,7 @@ fn print(elsewhere: Option<&str>, migration: &Migration) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A script cannot answer a question, so without a terminal the migration continues.
+/// Decides whether tables may be rebuilt. A script cannot answer a prompt, so without a terminal they may.
 fn decide(arguments: &Arguments, rebuilding: bool) -> anyhow::Result<Rebuilds> {
     if arguments.online {
         ensure!(
@@ -101,7 +99,8 @@ fn decide(arguments: &Arguments, rebuilding: bool) -> anyhow::Result<Rebuilds> {
     Ok(Rebuilds::Allowed)
 }
 
-/// A schema error begins with "the database is not set up for consign", which misleads in the command that sets it up.
+/// Removes the prefix "the database is not set up for consign" from schema errors, since it would mislead in
+/// the command that sets the database up.
 fn reworded(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref() {
         Some(StoreError::Schema(text)) => anyhow!("cannot migrate {error}: {text}"),

@@ -1,7 +1,4 @@
-//! `consign purge`: deletes markers that are older than any copy of their events can be, and sent rows that nobody
-//! replays any more.
-//!
-//! - `sent`: sent rows of the outboxes. `answers`: what an idempotent API keeps. Markers are here.
+//! `consign purge`: deletes old markers (here), sent events (`sent`) and idempotent API records (`answers`).
 
 use std::io::IsTerminal;
 use std::ops::ControlFlow;
@@ -23,40 +20,42 @@ mod sent;
 
 const DAY: u64 = 86_400;
 
-/// What `consign purge` is asked to do.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  consign purge --markers\n  consign purge --markers --yes\n  \
-                  consign purge --markers --older-than 90d --batch 500 --yes --json\n  \
-                  consign purge --sent --older-than 7d --dry-run\n  consign purge --sent --older-than 7d --yes\n\n\
-                  Without --yes nothing is deleted: the number and the oldest date are told. Sent rows go in batches that adapt \
-                  so that none holds its locks for longer than some 50 ms; an age below replay_horizon_days is refused with \
-                  exit code 2. A marker is what keeps a late \
-                  copy of its event from being applied again, so an age below the config's horizon (publishing, consuming \
-                  and replay) is refused with exit code 2. After a purge of markers, a message whose event is older than \
-                  the purge's cut-off is not applied: it waits in `consign dead list`. Ctrl-C stops between two batches.")]
+#[command(
+    after_help = "Examples:\n  consign purge --markers\n  consign purge --markers --yes\n  consign purge --markers \
+     --older-than 90d --batch 500 --yes --json\n  consign purge --sent --older-than 7d --dry-run\n  consign \
+     purge --sent --older-than 7d --yes\n\nWithout --yes, the command only prints the number of matching \
+     rows and the oldest timestamp. Ctrl-C stops after the current batch.\n\n--sent adapts its batch size \
+     to hold locks for about 50 ms at most. An age below replay_horizon_days is rejected with exit code \
+     2.\n\n--markers deletes the deduplication records that keep a late duplicate from being applied again. \
+     An age below the configured horizon (publishing, consuming and replay together) is rejected with exit \
+     code 2. After the purge, a message whose event is older than the cut-off is not applied, and appears \
+     in `consign dead list`."
+)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
-    /// Markers of applied operations.
+    /// Purge markers, the deduplication records of applied messages.
     #[arg(long, conflicts_with = "sent")]
     markers: bool,
-    /// Sent rows of the outboxes.
+    /// Purge sent events from the outboxes.
     #[arg(long)]
     sent: bool,
-    /// Answers and markers of an idempotent API, by the ages of [api].
+    /// Purge the stored responses and markers of an idempotent API, using the ages in [api].
     #[arg(long, conflicts_with_all = ["sent", "markers", "older_than"])]
     answers: bool,
-    /// Those applied or sent longer ago than this, such as 30d [default: retention_days of [inbox] or [[outbox]]].
+    /// Only rows applied or sent longer ago than this, such as 30d [default: retention_days of [inbox] or
+    /// [[outbox]]].
     #[arg(long, value_name = "AGE", value_parser = age::parse)]
     older_than: Option<Duration>,
-    /// Markers looked at and deleted in one transaction; the most sent rows.
+    /// Maximum number of rows per transaction.
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     batch: u32,
-    /// Delete, rather than tell what would be deleted.
+    /// Delete the rows. Without this flag, the command only counts them.
     #[arg(long)]
     yes: bool,
-    /// Tell what would be deleted, which is what happens without --yes.
+    /// Only count the rows, which is also the default without --yes.
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
     /// Print one JSON document.
@@ -64,7 +63,6 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Plans or purges.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     if arguments.answers {
@@ -94,22 +92,22 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
 }
 
-/// The age beyond which markers go, unless a late copy of their events may still come.
+/// Returns the age from which markers are purged, or an error if duplicates of their events may still arrive.
 fn retention(config: &Config, arguments: &Arguments) -> Result<Duration, String> {
     if !arguments.markers {
-        return Err(
-            "say what to purge: --markers purges markers of applied operations, --sent purges sent rows of the outboxes, \
-             --answers what an idempotent API keeps"
-                .into(),
-        );
+        return Err("choose what to purge: --markers for deduplication records, --sent for sent events, or \
+             --answers for the records of an idempotent API"
+            .into());
     }
     let retention = arguments.older_than.or(config.inbox.retention).ok_or(
-        "how long markers are kept is not set: set retention_days under [inbox], or give --older-than, such as 30d",
+        "no retention is configured for markers: set retention_days under [inbox], or give --older-than, \
+         such as 30d",
     )?;
     if !config.consumers.is_empty() && retention < config.horizon.total() {
         return Err(format!(
-            "markers of {} ({} s) are still needed: copies of an event may come for {}, and one that comes after its marker is \
-             gone is applied again; give --older-than {}d or more, or lower replay_horizon_days",
+            "markers that are {} ({} s) old are still needed: duplicates of an event may arrive for {}, and \
+             a duplicate is applied again if its marker is gone; give --older-than {}d or more, or lower \
+             replay_horizon_days",
             age::shown(retention),
             retention.as_secs(),
             config.horizon,
@@ -135,9 +133,9 @@ async fn plan(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Resu
             age::shown(purge.retention)
         ))?;
     }
-    tell_undated(undated);
+    warn_undated(undated);
     if old > 0 {
-        eprintln!("nothing was deleted: add --yes to do it");
+        eprintln!("nothing was deleted: add --yes to delete these rows");
     }
     Ok(Exit::Fine)
 }
@@ -148,7 +146,7 @@ async fn purge(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Res
     signals::watch_between_steps(trigger)?;
     let progress = Progress::new();
     let observe = |report: &PurgeReport| {
-        progress.tell(report);
+        progress.print(report);
         match stop.clone().requested().now_or_never() {
             Some(()) => ControlFlow::Break(()),
             None => ControlFlow::Continue(()),
@@ -168,18 +166,18 @@ async fn purge(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Res
             counted(pages, "batch")
         ))?;
     }
-    tell_undated(undated);
+    warn_undated(undated);
     if finished {
         return Ok(Exit::Fine);
     }
     eprintln!(
-        "stopped after {}, between two batches; start it again for the rest",
+        "stopped after {}, between two batches; run the command again to continue",
         counted(purged, "marker")
     );
     Ok(Exit::Failed)
 }
 
-fn tell_undated(undated: u64) {
+fn warn_undated(undated: u64) {
     if undated > 0 {
         eprintln!(
             "{undated} markers have no applied_at and are never purged: they are from before the column"
@@ -187,18 +185,18 @@ fn tell_undated(undated: u64) {
     }
 }
 
-/// Progress on stderr: every so many batches, and only where somebody watches or a log is kept.
+/// Prints progress on stderr after a fixed number of batches.
 struct Progress {
     every: u64,
 }
 
 impl Progress {
-    /// More often for eyes than for a log.
+    /// Prints more often on a terminal than into a log.
     fn new() -> Self {
         Self { every: if std::io::stderr().is_terminal() { 10 } else { 100 } }
     }
 
-    fn tell(&self, report: &PurgeReport) {
+    fn print(&self, report: &PurgeReport) {
         if report.pages > 0 && report.pages.is_multiple_of(self.every) {
             eprintln!("purged {} markers so far, looked at {}", report.purged, report.examined);
         }

@@ -1,4 +1,4 @@
-//! `consign reconcile`: business rows, events and effects compared, and what is safe to mend mended.
+//! `consign reconcile`: compares business rows, events and effects, and makes the repairs that are safe.
 
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,43 +19,42 @@ mod report;
 
 use report::Repaired;
 
-/// What `consign reconcile` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign reconcile\n  consign reconcile --check points-award --grace 0s --json\n  \
-                  consign reconcile --continue\n  consign reconcile --repair\n  \
-                  consign reconcile --repair --yes --note TICKET-812\n  consign reconcile --history\n\n\
-                  Each consumer is compared with the sent events that it gets; [[reconcile.check]] adds business rows and balances. \
-                  A key is missing when only the left side has it, extra when only the right side has it, and different when their \
-                  values differ.\n\n\
-                  Exit code 0: no discrepancy; 3: there are some; 1: a check or a repair failed; 2: a repair needs --force."
+         consign reconcile --continue\n  consign reconcile --repair\n  consign reconcile --repair --yes \
+         --note TICKET-812\n  consign reconcile --history\n\nEach consumer has a check that compares its \
+         sent events (left side) with its deduplication records (right side). [[reconcile.check]] adds \
+         checks of business rows and balances. A key is `missing` if only the left side has it, `extra` if \
+         only the right side has it, and `different` if the values differ.\n\nExit codes: 0 no \
+         discrepancies, 1 a check or repair failed, 2 a repair needs --force, 3 discrepancies found."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
-    /// Only this check, which is called as its consumer or as the config says; may be repeated.
+    /// Run only this check: a consumer's name or the name of a [[reconcile.check]]. May be repeated.
     #[arg(long = "check", value_name = "NAME")]
     checks: Vec<String>,
-    /// Judge nothing that is younger than this, such as 0s or 2h [default: grace_seconds of the config].
+    /// Skip rows that are newer than this, such as 0s or 2h [default: grace_seconds in the config].
     #[arg(long, value_name = "AGE", value_parser = age::parse)]
     grace: Option<Duration>,
-    /// Read no faster; 0 for no limit [default: rows_per_second of the config].
+    /// Maximum read rate, or 0 for no limit [default: rows_per_second in the config].
     #[arg(long, value_name = "N")]
     rows_per_second: Option<u32>,
-    /// Go on where the last run on this machine was stopped or killed, or failed.
+    /// Resume the last run on this machine after it was stopped, was killed or failed.
     #[arg(long = "continue")]
     continues: bool,
-    /// Show what can be repaired.
+    /// Show which discrepancies can be repaired.
     #[arg(long)]
     repair: bool,
-    /// With --repair: do it, 100 at most.
+    /// With --repair: make the repairs, at most 100 per run.
     #[arg(long, requires = "repair")]
     yes: bool,
-    /// With --repair: also when a check has more than 1,000 discrepancies, or more than 1 %.
+    /// With --repair: repair even if a check has more than 1,000 discrepancies, or more than 1 % of its keys.
     #[arg(long, requires = "repair")]
     force: bool,
-    /// Compare nothing, and list the last runs.
+    /// List recent runs instead of starting one.
     #[arg(long, conflicts_with_all = ["repair", "continues", "grace", "rows_per_second"])]
     history: bool,
     #[command(flatten)]
@@ -65,13 +64,12 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Compares, and repairs when that is asked for.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.config.load()?);
     let options = match arguments.options(&config) {
         Ok(options) => options,
-        Err(mistake) => {
-            output::print_error(mistake);
+        Err(usage_error) => {
+            output::print_error(usage_error);
             return Ok(Exit::Usage);
         }
     };
@@ -81,29 +79,32 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Fine);
     }
     let progress = Mutex::new(Progress::start());
-    let tell = |line| progress.lock().unwrap_or_else(PoisonError::into_inner).tell(|| line);
-    let reconciler = Reconciler::open(&config, options, &tell).await;
+    let on_progress = |line| progress.lock().unwrap_or_else(PoisonError::into_inner).tell(|| line);
+    let reconciler = Reconciler::open(&config, options, &on_progress).await;
     let (trigger, mut stop) = shutdown();
     signals::watch_between_steps(trigger)?;
     let all = tokio::select! {
         all = Box::pin(reconciler.run(&store.home)) => all?,
-        () = stop.requested() => anyhow::bail!("stopped: the same command with --continue goes on from here"),
+        () = stop.requested() => anyhow::bail!("stopped: run the same command with --continue to resume"),
     };
     let (repairs, of_repairs) =
         if arguments.repair { arguments.repair(&reconciler, &store, &all).await } else { (Vec::new(), None) };
     report::print(&all, &repairs, grace, form)?;
-    let is_whole =
+    let is_consistent =
         all.iter().flat_map(|checked| &checked.outcome).all(|outcome| outcome.counts.discrepancies() == 0);
     let failed = all.iter().any(|checked| checked.outcome.is_err()).then_some(Exit::Failed);
-    Ok(failed.or(of_repairs).unwrap_or(if is_whole { Exit::Fine } else { Exit::Findings }))
+    Ok(failed.or(of_repairs).unwrap_or(if is_consistent { Exit::Fine } else { Exit::Findings }))
 }
 
 impl Arguments {
     fn options(&self, config: &Config) -> Result<Options, String> {
         let (mut checks, usual) = (reconcile::checks(config), Options::of(config));
         if checks.is_empty() {
-            return Err("there is nothing to compare: name the config of the service at the other end in [database.NAME], or add a \
-                        [[reconcile.check]]".into());
+            return Err(
+                "there is nothing to compare: add the config of the producing or consuming service under \
+                 [database.NAME], or add a [[reconcile.check]]"
+                    .into(),
+            );
         }
         if let Some(unknown) = self.checks.iter().find(|name| !checks.contains(name)) {
             return Err(format!(
@@ -120,7 +121,7 @@ impl Arguments {
         })
     }
 
-    /// The repairs, planned or made; and the exit code when they were refused or failed.
+    /// Plans or makes the repairs. Also returns an exit code if they were rejected or failed.
     async fn repair<'r>(
         &self,
         reconciler: &'r Reconciler<'_>,
@@ -131,15 +132,15 @@ impl Arguments {
         let refusal = repair::refusal(all, &plan).filter(|_| !self.force);
         if plan.len() > REPAIRS_MAX {
             output::print_note(format_args!(
-                "{REPAIRS_MAX} are repaired in one go: run it again for the next, or use `consign replay`"
+                "one run makes at most {REPAIRS_MAX} repairs: run the command again, or use `consign replay`"
             ));
             plan.truncate(REPAIRS_MAX);
         }
         let mut exit = None;
         match (refusal, self.yes) {
-            _ if plan.is_empty() => output::print_note("nothing can be repaired without a decision of yours"),
+            _ if plan.is_empty() => output::print_note("no discrepancy can be repaired automatically"),
             (Some(refusal), false) => {
-                output::print_note(format_args!("without --force it would be refused: {refusal}"));
+                output::print_note(format_args!("this would be rejected without --force: {refusal}"));
             }
             (None, false) => output::print_note("nothing was repaired: add --yes"),
             (Some(refusal), true) => {

@@ -1,6 +1,4 @@
-//! `consign replay`: SENT events go back to NEW, and a relay publishes them again under the same event ids.
-//!
-//! - `window`: which events, by date, and where a stopped replay goes on.
+//! `consign replay`: sets SENT events back to NEW, so that a relay publishes them again with the same ids.
 
 use consign_store::Outbox;
 use consign_store::diagnostic::counted;
@@ -24,36 +22,37 @@ pub mod window;
 
 use window::{Key, Moment, Window};
 
-/// Rows read at once while the table is walked.
+/// Number of rows read per query.
 const PAGE: u32 = 5_000;
-/// More ids than this do not fit one statement.
+/// Maximum number of ids that fit in one statement.
 const IDS_MAX: usize = 1_000;
 
-/// What `consign replay` is asked to do.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  consign replay --type OrderCreated --since 1h --dry-run\n  \
-                  consign replay --type OrderCreated --since 1h --rate 200/s --note TICKET-812\n  \
-                  consign replay --id e-17 --id e-18\n  consign replay --aggregate 42 --until \"2026-03-01 12:00\"\n\n\
-                  Consumers that applied an event before see a repeat, as long as their markers are kept: events older than \
-                  replay_horizon_days are refused with exit code 2 unless --force is given.\n\n\
-                  It works in small batches, each a transaction with its lines of consign_audit. Ctrl-C stops between two and \
-                  tells the key with which --after goes on; after a kill the last key told repeats what was replayed \
-                  since, two seconds' worth; the audit holds the exact place.")]
+#[command(
+    after_help = "Examples:\n  consign replay --type OrderCreated --since 1h --dry-run\n  consign replay --type \
+     OrderCreated --since 1h --rate 200/s --note TICKET-812\n  consign replay --id e-17 --id e-18\n  \
+     consign replay --aggregate 42 --until \"2026-03-01 12:00\"\n\nConsumers skip an event that they have \
+     already applied, as long as its deduplication record exists. Events older than replay_horizon_days are \
+     therefore rejected with exit code 2, unless --force is given.\n\nEach small batch is one transaction, \
+     which includes its rows in consign_audit. Ctrl-C stops after the current batch and prints a key for \
+     --after. If the process is killed, resuming from the last printed key repeats about two seconds of \
+     events; the audit log has the exact position."
+)]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
     #[command(flatten)]
-    choice: Choice,
-    /// Not faster than this, such as 50/s or 300/m.
+    selection: Selection,
+    /// Maximum rate, such as 50/s or 300/m.
     #[arg(long, value_name = "N/s", default_value = "100/s", value_parser = parse_rate)]
     rate: Rate,
-    /// Go on behind this key, which an earlier replay told; the other filters must be the same.
+    /// Resume from the key that an interrupted replay printed. The other filters must be the same.
     #[arg(long, value_name = "KEY", value_parser = window::parse_key, conflicts_with_all = ["since", "until"])]
     after: Option<Key>,
-    /// Tell how many events, from when to when, and how long it takes; change nothing.
+    /// Print the number of events, their time range and the expected duration, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Replay events whose markers may be gone: consumers may apply them a second time.
+    /// Also replay events whose deduplication records may be gone. Consumers may apply them again.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -63,46 +62,46 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Which events.
+/// The filters that select events.
 #[derive(Debug, clap::Args)]
-struct Choice {
-    /// This event; may be repeated.
+struct Selection {
+    /// Only the event with this id. May be repeated.
     #[arg(long = "id", value_name = "EVENT_ID")]
     ids: Vec<String>,
-    /// Of this event type.
+    /// Only events of this type.
     #[arg(long = "type", value_name = "TYPE")]
     event_type: Option<String>,
-    /// Of this aggregate.
+    /// Only events of this aggregate.
     #[arg(long, value_name = "ID")]
     aggregate: Option<String>,
-    /// For this destination: their row names it, or the routes send their type there.
+    /// Only events for this destination, whether their row names it or a route selects it.
     #[arg(long, value_name = "NAME")]
     destination: Option<String>,
-    /// Sent since then: an age such as 1h, or a date such as "2026-03-01 12:00" in the time zone of the store.
+    /// Only events sent since WHEN: an age such as 1h, or a time such as "2026-03-01 12:00" in the database's
+    /// time zone.
     #[arg(long, value_name = "WHEN", value_parser = window::parse_moment)]
     since: Option<Moment>,
-    /// Sent until then.
+    /// Only events sent until WHEN.
     #[arg(long, value_name = "WHEN", value_parser = window::parse_moment)]
     until: Option<Moment>,
-    /// In this outbox; needed where there are several, unless the prefix of the ids tells.
+    /// The outbox. Required if there are several, unless the prefix of the ids identifies it.
     #[arg(long, value_name = "NAME")]
     outbox: Option<String>,
 }
 
-/// What is to be replayed.
+/// A summary of the selected events.
 #[derive(Debug, Default)]
 struct Plan {
     events: u64,
-    /// By date.
     oldest: Option<String>,
     newest: Option<String>,
-    /// The event that was written first, whose marker is the first to go.
+    /// The event that was written first. Its marker is the first to be purged.
     first_written: Option<ReplayEvent>,
-    /// An effect among them that no relay sends again, and why.
+    /// A selected HTTP call that relays will not send again, and the reason.
     withheld: Option<(EventId, String)>,
 }
 
-/// How far a replay got.
+/// The progress of a replay.
 #[derive(Debug, Default)]
 struct Done {
     replayed: u64,
@@ -111,52 +110,54 @@ struct Done {
     finished: bool,
 }
 
-/// Plans or replays.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    if let Some(mistake) = arguments.mistake() {
-        output::print_error(mistake);
+    if let Some(usage_error) = arguments.usage_error() {
+        output::print_error(usage_error);
         return Ok(Exit::Usage);
     }
-    let outbox = outbox(&config, &arguments.choice)?;
+    let outbox = outbox(&config, &arguments.selection)?;
     let store = parts::open_store(&config).await?;
     let mut replay = Replay::open(&store, &config, outbox, &arguments).await?;
     let plan = replay.plan(&config).await?;
     let Some(plan) = plan else {
-        eprintln!("stopped while counting: nothing was done");
+        eprintln!("stopped while counting: nothing was changed");
         return Ok(Exit::Failed);
     };
     let refusal = refusal(&config, &plan).filter(|_| !arguments.force);
     if arguments.dry_run {
-        replay.tell_plan(&plan, refusal.as_deref(), &arguments)?;
+        replay.print_plan(&plan, refusal.as_deref(), &arguments)?;
         return Ok(Exit::Fine);
     }
     if let Some(refusal) = refusal {
         output::print_error(refusal);
         return Ok(Exit::Usage);
     }
-    let done = replay.carry_out(&plan, &arguments.actor.audit()).await?;
-    replay.tell(&plan, &done, arguments.json)
+    let done = replay.execute(&plan, &arguments.actor.audit()).await?;
+    replay.print_result(&plan, &done, arguments.json)
 }
 
 impl Arguments {
-    fn mistake(&self) -> Option<String> {
-        let Choice { ids, event_type, aggregate, destination, since, until, .. } = &self.choice;
+    fn usage_error(&self) -> Option<String> {
+        let Selection { ids, event_type, aggregate, destination, since, until, .. } = &self.selection;
         let dated = since.is_some() || until.is_some() || self.after.is_some();
         let named = event_type.is_some() || aggregate.is_some() || destination.is_some();
         if ids.len() > IDS_MAX {
-            return Some(format!("{} ids are more than {IDS_MAX}: give fewer at once", ids.len()));
+            return Some(format!(
+                "{} ids exceed the limit of {IDS_MAX}: split them over several commands",
+                ids.len()
+            ));
         }
         (ids.is_empty() && !named && !dated).then(|| {
-            "say which events: --id, --type, --aggregate, --destination, --since or --until".to_owned()
+            "no events selected: give --id, --type, --aggregate, --destination, --since or --until".to_owned()
         })
     }
 }
 
-fn outbox<'a>(config: &'a Config, choice: &Choice) -> anyhow::Result<&'a OutboxConfig> {
-    let mut named = choice.ids.iter().map(|id| OutboxConfig::named_by(&config.outboxes, id));
+fn outbox<'a>(config: &'a Config, selection: &Selection) -> anyhow::Result<&'a OutboxConfig> {
+    let mut named = selection.ids.iter().map(|id| OutboxConfig::named_by(&config.outboxes, id));
     let by_ids = named.next().flatten().filter(|first| named.all(|other| other == Some(*first)));
-    let name = choice.outbox.as_deref().or(by_ids.map(|outbox| outbox.name.as_str()));
+    let name = selection.outbox.as_deref().or(by_ids.map(|outbox| outbox.name.as_str()));
     let names = || config.outboxes.iter().map(|outbox| outbox.name.as_str()).collect::<Vec<_>>().join(", ");
     match (name, config.outboxes.as_slice()) {
         (None, [only]) => Ok(only),
@@ -168,24 +169,25 @@ fn outbox<'a>(config: &'a Config, choice: &Choice) -> anyhow::Result<&'a OutboxC
     }
 }
 
-/// Why the plan must not be carried out, when an effect is among its events, or a marker of one may be gone.
+/// Returns why the replay needs `--force`: an HTTP call cannot be repeated, or a marker may have been purged.
 fn refusal(config: &Config, plan: &Plan) -> Option<String> {
     if let Some((id, why)) = &plan.withheld {
         return Some(format!(
-            "the effect of {id} {why}; choose by --type or --destination, or give --force: such events then become SENT again without a request"
+            "the HTTP call of event {id} {why}; filter with --type or --destination, or give --force to \
+             make such events SENT again without a request"
         ));
     }
     let oldest = plan.first_written.as_ref().filter(|first| first.age > config.inbox.replay_horizon)?;
     let days = oldest.age.as_secs_f64() / Duration::from_hours(24).as_secs_f64();
-    let oldest = format!("the oldest event chosen, {}, is {days:.1} days old", oldest.event_id);
+    let oldest = format!("the oldest selected event, {}, is {days:.1} days old", oldest.event_id);
     Some(format!(
-        "{}; choose younger events (--since goes by when an event was sent last, its marker by when it was applied first), \
-         raise replay_horizon_days together with retention_days, or give --force",
+        "{}; select newer events (--since uses the last send time, but a marker's age counts from when the \
+         event was first applied), raise replay_horizon_days together with retention_days, or give --force",
         horizon::refusal(config, &oldest)
     ))
 }
 
-/// One walk over one table.
+/// One pass over an outbox table.
 struct Replay {
     outbox: Outbox,
     filter: ReplayFilter,
@@ -193,7 +195,7 @@ struct Replay {
     after: Option<String>,
     rate: Rate,
     pace: Pace,
-    /// The column that dates an event.
+    /// The timestamp column that `--since` and `--until` refer to.
     dated_by: &'static str,
 }
 
@@ -204,32 +206,33 @@ impl Replay {
         table: &OutboxConfig,
         arguments: &Arguments,
     ) -> anyhow::Result<Self> {
-        let choice = &arguments.choice;
+        let selection = &arguments.selection;
         let outbox = store.outbox(table)?;
         let shape = outbox.shape().await?;
         let dated_by = if shape.has("sent_at") { "sent_at" } else { "created_at" };
         if dated_by == "created_at" {
             eprintln!(
-                "note: {} has no column sent_at: events are dated by created_at; `consign migrate` adds it",
+                "note: {} has no column sent_at, so events are selected by created_at; `consign migrate` \
+                 adds the column",
                 table.table
             );
         }
         let (window, after) = if let Some(key) = &arguments.after {
             (key.window.clone(), Some(key.position.clone()))
         } else {
-            // An end that is set once keeps the replay from what was sent after it began.
-            let until = choice.until.clone().unwrap_or(Moment::Ago(Duration::ZERO));
-            let from = match &choice.since {
+            // Fix the end of the range now, to exclude events that are sent while the replay runs.
+            let until = selection.until.clone().unwrap_or(Moment::Ago(Duration::ZERO));
+            let from = match &selection.since {
                 Some(since) => Some(date(&outbox, since).await?),
                 None => None,
             };
             (Window { from, until: date(&outbox, &until).await? }, None)
         };
         let filter = ReplayFilter {
-            ids: choice.ids.iter().map(|id| EventId::stored(id.as_str())).collect(),
-            event_type: choice.event_type.clone(),
-            aggregate: choice.aggregate.clone(),
-            destination: choice
+            ids: selection.ids.iter().map(|id| EventId::stored(id.as_str())).collect(),
+            event_type: selection.event_type.clone(),
+            aggregate: selection.aggregate.clone(),
+            destination: selection
                 .destination
                 .as_ref()
                 .map(|name| DestinationFilter::new(name.as_str(), &config.routes)),
@@ -240,7 +243,7 @@ impl Replay {
         Ok(Self { outbox, filter, window, after, rate: arguments.rate, pace, dated_by })
     }
 
-    /// Counts what is chosen. `None` when somebody asked to stop.
+    /// Counts the selected events. Returns `None` if a signal interrupted the count.
     async fn plan(&self, config: &Config) -> anyhow::Result<Option<Plan>> {
         let mut plan = Plan::default();
         let mut progress = Progress::start();
@@ -274,8 +277,8 @@ impl Replay {
         }
     }
 
-    /// Replays batch by batch until the end of the walk, or until somebody asks to stop.
-    async fn carry_out(&mut self, plan: &Plan, audit: &Audit) -> anyhow::Result<Done> {
+    /// Replays in batches until all events are done or a signal arrives.
+    async fn execute(&mut self, plan: &Plan, audit: &Audit) -> anyhow::Result<Done> {
         let mut done = Done::default();
         let mut progress = Progress::start();
         let mut after = self.after.clone();
@@ -287,7 +290,7 @@ impl Replay {
                 }
                 let ids: Vec<EventId> = batch.iter().map(|event| event.event_id.clone()).collect();
                 let replayed = self.outbox.replay(&ids, audit).await;
-                let replayed = replayed.inspect_err(|_| tell_key(&done))?;
+                let replayed = replayed.inspect_err(|_| print_resume_key(&done))?;
                 done.replayed += replayed.len() as u64;
                 done.passed_over += (ids.len() - replayed.len()) as u64;
                 done.key = batch.last().map(|event| self.window.key(&event.position));
@@ -304,8 +307,8 @@ impl Replay {
         }
     }
 
-    fn tell_plan(&self, plan: &Plan, refusal: Option<&str>, arguments: &Arguments) -> anyhow::Result<()> {
-        let seconds = self.rate.span(plan.events).as_secs_f64();
+    fn print_plan(&self, plan: &Plan, refusal: Option<&str>, arguments: &Arguments) -> anyhow::Result<()> {
+        let seconds = self.rate.duration_of(plan.events).as_secs_f64();
         if arguments.json {
             output::print_json(&json!({
                 "dry_run": true, "events": plan.events, "oldest": plan.oldest, "newest": plan.newest,
@@ -322,14 +325,14 @@ impl Replay {
                 counted(plan.events, "event")
             ))?;
             if let Some(refusal) = refusal {
-                output::print_note(format_args!("without --force it would be refused: {refusal}"));
+                output::print_note(format_args!("this would be rejected without --force: {refusal}"));
             }
         }
-        eprintln!("nothing was done: leave out --dry-run to do it");
+        eprintln!("nothing was changed: remove --dry-run to replay the events");
         Ok(())
     }
 
-    fn tell(&self, plan: &Plan, done: &Done, json: bool) -> anyhow::Result<Exit> {
+    fn print_result(&self, plan: &Plan, done: &Done, json: bool) -> anyhow::Result<Exit> {
         if json {
             output::print_json(&json!({
                 "dry_run": false, "events": plan.events, "replayed": done.replayed,
@@ -345,15 +348,17 @@ impl Replay {
         if done.finished {
             return Ok(Exit::Fine);
         }
-        tell_key(done);
+        print_resume_key(done);
         Ok(Exit::Failed)
     }
 }
 
-fn tell_key(done: &Done) {
+fn print_resume_key(done: &Done) {
     match &done.key {
-        Some(key) => eprintln!("stopped after {}; go on with --after {key}", counted(done.replayed, "event")),
-        None => eprintln!("stopped before the first batch: nothing was done"),
+        Some(key) => {
+            eprintln!("stopped after {}; resume with --after {key}", counted(done.replayed, "event"))
+        }
+        None => eprintln!("stopped before the first batch: nothing was changed"),
     }
 }
 

@@ -1,4 +1,4 @@
-//! `consign run`, `consign relay`, `consign consume`: the long-running parts, until a signal asks for a drain.
+//! `consign run`, `consign relay` and `consign consume`: the commands that run until a signal stops them.
 
 mod opening;
 mod queues;
@@ -36,12 +36,12 @@ use consign_dashboard::{Dashboard, Part, sampler};
 use consign_operations::output::Exit;
 use opening::Opened;
 
-/// What the long-running commands are asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign run --config consign.toml\n  CONSIGN_CONFIG=consign.toml consign relay\n\n\
-                        SIGTERM or Ctrl-C drains; a second signal ends at once, and nothing is lost either way.\n\
-                        SIGHUP reads routes, retry policies, the relay's limits and the credentials of providers again, and looks for new columns."
+    after_help = "Examples:\n  consign run --config consign.toml\n  CONSIGN_CONFIG=consign.toml consign \
+         relay\n\nSIGTERM or Ctrl-C starts a graceful shutdown, and a second signal exits immediately. \
+         Neither loses events.\nSIGHUP reloads routes, retry policies, relay limits and provider \
+         credentials, and detects new table columns."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -51,21 +51,17 @@ pub struct Arguments {
 /// Which parts run in this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Relay and consumers.
+    /// The relay and the consumers.
     Both,
-    /// The relay alone.
     Relay,
-    /// The consumers alone.
     Consumers,
 }
 
 impl Role {
-    /// Whether it moves events from outboxes to brokers.
     pub const fn relays(self) -> bool {
         matches!(self, Self::Both | Self::Relay)
     }
 
-    /// Whether it applies deliveries.
     pub const fn consumes(self) -> bool {
         matches!(self, Self::Both | Self::Consumers)
     }
@@ -80,54 +76,54 @@ impl Role {
     }
 }
 
-/// Runs until the drain is over.
+/// Runs until the graceful shutdown is complete.
 pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.config.load()?);
     check_role(&config, role)?;
-    tell(&config.findings);
+    log_findings(&config.findings);
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
     let (giver, reload) = reload();
     let tables = crate::reload::watch(arguments.config, &config, giver)?;
-    let asked = Asked { shutdown, reload, tables };
-    let dashboard = Arc::new(Dashboard::new(&config, role.part(), asked.shutdown.clone()));
-    // Dropped at the end, which stops them: until then somebody may ask how the drain goes.
-    let mut telling = JoinSet::new();
-    dashboard.listen(&mut telling).await?;
+    let controls = Controls { shutdown, reload, tables };
+    let dashboard = Arc::new(Dashboard::new(&config, role.part(), controls.shutdown.clone()));
+    // These tasks stop when the set is dropped, so health checks and metrics stay available during shutdown.
+    let mut monitoring = JoinSet::new();
+    dashboard.listen(&mut monitoring).await?;
     if supervisor::listens() {
-        telling.spawn(supervisor::tell_health(Arc::clone(&dashboard), asked.shutdown.clone()));
+        monitoring.spawn(supervisor::tell_health(Arc::clone(&dashboard), controls.shutdown.clone()));
     }
     let clock = ProcessClock::start();
-    let opening = opening::open(&config, role, asked.shutdown.clone(), &dashboard);
+    let opening = opening::open(&config, role, controls.shutdown.clone(), &dashboard);
     let Some(opened) = Box::pin(opening).await? else {
         return Ok(Exit::Fine);
     };
     let broker = Box::pin(Broker::open(&config, clock)).await?;
     let Opened { store, outboxes, inbox } = opened;
     store.warn_of_exposure();
-    telling.spawn(rotate(broker.providers().clone(), asked.tables.clone()));
-    telling.spawn(reconfigure(Arc::clone(&dashboard), asked.tables.clone()));
-    dashboard.join_others(&mut telling);
-    if dashboard.is_heard() || supervisor::listens() {
-        sampler::ask_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut telling);
+    monitoring.spawn(rotate(broker.providers().clone(), controls.tables.clone()));
+    monitoring.spawn(reconfigure(Arc::clone(&dashboard), controls.tables.clone()));
+    dashboard.join_others(&mut monitoring);
+    if dashboard.is_exported() || supervisor::listens() {
+        sampler::poll_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut monitoring);
         if role.consumes() {
-            sampler::ask_brokers(&config, &broker, &dashboard, &mut telling)?;
+            sampler::poll_brokers(&config, &broker, &dashboard, &mut monitoring)?;
         }
     }
-    let forgetful = outboxes.iter().map(|(_, outbox)| outbox.table().clone()).collect();
-    let mut forgetting = retention::start(&config, forgetful, &asked.shutdown);
+    let purged_tables = outboxes.iter().map(|(_, outbox)| outbox.table().clone()).collect();
+    let mut purging = retention::start(&config, purged_tables, &controls.shutdown);
     if let Some(settings) = config.api {
-        forgetting.spawn(once::forget(Once::new(store.home.clone(), settings), asked.shutdown.clone()));
+        purging.spawn(once::forget(Once::new(store.home.clone(), settings), controls.shutdown.clone()));
     }
     let markers = |transaction: &TransactionConfig| store.transaction_markers(transaction);
-    let answering = if role.relays() {
-        transactions::start(&config, markers, asked.shutdown.clone()).await?
+    let checker = if role.relays() {
+        transactions::start(&config, markers, controls.shutdown.clone()).await?
     } else {
         None
     };
-    let serving = serve(&config, clock, &broker, outboxes, inbox, asked, &dashboard);
-    let exit = transactions::beside(answering, Box::pin(serving)).await?;
-    retention::end(forgetting).await?;
+    let serving = serve(&config, clock, &broker, outboxes, inbox, controls, &dashboard);
+    let exit = transactions::beside(checker, Box::pin(serving)).await?;
+    retention::end(purging).await?;
     dashboard.leave().await;
     Ok(exit)
 }
@@ -142,43 +138,43 @@ fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Says at each start what is wrong with the config and keeps nothing from running.
-fn tell(findings: &[Finding]) {
+/// Logs the config problems that do not prevent startup.
+fn log_findings(findings: &[Finding]) {
     for Finding { severity, code, subject, text, fix } in findings {
         match severity {
-            Severity::Error => tracing::error!(subject, reason = text, fix, code, "the config has a mistake"),
+            Severity::Error => tracing::error!(subject, reason = text, fix, code, "the config has an error"),
             Severity::Warning => {
-                tracing::warn!(subject, reason = text, fix, code, "the config has a weak point");
+                tracing::warn!(subject, reason = text, fix, code, "the config has a risky setting");
             }
             Severity::Fine => {}
         }
     }
 }
 
-/// What operators may ask of running parts.
-struct Asked {
+/// The operator's requests to running relays and consumers.
+struct Controls {
     shutdown: Shutdown,
     reload: Reload,
-    /// Changes whenever the tables should be looked at again.
+    /// Changes whenever the table schemas should be read again.
     tables: Reloads,
 }
 
-/// Runs one relay per outbox and every declared consumer, and joins them all.
+/// Runs one relay per outbox and every configured consumer, and waits for all of them.
 async fn serve(
     config: &Config,
     clock: ProcessClock,
     broker: &Broker,
     outboxes: Vec<(String, RelayOutbox)>,
     inbox: Option<consign_store::Inbox>,
-    asked: Asked,
+    controls: Controls,
     dashboard: &Arc<Dashboard>,
 ) -> anyhow::Result<Exit> {
-    let Asked { shutdown, reload, tables } = asked;
+    let Controls { shutdown, reload, tables } = controls;
     let mut relays: JoinSet<(String, Totals)> = JoinSet::new();
     let mut keepers = JoinSet::new();
     let wakeups: BTreeMap<String, Wakeup> =
         outboxes.iter().map(|(name, _)| (name.clone(), Wakeup::default())).collect();
-    // Before the first claim: an address that cannot be listened at leaves no row leased.
+    // Bind before the first claim, so that a failure to listen leaves no rows leased.
     let listening = match &config.relay.wakeup {
         Some(address) if !wakeups.is_empty() => {
             Some(tokio::spawn(wakeup::listen(address.clone(), wakeups.clone(), shutdown.clone())?))
@@ -212,7 +208,7 @@ async fn serve(
         let (shutdown, dashboard) = (shutdown.clone(), Arc::clone(dashboard));
         relays.spawn(async move {
             let relay = running::relay(runtime, shutdown);
-            let totals = dashboard.health.turning(format!("relay of {name}"), relay).await;
+            let totals = dashboard.health.with_heartbeat(format!("relay of {name}"), relay).await;
             (name, totals)
         });
     }
@@ -237,27 +233,29 @@ async fn serve(
             consumers.spawn(async move {
                 let part = format!("consumer {name}");
                 let work = running::consumer(runtime, source, shutdown);
-                let end = dashboard.health.turning(part.clone(), work).await;
-                dashboard.health.tell(&part, end.halted.as_ref().map(|_| "was stopped by its on_conflict"));
+                let end = dashboard.health.with_heartbeat(part.clone(), work).await;
+                dashboard
+                    .health
+                    .report(&part, end.halted.as_ref().map(|_| "was stopped by its on_conflict policy"));
                 (name, end)
             });
         }
     }
     tracing::info!(relays = relays.len(), consumers = consumers.len(), "running");
-    dashboard.health.tell(Health::PROCESS, None);
+    dashboard.health.report(Health::PROCESS, None);
     while let Some(ended) = relays.join_next().await {
-        let (outbox, totals) = ended.context("a relay broke an invariant")?;
+        let (outbox, totals) = ended.context("a relay panicked")?;
         tracing::info!(outbox, ?totals, "relay drained");
     }
     while let Some(ended) = keepers.join_next().await {
-        ended.context("keeping partitions broke an invariant")?;
+        ended.context("a background task of the relay panicked")?;
     }
     if let Some(listening) = listening {
-        listening.await.context("the listener for wake-ups broke an invariant")?;
+        listening.await.context("the wake-up listener panicked")?;
     }
     let mut exit = Exit::Fine;
     while let Some(ended) = consumers.join_next().await {
-        let (consumer, ConsumerEnd { totals, halted }) = ended.context("a consumer broke an invariant")?;
+        let (consumer, ConsumerEnd { totals, halted }) = ended.context("a consumer panicked")?;
         match halted {
             None => tracing::info!(consumer, ?totals, "consumer drained"),
             Some(reason) => {
@@ -267,13 +265,13 @@ async fn serve(
         }
     }
     while let Some(ended) = sharing.join_next().await {
-        ended.context("a shared queue broke an invariant")?;
+        ended.context("the reader of a shared queue panicked")?;
     }
     filter.report();
     Ok(exit)
 }
 
-/// Makes the outbox look at its tables again whenever an operator asks for it.
+/// Makes the outbox read its table schema again after each SIGHUP.
 async fn look_again(store: Arc<RelayOutbox>, mut tables: Reloads, mut stop: Shutdown) {
     loop {
         tokio::select! {

@@ -11,31 +11,30 @@ use consign_sim::render;
 use consign_sim::run::{run_options, run_range};
 use consign_sim::shrink::shrink;
 
-/// What `consign sim` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign sim --seeds 0..100000\n  consign sim --seeds 0..100000 --threads 2 --json\n  \
-                  consign sim --replay 4711\n  consign sim --replay 4711 --all\n  consign sim --mutants\n\n\
-                  The engines are those of the relay and of the consumers; the database, the broker, the network and the clock are \
-                  simulated, and go wrong. A seed decides everything, so that it runs the same way again. A failure is shrunk \
-                  to what it needs and printed as a table. Exit code 1 when an invariant broke, or when a range of 100,000 seeds \
-                  or more never met one of the named situations."
+         consign sim --replay 4711\n  consign sim --replay 4711 --all\n  consign sim --mutants\n\nRuns the \
+         real relay and consumer logic against a simulated database, broker, network and clock, with \
+         injected faults. The same seed always gives the same run. A failing run is reduced to a minimal \
+         case and printed as a table. Exits with 1 if an invariant is violated, or if a range of 100,000 or \
+         more seeds misses one of the situations that it should cover."
 )]
 pub struct Arguments {
-    /// Seeds to run, from the first up to and without the last.
+    /// Range of seeds to run, including A and excluding B.
     #[arg(long, value_name = "A..B", default_value = "0..10000", value_parser = range)]
     seeds: Range<u64>,
-    /// Threads [default: one per processor].
+    /// Number of threads [default: one per processor].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     threads: Option<u16>,
-    /// Run this seed alone and print its trace.
+    /// Run only this seed and print its trace.
     #[arg(long, value_name = "SEED", conflicts_with_all = ["seeds", "threads", "json"])]
     replay: Option<u64>,
-    /// Print every step of the replayed seed, also of a failure, as it is.
+    /// Print every step of the replayed seed, without reducing a failure.
     #[arg(long, requires = "replay")]
     all: bool,
-    /// Take guards away, one at a time, and tell after how many seeds an invariant broke. Needs a binary built with
-    /// `--features mutants`, which none that is shipped is.
+    /// Disable one safeguard at a time, and print how many seeds it takes to violate an invariant. Needs a
+    /// build with `--features mutants`, which releases never have.
     #[arg(long, conflicts_with_all = ["seeds", "replay"])]
     mutants: bool,
     /// Print one JSON document.
@@ -51,7 +50,6 @@ fn range(text: &str) -> Result<Range<u64>, String> {
     }
 }
 
-/// Runs seeds, replays one, or takes guards away.
 pub fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = arguments.threads.map_or(processors, usize::from);
@@ -87,7 +85,7 @@ fn seeds(range: Range<u64>, threads: usize, json: bool) -> anyhow::Result<Exit> 
     Ok(if report.passed() { Exit::Fine } else { Exit::Failed })
 }
 
-/// A failure, shrunk, as a table.
+/// Reduces a failing seed to a minimal case and formats it as a table.
 fn failure(seed: u64) -> String {
     let Some(shrunk) = shrink(&Options::draw(seed)) else {
         return format!("seed {seed} does not fail again\n");
@@ -124,10 +122,10 @@ fn mutants(threads: usize, json: bool) -> anyhow::Result<Exit> {
 }
 
 #[cfg(not(feature = "mutants"))]
-#[expect(clippy::unnecessary_wraps, reason = "a binary whose guards can be taken away may fail to print")]
+#[expect(clippy::unnecessary_wraps, reason = "the variant for the `mutants` feature can fail to print")]
 fn mutants(_: usize, _: bool) -> anyhow::Result<Exit> {
     eprintln!(
-        "error: the guards of this binary cannot be taken away: run `cargo xtask mutants`, or build it with \
+        "error: this binary cannot disable its safeguards: run `cargo xtask mutants`, or build it with \
          `--features mutants`"
     );
     Ok(Exit::Usage)
@@ -146,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_told_only_of_a_seed_that_fails() {
+    fn a_passing_seed_is_not_reported_as_a_failure() {
         assert_eq!(failure(0), "seed 0 does not fail again\n");
     }
 }

@@ -16,11 +16,10 @@ use tokio::time::MissedTickBehavior;
 
 mod waiting;
 
-/// What `consign status` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign status --config consign.toml\n  consign status --json\n  consign status --watch\n\n\
-                  Exit code 3: a provider did an effect twice."
+    after_help = "Examples:\n  consign status --config consign.toml\n  consign status --json\n  consign status \
+         --watch\n\nExits with 3 if a provider executed an HTTP call twice."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -47,9 +46,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         match document {
             Ok(document) if arguments.json => output::print_json(&document)?,
             Ok(document) => print(&document)?,
-            // Who watches wants to see the end of an outage, too.
+            // With `--watch`, keep polling so that the operator sees the end of the outage.
             Err(error) if arguments.watch => {
-                eprintln!("no status, trying again: {}", output::printable(&format!("{error:#}")));
+                eprintln!(
+                    "cannot read the status, trying again: {}",
+                    output::printable(&format!("{error:#}"))
+                );
             }
             Err(error) => return Err(error),
         }
@@ -69,16 +71,16 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         let status = match store.outbox_status(config, outbox).await {
             Ok(status) => status,
             Err(error) if !config.produces() && parts::missing_schema(&error).is_some() => continue,
-            // The others' numbers matter the more.
-            Err(error) if outbox.database.is_some() && is_away(&error) => {
-                notes.push(format!("outbox {name:?}: its database is away: {error:#}"));
+            // Still report the outboxes whose databases are available.
+            Err(error) if outbox.database.is_some() && is_unavailable(&error) => {
+                notes.push(format!("outbox {name:?}: its database is unavailable: {error:#}"));
                 outboxes.push(json!({ "name": name }));
                 continue;
             }
             Err(error) => return Err(error.context(format!("outbox {name:?}"))),
         };
         let owner = store.outbox(outbox)?.owner().await?;
-        notes.extend(owner_note(config, name, owner.as_deref()));
+        notes.extend(leader_note(config, name, owner.as_deref()));
         outboxes.push(json!({
             "name": name, "new": status.new, "sending": status.sending, "sent": status.sent,
             "dead": status.dead, "discarded": status.discarded, "expired": status.expired,
@@ -95,7 +97,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             Ok(Some(order)) => {
                 if order.free > 0 {
                     notes.push(format!(
-                        "outbox {name:?}: no relay holds {} of its partitions; their aggregates stand still until one does",
+                        "outbox {name:?}: no relay holds {} of its partitions, so their events are not \
+                         being published",
                         order.free
                     ));
                 }
@@ -110,7 +113,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let inbox = store.inbox(config)?.status().await?;
     notes.extend(gave_up("inbox", &inbox.gave_up));
     notes.extend(inbox.held.iter().map(held_note));
-    // Messages that are older than a purge wait among the dead deliveries.
+    // Messages that are older than a marker purge are stored as dead deliveries.
     let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
         || inbox.gave_up.contains(&"parked_deliveries");
     let waiting_messages =
@@ -158,7 +161,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     }))
 }
 
-/// A route on which events fail.
+/// Describes a route whose events are failing.
 fn route_document(outbox: &str, stuck: &Stuck) -> Value {
     let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
@@ -169,7 +172,7 @@ fn route_document(outbox: &str, stuck: &Stuck) -> Value {
     })
 }
 
-/// What is not in order at each provider. The first few effects that were done twice are named in `notes`.
+/// Counts in-doubt and duplicated calls per provider, and adds the first few duplicates to `notes`.
 async fn effect_documents(
     config: &Config,
     store: &Store,
@@ -184,7 +187,7 @@ async fn effect_documents(
             open.doubles
                 .iter()
                 .map(Open::doubled)
-                .map(|one| format!("the effect of {} {}", one.event_id, one.text)),
+                .map(|one| format!("the HTTP call of event {} {}", one.event_id, one.text)),
         );
         documents.push(json!({
             "outbox": outbox.name, "destination": name.as_str(), "doubtful": open.doubtful, "doubled": open.doubled,
@@ -193,23 +196,21 @@ async fn effect_documents(
     Ok(documents)
 }
 
-fn owner_note(config: &Config, outbox: &str, owner: Option<&str>) -> Option<String> {
+fn leader_note(config: &Config, outbox: &str, owner: Option<&str>) -> Option<String> {
     match owner {
-        Some(owner) => {
-            Some(format!("outbox {outbox:?}: {owner} owns it; what it is publishing counts as new"))
-        }
-        None => config.relay.exclusive.then(|| format!("outbox {outbox:?}: no relay owns it")),
+        Some(owner) => Some(format!(
+            "outbox {outbox:?}: {owner} is the leader; events that it is publishing are counted as new"
+        )),
+        None => config.relay.exclusive.then(|| format!("outbox {outbox:?}: no relay is the leader")),
     }
 }
 
-/// What is missing, when the server ended some of the statements.
+/// Returns a note that names the counts whose queries timed out.
 fn gave_up(subject: &str, numbers: &[&str]) -> Option<String> {
-    (!numbers.is_empty()).then(|| {
-        format!("{subject}: the server gave up on {}, which took longer than it may", numbers.join(", "))
-    })
+    (!numbers.is_empty()).then(|| format!("{subject}: the query timed out for {}", numbers.join(", ")))
 }
 
-/// Messages that failed while no other message succeeded. Their errors are in the table of waiting messages.
+/// Describes messages that failed while no other message succeeded. Their errors appear in a separate table.
 fn held_note(held: &HeldDeliveries) -> String {
     format!(
         "consumer {:?}: {} failed in the last {} s while no other message was applied; it retries every few seconds, so \
@@ -224,11 +225,11 @@ fn is_contended(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| matches!(cause.downcast_ref(), Some(StoreError::Contended(_))))
 }
 
-fn is_away(error: &anyhow::Error) -> bool {
+fn is_unavailable(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| matches!(cause.downcast_ref(), Some(StoreError::Unavailable(_))))
 }
 
-/// Rows that no relay takes, and why. As many as are counted at most may stand for more.
+/// Describes rows that relays cannot claim. The count is capped, so there may be more.
 fn untaken_document(untaken: &UntakenRows) -> Value {
     json!({
         "reason": untaken.finding.code, "rows": untaken.rows, "example": untaken.example,
@@ -236,7 +237,7 @@ fn untaken_document(untaken: &UntakenRows) -> Value {
     })
 }
 
-/// Who shares an ordered outbox, and which aggregates wait for operators.
+/// Describes how relays share an ordered outbox, and which aggregates are blocked by a dead event.
 fn order_document(outbox: &str, order: &OrderStatus) -> Value {
     let relays =
         order.relays.iter().map(|share| json!({ "relay": share.relay, "partitions": share.partitions }));

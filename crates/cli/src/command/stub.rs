@@ -1,4 +1,4 @@
-//! `consign stub`: a provider to try effects against.
+//! `consign stub`: a fake HTTP provider for testing destinations.
 
 use std::path::PathBuf;
 
@@ -6,18 +6,19 @@ use anyhow::Context;
 use consign_operations::output::Exit;
 use consign_stub::Stub;
 
-/// What `consign stub` is asked to do.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  consign stub &\n  \
-    curl localhost:9186/refunds -H 'Idempotency-Key: a' -d '{\"order\":1,\"quirks\":[\"hang-up\"]}'\n\n\
-    POST /refunds charges once for each key, POST /messages every time, GET /charges?key=KEY looks a key up. The first \
-    request about an order meets its first quirk, and so on: none, hang-up, drop, late, slow, forget, stored-500, gateway, \
-    redirect, moved, decline, invalid, busy, closed, endless, drip.")]
+#[command(
+    after_help = "Example:\n  consign stub &\n  curl localhost:9186/refunds -H 'Idempotency-Key: a' -d \
+     '{\"order\":1,\"quirks\":[\"hang-up\"]}'\n\nPOST /refunds charges once per idempotency key, POST \
+     /messages charges on every request, and GET /charges?key=KEY looks up a key. `quirks` lists the faults \
+     to inject into successive requests for an order: none, hang-up, drop, late, slow, forget, stored-500, \
+     gateway, redirect, moved, decline, invalid, busy, closed, endless, drip."
+)]
 pub struct Arguments {
-    /// The port, on this machine only.
+    /// Port to listen on, on the loopback address only.
     #[arg(long, default_value_t = 9186)]
     port: u16,
-    /// The SQLite file whose table `charge` has everything that was charged.
+    /// SQLite file that records every charge in the table `charge`.
     #[arg(long, value_name = "FILE", default_value = "ledger.db")]
     ledger: PathBuf,
 }

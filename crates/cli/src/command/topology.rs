@@ -1,4 +1,4 @@
-//! `consign topology check|apply`: the broker compared with the config, or made to fit it.
+//! `consign topology check|apply`: compares the broker with the config, or creates the missing objects.
 
 use consign_config::{ConfigArguments, topology};
 use consign_core::finding::Severity;
@@ -7,11 +7,11 @@ use consign_store::diagnostic::counted;
 
 use crate::command::doctor;
 
-/// What `consign topology` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign topology check --config consign.toml\n  consign topology apply --config consign.toml\n  \
-                        consign topology check --json\n\nExit 3 when check finds errors, 1 when apply refuses or fails."
+    after_help = "Examples:\n  consign topology check --config consign.toml\n  consign topology apply --config \
+         consign.toml\n  consign topology check --json\n\n`check` exits with 3 if it finds errors. `apply` \
+         exits with 1 if it rejects the topology or fails."
 )]
 pub struct Arguments {
     #[command(flatten)]
@@ -22,22 +22,21 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Compare; change nothing.
+    /// Compare the broker with the config, and change nothing.
     Check {
         /// Print one JSON document.
         #[arg(long)]
         json: bool,
     },
-    /// Create the exchanges, queues and bindings of the config, or the topics and groups; existing ones that differ are
-    /// errors. Creates nothing if `doctor` would report an error about the result.
+    /// Create the configured exchanges, queues and bindings, or topics and groups. An existing object that
+    /// differs is an error. Creates nothing if `doctor` would report an error about the result.
     Apply {
-        /// Create them despite such errors.
+        /// Create the objects even if `doctor` would report errors.
         #[arg(long)]
         force: bool,
     },
 }
 
-/// Checks or applies.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     match arguments.action {

@@ -1,4 +1,4 @@
-//! The demo's reconciliation: every figure is a query over the databases.
+//! The demo's final audit. Every figure comes from a query on the databases.
 
 use std::time::Duration;
 
@@ -8,26 +8,21 @@ use sqlx::SqlitePool;
 
 use super::world::{TAP, World};
 
-/// What the databases say at the end.
 #[derive(Debug)]
 pub struct Audit {
-    /// Business rows.
     pub orders: i64,
-    /// Outbox rows.
     pub events: i64,
-    /// Outbox rows that are SENT.
     pub sent: i64,
-    /// Outbox rows that are DEAD.
     pub dead: i64,
-    /// Copies the broker took, and how many events they stand for.
+    /// Messages that the broker accepted, including duplicates.
     pub delivered: i64,
     delivered_events: i64,
     points: Consumed,
     sms: Consumed,
     balance_wrong: i64,
-    /// Facts that did not arrive.
+    /// Events that were never published, plus orders that a consumer never applied.
     pub lost: i64,
-    /// Effects that happened more than once.
+    /// Effects that were applied more than once, plus accounts with a wrong balance.
     pub doubled: i64,
 }
 
@@ -41,12 +36,12 @@ struct Consumed {
 }
 
 impl Audit {
-    /// Queries the databases of a chain at rest.
+    /// Queries the databases after all processes have stopped.
     pub async fn take(world: &World) -> anyhow::Result<Self> {
-        let eye = world.eye();
-        let count = async |sql: &'static str| number(eye, sql).await;
-        let points = consumed(eye, "points-award", "points_entry").await?;
-        let sms = consumed(eye, "sms", "sms_message").await?;
+        let connection = world.connection();
+        let count = async |sql: &'static str| number(connection, sql).await;
+        let points = consumed(connection, "points-award", "points_entry").await?;
+        let sms = consumed(connection, "sms", "sms_message").await?;
         let never_published = count(
             "SELECT COUNT(*) FROM outbox_event AS event WHERE NOT EXISTS
              (SELECT 1 FROM queue.consign_queue_message AS copy
@@ -76,7 +71,6 @@ impl Audit {
         })
     }
 
-    /// The audit as JSON.
     pub fn json(&self) -> serde_json::Value {
         json!({
             "produced": self.events, "orders": self.orders, "events": self.events, "sent": self.sent,
@@ -87,17 +81,19 @@ impl Audit {
         })
     }
 
-    /// The audit as one table per handoff.
+    /// Prints one table for each step from producer to consumer.
     pub fn print(&self, kills: (u32, u32), elapsed: Duration) -> std::io::Result<()> {
         let mut committed = Table::new(["orders", "events", "sent", "dead"]);
         committed.row([self.orders, self.events, self.sent, self.dead].map(|number| number.to_string()));
-        output::print(format!("Handoff 1: business commit to outbox\n{committed}\n"))?;
+        output::print(format!(
+            "Step 1: orders and their events, committed to the outbox together\n{committed}\n"
+        ))?;
 
-        let mut published = Table::new(["events with a copy", "copies", "repeated copies"]);
+        let mut published = Table::new(["events", "messages", "duplicates"]);
         let repeated = self.delivered - self.delivered_events;
         published.row([self.delivered_events, self.delivered, repeated].map(|number| number.to_string()));
         output::print(format!(
-            "Handoff 2: outbox to broker, as kept in queue {TAP:?} for this audit\n{published}\n"
+            "Step 2: published to the broker (counted in the audit queue {TAP:?})\n{published}\n"
         ))?;
 
         let mut consumed = Table::new(["consumer", "applied", "duplicates", "conflicts", "lost", "doubled"]);
@@ -106,7 +102,7 @@ impl Audit {
             let numbers = [applied, duplicates, conflicts, lost, doubled].map(i64::to_string);
             consumed.row(std::iter::once(name.to_owned()).chain(numbers));
         }
-        output::print(format!("Handoff 3: broker to effects\n{consumed}\n"))?;
+        output::print(format!("Step 3: applied by the consumers\n{consumed}\n"))?;
 
         output::print(format!(
             "{} relay kills, {} consumer kills, {:.1} s, accounts with a wrong balance {}\nlost {}, doubled {}\n",
@@ -129,33 +125,35 @@ impl Consumed {
     }
 }
 
-async fn number(eye: &SqlitePool, sql: &'static str) -> anyhow::Result<i64> {
-    Ok(sqlx::query_scalar(sql).fetch_one(eye).await?)
+async fn number(connection: &SqlitePool, sql: &'static str) -> anyhow::Result<i64> {
+    Ok(sqlx::query_scalar(sql).fetch_one(connection).await?)
 }
 
-/// One consumer's side. `effects` is a table of this file, never input.
-async fn consumed(eye: &SqlitePool, consumer: &str, effects: &str) -> anyhow::Result<Consumed> {
-    let ask = async |sql: String| -> anyhow::Result<i64> {
-        Ok(sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).bind(consumer).fetch_one(eye).await?)
+/// Audits one consumer. `effects` is a constant table name, so it is safe to put into the SQL.
+async fn consumed(connection: &SqlitePool, consumer: &str, effects: &str) -> anyhow::Result<Consumed> {
+    let count = async |sql: String| -> anyhow::Result<i64> {
+        Ok(sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).bind(consumer).fetch_one(connection).await?)
     };
-    let applied = ask(format!("SELECT COUNT(*) FROM points.{effects} WHERE ?1 <> ''")).await?;
-    // Copies that carry what the marker carries; all but the one that was applied are duplicates.
-    let same = ask("SELECT COUNT(*) FROM queue.consign_queue_message AS copy
+    let applied = count(format!("SELECT COUNT(*) FROM points.{effects} WHERE ?1 <> ''")).await?;
+    // Messages whose content matches the marker. One per key was applied, and the rest are duplicates.
+    let same = count(
+        "SELECT COUNT(*) FROM queue.consign_queue_message AS copy
          JOIN points.consumed_operation AS marker
            ON marker.business_key = 'order:' || json_extract(CAST(copy.body AS TEXT), '$.orderId') || ':paid'
          WHERE copy.queue = 'tap' AND marker.consumer_name = ?1
            AND marker.user_id = json_extract(CAST(copy.body AS TEXT), '$.userId')
            AND marker.amount = json_extract(CAST(copy.body AS TEXT), '$.amount')"
-        .into())
+            .into(),
+    )
     .await?;
     let conflicts =
-        ask("SELECT COUNT(*) FROM points.consign_conflict WHERE consumer_name = ?1".into()).await?;
-    let lost = ask(format!(
+        count("SELECT COUNT(*) FROM points.consign_conflict WHERE consumer_name = ?1".into()).await?;
+    let lost = count(format!(
         "SELECT COUNT(*) FROM purchase_order AS purchase WHERE ?1 <> '' AND NOT EXISTS
          (SELECT 1 FROM points.{effects} AS effect WHERE effect.order_id = purchase.id)"
     ))
     .await?;
-    let doubled = ask(format!(
+    let doubled = count(format!(
         "SELECT COALESCE(SUM(times - 1), 0) FROM
          (SELECT COUNT(*) AS times FROM points.{effects} WHERE ?1 <> '' GROUP BY order_id) WHERE times > 1"
     ))

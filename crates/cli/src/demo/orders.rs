@@ -1,4 +1,4 @@
-//! The demo's order service: business rows and outbox rows in one transaction, repeats and conflicts on purpose.
+//! The demo's order service. It commits orders with their events, and injects duplicates and conflicts.
 
 use anyhow::Context;
 use consign::outbox::{NewEvent, OutboxMapping, SqliteDatabase, SqliteOutbox};
@@ -7,12 +7,11 @@ use sqlx::SqlitePool;
 
 use super::world::World;
 
-/// A seeded generator (SplitMix64): the same seed gives the same demo.
+/// A seeded random number generator (SplitMix64), which makes the demo repeatable.
 #[derive(Debug)]
-pub struct Dice(u64);
+pub struct Rng(u64);
 
-impl Dice {
-    /// The generator of a seed.
+impl Rng {
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -25,24 +24,21 @@ impl Dice {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `limit`.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.next() % limit.max(1)
     }
 
-    /// An index into a list of `length` entries.
     pub fn index(&mut self, length: usize) -> usize {
-        usize::try_from(self.below(length as u64)).expect("below a length")
+        usize::try_from(self.below(length as u64)).expect("the value is less than a usize")
     }
 
-    /// A number in `0.0..1.0`.
+    /// Returns a number in `0.0..1.0`.
     pub fn fraction(&mut self) -> f64 {
         let [a, b, c, d, ..] = self.next().to_le_bytes();
         f64::from(u32::from_le_bytes([a, b, c, d])) / (f64::from(u32::MAX) + 1.0)
     }
 }
 
-/// One purchase, as its event tells it.
 #[derive(Clone, Copy, Debug)]
 struct Purchase {
     order: i64,
@@ -58,7 +54,6 @@ impl Purchase {
     }
 }
 
-/// The service's database.
 pub struct OrderService {
     database: SqliteDatabase,
     outbox: SqliteOutbox,
@@ -66,7 +61,7 @@ pub struct OrderService {
 }
 
 impl OrderService {
-    /// Opens the service's database, and the consumers' to see which orders were applied.
+    /// Opens the orders database, and the consumers' database to check which orders were applied.
     pub async fn open(world: &World) -> anyhow::Result<Self> {
         let database = SqliteDatabase::open(world.folder().join("orders.db"), Creation::Never).await?;
         let outbox = SqliteOutbox::new(database.clone(), OutboxMapping::default(), "order-service");
@@ -86,7 +81,7 @@ impl OrderService {
         Ok(())
     }
 
-    /// The same or an altered fact again, under a new event id.
+    /// Appends another event for an existing order, with a new event id.
     async fn repeat(&self, purchase: Purchase) -> anyhow::Result<()> {
         let mut tx = self.database.begin().await?;
         self.outbox.append(&mut tx, purchase.event()).await?;
@@ -97,50 +92,48 @@ impl OrderService {
     async fn applied(&self, order: i64) -> anyhow::Result<bool> {
         let sql = "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'order:' || ? || ':paid'";
         let markers: i64 = sqlx::query_scalar(sql).bind(order).fetch_one(&self.consumers).await?;
-        // Both consumers must have seen the true fact before an altered one may follow.
+        // Both consumers must apply the original event first, or the altered event could win.
         Ok(markers == 2)
     }
 }
 
-/// The stream of purchases of one seed.
+/// The sequence of purchases for one seed.
 #[derive(Debug)]
 pub struct Purchases {
-    dice: Dice,
+    rng: Rng,
     produced: u64,
     orders: Vec<Purchase>,
     conflicts_owed: u64,
 }
 
-/// One in so many events is a repeat.
-const REPEAT_EVERY: u64 = 40;
-/// One in so many events is a conflict.
+/// Every nth event is a duplicate.
+const DUPLICATE_EVERY: u64 = 40;
+/// Every nth event is a conflict.
 const CONFLICT_EVERY: u64 = 100;
 
 impl Purchases {
-    /// The purchases of a seed.
     pub const fn new(seed: u64) -> Self {
-        Self { dice: Dice::new(seed), produced: 0, orders: Vec::new(), conflicts_owed: 0 }
+        Self { rng: Rng::new(seed), produced: 0, orders: Vec::new(), conflicts_owed: 0 }
     }
 
-    /// How many events were committed.
     pub const fn produced(&self) -> u64 {
         self.produced
     }
 
-    /// Commits one more event: a purchase, a repeat of an earlier one, or one with another amount.
+    /// Commits the next event: a new purchase, a duplicate, or a conflict with a different amount.
     pub async fn next(&mut self, service: &mut OrderService) -> anyhow::Result<()> {
         let turn = self.produced + 1;
         if turn.is_multiple_of(CONFLICT_EVERY) {
             self.conflicts_owed += 1;
         }
         if !self.try_conflict(service).await? {
-            if turn.is_multiple_of(REPEAT_EVERY) && !self.orders.is_empty() {
-                let chosen = self.dice.index(self.orders.len());
+            if turn.is_multiple_of(DUPLICATE_EVERY) && !self.orders.is_empty() {
+                let chosen = self.rng.index(self.orders.len());
                 service.repeat(self.orders[chosen]).await?;
             } else {
                 let order = i64::try_from(self.orders.len()).context("too many orders")? + 1;
-                let user = i64::try_from(self.dice.below(super::world::USERS))? + 1;
-                let amount = i64::try_from(self.dice.below(500))? + 1;
+                let user = i64::try_from(self.rng.below(super::world::USERS))? + 1;
+                let amount = i64::try_from(self.rng.below(500))? + 1;
                 let purchase = Purchase { order, user, amount };
                 service.buy(purchase).await?;
                 self.orders.push(purchase);
@@ -150,12 +143,13 @@ impl Purchases {
         Ok(())
     }
 
-    /// An altered fact for an order whose true fact was applied; none while no such order is at hand.
+    /// If a conflict is due, appends an altered event for a random order, provided that the order was
+    /// applied.
     async fn try_conflict(&mut self, service: &OrderService) -> anyhow::Result<bool> {
         if self.conflicts_owed == 0 || self.orders.is_empty() {
             return Ok(false);
         }
-        let chosen = self.orders[self.dice.index(self.orders.len())];
+        let chosen = self.orders[self.rng.index(self.orders.len())];
         if !service.applied(chosen.order).await? {
             return Ok(false);
         }

@@ -1,4 +1,4 @@
-//! The demo's child processes: relays and consumers that get killed and started again.
+//! Starts, kills and restarts the demo's relay and consumer processes.
 
 use std::fs::File;
 use std::process::Stdio;
@@ -7,15 +7,12 @@ use std::time::Duration;
 use anyhow::Context;
 use tokio::process::{Child, Command};
 
-use super::orders::Dice;
+use super::orders::Rng;
 use super::world::World;
 
-/// What a child process does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// `consign relay`
     Relay,
-    /// `consign consume`
     Consumer,
 }
 
@@ -28,30 +25,29 @@ impl Kind {
     }
 }
 
-/// How many processes of each kind run side by side.
-const SIDE_BY_SIDE: usize = 2;
-/// How often each kind is killed.
+/// Number of concurrent processes of each kind.
+const PROCESSES_PER_KIND: usize = 2;
+/// Number of kills per kind.
 const KILLS: usize = 4;
 
-/// When to kill: at seeded fractions of the work done.
+/// The fractions of the total work at which processes are killed.
 #[derive(Debug)]
 pub struct KillPlan {
     relays: Vec<f64>,
     consumers: Vec<f64>,
-    dice: Dice,
+    rng: Rng,
 }
 
 impl KillPlan {
-    /// The plan of a seed.
     pub fn new(seed: u64) -> Self {
-        let mut dice = Dice::new(seed ^ 0x6b69_6c6c);
-        let fractions = |dice: &mut Dice| {
-            let mut fractions: Vec<f64> = (0..KILLS).map(|_| 0.02 + 0.85 * dice.fraction()).collect();
-            // Taken from the end: the earliest comes last.
+        let mut rng = Rng::new(seed ^ 0x6b69_6c6c);
+        let fractions = |rng: &mut Rng| {
+            let mut fractions: Vec<f64> = (0..KILLS).map(|_| 0.02 + 0.85 * rng.fraction()).collect();
+            // Sort in descending order, so that `pop` returns the earliest kill.
             fractions.sort_by(|a, b| b.total_cmp(a));
             fractions
         };
-        Self { relays: fractions(&mut dice), consumers: fractions(&mut dice), dice }
+        Self { relays: fractions(&mut rng), consumers: fractions(&mut rng), rng }
     }
 
     fn of(&mut self, kind: Kind) -> &mut Vec<f64> {
@@ -61,12 +57,11 @@ impl KillPlan {
         }
     }
 
-    /// True when a kill of this kind is due at this fraction of the work.
+    /// Returns whether a kill is due when `fraction` of the work is done.
     pub fn due(&mut self, kind: Kind, fraction: f64) -> bool {
         self.of(kind).last().is_some_and(|next| fraction >= *next)
     }
 
-    /// True while the plan has kills of this kind left.
     pub fn remaining(&mut self, kind: Kind) -> bool {
         !self.of(kind).is_empty()
     }
@@ -77,7 +72,6 @@ struct Running {
     child: Child,
 }
 
-/// All children.
 pub struct Processes {
     running: Vec<Running>,
     relay_kills: u32,
@@ -85,18 +79,16 @@ pub struct Processes {
 }
 
 impl Processes {
-    /// Starts the relays and consumers.
     pub fn start(world: &World) -> anyhow::Result<Self> {
         let mut running = Vec::new();
         for kind in [Kind::Relay, Kind::Consumer] {
-            for _ in 0..SIDE_BY_SIDE {
+            for _ in 0..PROCESSES_PER_KIND {
                 running.push(Running { kind, child: spawn(kind, world)? });
             }
         }
         Ok(Self { running, relay_kills: 0, consumer_kills: 0 })
     }
 
-    /// How often a process of this kind was killed.
     pub fn kills(&self, kind: Kind) -> u32 {
         match kind {
             Kind::Relay => self.relay_kills,
@@ -104,12 +96,12 @@ impl Processes {
         }
     }
 
-    /// Kills a random process of this kind with SIGKILL and starts another one in its place.
+    /// Kills a random process of this kind with SIGKILL and starts a replacement.
     pub async fn kill(&mut self, kind: Kind, plan: &mut KillPlan, world: &World) -> anyhow::Result<()> {
         plan.of(kind).pop();
         let of_kind: Vec<usize> =
             (0..self.running.len()).filter(|index| self.running[*index].kind == kind).collect();
-        let chosen = of_kind[plan.dice.index(of_kind.len())];
+        let chosen = of_kind[plan.rng.index(of_kind.len())];
         let process = &mut self.running[chosen];
         if process.child.try_wait()?.is_none() {
             process.child.kill().await.context("cannot kill a child process")?;
@@ -122,18 +114,18 @@ impl Processes {
         Ok(())
     }
 
-    /// A child that ended by itself is a failure of the demo.
-    pub fn restart_dead(&mut self, world: &World) -> anyhow::Result<()> {
+    /// Fails if a child process has exited without being killed.
+    pub fn ensure_running(&mut self, world: &World) -> anyhow::Result<()> {
         for process in &mut self.running {
             if let Some(status) = process.child.try_wait()? {
                 let tail = world.log_tail();
-                anyhow::bail!("consign {} ended by itself: {status}\n{tail}", process.kind.command());
+                anyhow::bail!("consign {} exited unexpectedly: {status}\n{tail}", process.kind.command());
             }
         }
         Ok(())
     }
 
-    /// Asks every child to drain, and waits.
+    /// Sends SIGTERM to every child process and waits for it to exit.
     pub async fn stop_all(&mut self) -> anyhow::Result<()> {
         const DRAIN: Duration = Duration::from_secs(30);
         for process in &self.running {
@@ -143,18 +135,17 @@ impl Processes {
             }
         }
         for process in &mut self.running {
-            let status = tokio::time::timeout(DRAIN, process.child.wait())
-                .await
-                .with_context(|| format!("consign {} did not drain within 30 s", process.kind.command()))??;
+            let status = tokio::time::timeout(DRAIN, process.child.wait()).await.with_context(|| {
+                format!("consign {} did not shut down within 30 s", process.kind.command())
+            })??;
             anyhow::ensure!(status.success(), "consign {} ended with {status}", process.kind.command());
         }
         Ok(())
     }
 
-    /// Ends every child at once.
     pub async fn kill_all(&mut self) {
         for process in &mut self.running {
-            // A child that is gone already is what is wanted.
+            // An error means that the process has already exited.
             let _ = process.child.kill().await;
         }
     }

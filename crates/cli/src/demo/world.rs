@@ -1,4 +1,4 @@
-//! The demo's folder: three SQLite files, two configs, one log.
+//! The demo's directory, with three SQLite files, two configs and one log.
 
 use std::path::{Path, PathBuf};
 
@@ -7,15 +7,13 @@ use consign_config::{Config, DestinationConfig, Environment, parts};
 use sqlx::SqlitePool;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
 
-/// Accounts that collect points.
+/// Number of accounts that collect points.
 pub const USERS: u64 = 50;
 
-/// What a look at the databases showed.
+/// Current row counts, which show the demo's progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Glance {
-    /// Outbox rows that are SENT.
+pub struct Counts {
     pub sent: u64,
-    /// Outbox rows that are DEAD.
     pub dead: u64,
     /// Messages that no consumer has acknowledged yet.
     pub undelivered: u64,
@@ -23,17 +21,17 @@ pub struct Glance {
     pub applied: u64,
 }
 
-/// The folder and open connections for looking at it.
+/// The demo's directory and a connection to its databases.
 pub struct World {
     folder: PathBuf,
     temporary: Option<tempfile::TempDir>,
-    eye: SqlitePool,
+    connection: SqlitePool,
 }
 
-/// The queue that no consumer reads: it keeps a copy of everything the broker took, for the audit.
+/// A queue without a consumer, which keeps a copy of every published message for the audit.
 pub const TAP: &str = "tap";
 
-const RELAY_CONFIG: &str = r#"# The order service's side: its database is the store, the queue file is the broker.
+const RELAY_CONFIG: &str = r#"# The relay reads the order service's outbox and publishes to the embedded queue.
 [store]
 url = "sqlite:orders.db"
 
@@ -60,7 +58,7 @@ destination = "broker"
 key = "{event_type}"
 "#;
 
-const CONSUMER_CONFIG: &str = r#"# The consumers' side: markers and effects in one database.
+const CONSUMER_CONFIG: &str = r#"# The consumers keep their deduplication records and business tables in one database.
 [store]
 url = "sqlite:points.db"
 
@@ -110,7 +108,7 @@ const ORDERS_SCHEMA: &str = "
 CREATE TABLE purchase_order (id INTEGER PRIMARY KEY, user_id INTEGER NOT NULL, amount INTEGER NOT NULL,
                              status TEXT NOT NULL);";
 
-/// Effect tables have no unique key on the order: a doubled effect must be able to show.
+/// The effect tables have no unique key on the order, so that the audit can detect a duplicate effect.
 const POINTS_SCHEMA: &str = "
 CREATE TABLE points_account (user_id INTEGER PRIMARY KEY, points INTEGER NOT NULL);
 CREATE TABLE points_entry (order_id INTEGER NOT NULL, user_id INTEGER NOT NULL, amount INTEGER NOT NULL);
@@ -119,7 +117,7 @@ CREATE TABLE sms_message (order_id INTEGER NOT NULL, user_id INTEGER NOT NULL);
 CREATE INDEX sms_message_order ON sms_message (order_id);";
 
 impl World {
-    /// Makes the folder with its configs and databases.
+    /// Creates the directory, configs and databases.
     pub async fn create(folder: Option<&Path>, keep: bool) -> anyhow::Result<Self> {
         let (folder, temporary) = if let Some(folder) = folder {
             std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
@@ -136,8 +134,8 @@ impl World {
         std::fs::write(folder.join("relay.toml"), RELAY_CONFIG)?;
         std::fs::write(folder.join("consumer.toml"), CONSUMER_CONFIG)?;
         create_schema(&folder).await?;
-        let eye = open_eye(&folder).await?;
-        let mut world = Self { folder, temporary, eye };
+        let connection = open_attached(&folder).await?;
+        let mut world = Self { folder, temporary, connection };
         if keep {
             world.detach();
         }
@@ -156,12 +154,10 @@ impl World {
         self.folder.join("consumer.toml")
     }
 
-    /// Where the children log.
     pub fn log(&self) -> PathBuf {
         self.folder.join("processes.log")
     }
 
-    /// The last lines of the children's log.
     pub fn log_tail(&self) -> String {
         const LINES: usize = 15;
         let text = std::fs::read_to_string(self.log()).unwrap_or_default();
@@ -169,7 +165,7 @@ impl World {
         lines[lines.len().saturating_sub(LINES)..].join("\n")
     }
 
-    /// Keeps a temporary folder from being removed and names it.
+    /// Keeps the directory from being deleted, and returns its path.
     pub fn keep_for_inspection(mut self) -> PathBuf {
         self.detach();
         self.folder
@@ -181,26 +177,24 @@ impl World {
         }
     }
 
-    /// The consumers' database.
     pub async fn points_pool(&self) -> anyhow::Result<SqlitePool> {
         pool(&self.folder.join("points.db")).await
     }
 
-    /// A connection that sees all three databases: `main` is the orders', `queue` and `points` are attached.
-    pub const fn eye(&self) -> &SqlitePool {
-        &self.eye
+    /// Returns a connection to the orders database, with `queue` and `points` attached.
+    pub const fn connection(&self) -> &SqlitePool {
+        &self.connection
     }
 
-    /// Where the chain stands.
-    pub async fn glance(&self) -> anyhow::Result<Glance> {
+    pub async fn counts(&self) -> anyhow::Result<Counts> {
         let sql = "SELECT (SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'),
                           (SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'),
                           (SELECT COUNT(*) FROM queue.consign_queue_message WHERE queue <> 'tap'),
                           (SELECT COUNT(*) FROM points.consumed_operation WHERE consumer_name = 'points-award')";
         let (sent, dead, undelivered, applied): (i64, i64, i64, i64) =
-            sqlx::query_as(sql).fetch_one(&self.eye).await?;
+            sqlx::query_as(sql).fetch_one(&self.connection).await?;
         let count = |number: i64| u64::try_from(number).unwrap_or_default();
-        Ok(Glance {
+        Ok(Counts {
             sent: count(sent),
             dead: count(dead),
             undelivered: count(undelivered),
@@ -225,7 +219,7 @@ async fn create_schema(folder: &Path) -> anyhow::Result<()> {
             .await
             .with_context(|| format!("cannot create the tables of {config}"))?;
     }
-    // The processes create the queue file too, but on a busy machine not before the first look at it.
+    // The child processes also create the queue file, but on a busy machine not before the first poll.
     let config = Config::load(&folder.join("relay.toml"), &Environment::of_process())?;
     for destination in config.destinations.values() {
         if let DestinationConfig::Embedded(file) = destination {
@@ -249,14 +243,14 @@ async fn pool(path: &Path) -> anyhow::Result<SqlitePool> {
         .with_context(|| format!("cannot open {}", path.display()))
 }
 
-async fn open_eye(folder: &Path) -> anyhow::Result<SqlitePool> {
-    let eye = pool(&folder.join("orders.db")).await?;
+async fn open_attached(folder: &Path) -> anyhow::Result<SqlitePool> {
+    let connection = pool(&folder.join("orders.db")).await?;
     for (file, name) in [("queue.db", "queue"), ("points.db", "points")] {
         let path = folder.join(file);
         let path = path.to_str().context("the demo's folder must have a UTF-8 path")?;
-        sqlx::query("ATTACH DATABASE ? AS ?").bind(path).bind(name).execute(&eye).await?;
+        sqlx::query("ATTACH DATABASE ? AS ?").bind(path).bind(name).execute(&connection).await?;
     }
-    Ok(eye)
+    Ok(connection)
 }
 
 #[cfg(test)]
@@ -264,10 +258,10 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_new_world_can_be_looked_at_before_any_process_runs() {
+    async fn the_databases_can_be_queried_before_any_process_runs() {
         let world = World::create(None, false).await.unwrap();
 
-        let seen = world.glance().await.unwrap();
+        let seen = world.counts().await.unwrap();
 
         assert_eq!((seen.sent, seen.dead, seen.undelivered, seen.applied), (0, 0, 0, 0));
     }

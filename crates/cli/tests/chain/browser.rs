@@ -29,7 +29,7 @@ async fn an_operator_works_by_keys_on_a_phone_without_script_and_among_markup() 
     browser.resize(1200, 720).await;
 
     sign_in(&browser, &format!("{home}/dead")).await;
-    browser.shows("Dead letters").await;
+    browser.shows("Show list: ").await;
     keys_lead_everywhere(&browser).await;
     numbers_live_in_the_seventh_tab(&browser, &site, &home).await;
     choices_stay_and_fit_a_phone(&browser, &home).await;
@@ -46,7 +46,7 @@ async fn an_operator_works_by_keys_on_a_phone_without_script_and_among_markup() 
     letters_are_requeued_without_script(&browser, &site, &home).await;
     markup_stays_text(&browser, &site, &home).await;
     drop(program);
-    browser.shows("These numbers are old").await;
+    browser.shows("These numbers are out of date").await;
 }
 
 async fn sign_in(browser: &Browser, url: &str) {
@@ -63,7 +63,7 @@ async fn keys_lead_everywhere(browser: &Browser) {
     browser.shows("≠ 100").await;
     browser.photograph("conflict").await;
     browser.press("/dead-77\n").await;
-    browser.shows("it was given up").await;
+    browser.shows("the message was dead-lettered").await;
     browser.photograph("event").await;
 }
 
@@ -117,7 +117,7 @@ async fn letters_are_requeued_without_script(browser: &Browser, site: &Site, hom
     site.run("INSERT INTO points_account VALUES (55, 0)").await;
 
     browser.click("[value=try]").await;
-    browser.shows("it would be applied").await;
+    browser.shows("the message would be applied").await;
     browser.photograph("dead").await;
     browser.click("[name=note]").await;
     browser.press("T-1\n").await;

@@ -31,7 +31,9 @@ async fn a_rolling_change_to_exclusive_mode_and_back_repeats_nothing() {
     }
     competing.ready().await;
     world
-        .eventually(SOON, "there is an owner", async || run(&["status"], &config).stdout.contains("owns it;"))
+        .eventually(SOON, "there is an owner", async || {
+            run(&["status"], &config).stdout.contains("is the leader;")
+        })
         .await;
     assert!(warns());
     relays.sort_by_key(|relay| !relay.log().contains("owns the outbox"));
@@ -62,7 +64,7 @@ async fn what_a_killed_owner_held_comes_again_as_repeats() {
     let text =
         std::fs::read_to_string(&config).unwrap().replacen("[relay]\n", "[relay]\nmode = 'exclusive'\n", 1);
     let owning = write(&world, "owning.toml", &text);
-    assert!(run(&["trace", "e-late"], &owning).stdout.contains("whether it is being published"));
+    assert!(run(&["trace", "e-late"], &owning).stdout.contains("whether the event is being published"));
     world.run("DELETE FROM outbox_event WHERE event_id = 'e-late'").await;
 
     let next = Child::start("relay", &config, &exclusive());

@@ -191,7 +191,7 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
 
     relay.terminate();
     // Within a tenth of a second it would be the first one, sent twice.
-    let draining = async || ["draining", "is a second one"].iter().all(|words| relay.log().contains(words));
+    let draining = async || ["draining", "force an exit"].iter().all(|words| relay.log().contains(words));
     world.eventually(DEADLINE, "the relay drains", draining).await;
     relay.terminate();
 

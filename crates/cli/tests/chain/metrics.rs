@@ -103,7 +103,7 @@ async fn a_database_that_is_away_makes_a_program_unready_and_not_sick() {
     };
     world.eventually(SOON, "the database is away at the start", is_away).await;
     assert_eq!(get(&address, "/healthz").await, (200, "alive\n".into()));
-    assert_eq!(get(&address, "/readyz").await, (503, "process: starts\nstore: is away\n".into()));
+    assert_eq!(get(&address, "/readyz").await, (503, "process: starting\nstore: is unavailable\n".into()));
 
     database.heal();
     world
@@ -118,7 +118,7 @@ async fn a_database_that_is_away_makes_a_program_unready_and_not_sick() {
     world.eventually(4 * SOON, "the database is away again", is_away).await;
     assert_eq!(get(&address, "/healthz").await, (200, "alive\n".into()));
     let (status, unready) = get(&address, "/readyz").await;
-    assert!(status == 503 && unready.contains("store: is away\n"), "{unready}");
+    assert!(status == 503 && unready.contains("store: is unavailable\n"), "{unready}");
 
     database.heal();
     world.eventually(SOON, "it is ready again", async || get(&address, "/readyz").await.0 == 200).await;
@@ -142,16 +142,16 @@ async fn a_consumer_whose_broker_is_away_or_whose_queue_is_gone_is_not_ready() {
         let told = (503, text.to_owned());
         world.eventually(SOON, &what, async || get(&address, "/readyz").await == told).await;
     };
-    unready("queue of sms: is not there\n").await;
+    unready("queue of sms: does not exist\n").await;
     broker.refuse();
     broker.cut(Cut::Reset);
-    unready("destination.main: is away\nqueue of sms: is not there\n").await;
+    unready("destination.main: is unavailable\nqueue of sms: does not exist\n").await;
     assert_eq!(get(&address, "/healthz").await.0, 200);
     let metrics = get(&address, "/metrics").await.1;
     assert_eq!(number(&metrics, "consign_queue_messages{consumer=\"points-award\"}"), None, "{metrics}");
 
     broker.heal();
-    unready("queue of sms: is not there\n").await;
+    unready("queue of sms: does not exist\n").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -177,7 +177,7 @@ async fn the_health_command_says_what_the_running_program_does() {
     let asked = ask();
     assert_eq!(asked.status.code(), Some(1));
     let error = String::from_utf8_lossy(&asked.stderr);
-    assert!(error.contains(&format!("nothing answers at {address}/healthz")), "{error}");
+    assert!(error.contains(&format!("no response from {address}/healthz")), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

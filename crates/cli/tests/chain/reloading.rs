@@ -84,7 +84,7 @@ async fn an_invalid_config_and_one_that_needs_a_restart_are_refused_and_the_old_
 
     world.config().set("relay.window", "0").set("route.0.destination", "\"nowhere\"").write("consign.toml");
     relay.hang_up();
-    logged(&world, &relay, "reload refused, the old config goes on").await;
+    logged(&world, &relay, "reload rejected; keeping the old config").await;
     let log = relay.log();
     assert!(log.contains("relay.window: 0 is out of range: use 1 to 100000"), "{log}");
     assert!(log.contains("route[0].destination: \"nowhere\" is unknown"), "{log}");
@@ -92,7 +92,7 @@ async fn an_invalid_config_and_one_that_needs_a_restart_are_refused_and_the_old_
     let elsewhere = world.config().set("relay.window", "9").set("relay.name", "\"other\"");
     elsewhere.broker("amqp://guest:s3cr3t@127.0.0.1:1/%2f").write("consign.toml");
     relay.hang_up();
-    logged(&world, &relay, "destination.main.url, relay.name cannot change while it runs").await;
+    logged(&world, &relay, "destination.main.url, relay.name cannot change while the process runs").await;
     assert!(!relay.log().contains("s3cr3t") && !relay.log().contains("reloaded:"), "{}", relay.log());
 
     world.purchase(1).await.unwrap();

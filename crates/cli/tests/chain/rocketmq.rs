@@ -75,7 +75,7 @@ async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
     assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
     let trace = || run(&["trace", &event(1)], &site.config);
 
-    let is_found = async || trace().stdout.matches("and the group has not come so far").count() == 2;
+    let is_found = async || trace().stdout.matches("and the group has not reached it yet").count() == 2;
     site.world.eventually(DEADLINE, "both groups have it before them", is_found).await;
     let waiting = trace();
     let _consumers = Child::start("consume", &site.config, &[]);
@@ -138,7 +138,7 @@ async fn one_process_runs_the_whole_chain_over_rocketmq() {
     site.world.eventually_finished(DEADLINE, ORDERS).await;
     whole.terminate();
     assert!(whole.wait(DEADLINE).await.success(), "{}", whole.log());
-    for part in ["relay drained", "consumer drained", "no more answers for transactions"] {
+    for part in ["relay drained", "consumer drained", "stopped answering transaction checks"] {
         assert!(whole.log().contains(part), "{part:?} is missing in {}", whole.log());
     }
     site.assert_whole(ORDERS).await;

@@ -102,7 +102,10 @@ async fn a_database_that_is_away_holds_up_its_own_events_only() {
         let status = run(&["status", "--json"], &config);
         let told: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);
         assert_eq!((&told["outbox"][0]["sent"], &told["outbox"][1]["sent"]), (&1.into(), &Value::Null));
-        assert!(told["notes"][0].as_str().unwrap().contains("\"bills\": its database is away"), "{told}");
+        assert!(
+            told["notes"][0].as_str().unwrap().contains("\"bills\": its database is unavailable"),
+            "{told}"
+        );
         let doctor = run(&["doctor"], &config);
         assert_eq!(doctor.code, 1, "{}", doctor.stdout);
         assert!(

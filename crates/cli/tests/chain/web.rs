@@ -32,7 +32,9 @@ impl Client {
     /// For the address that the program says it answers at.
     pub async fn of(program: &Child) -> Self {
         let find = || {
-            Some(Self::at(program.log().split_once("the dashboard answers address=")?.1.split_once('\n')?.0))
+            Some(Self::at(
+                program.log().split_once("the dashboard is listening address=")?.1.split_once('\n')?.0,
+            ))
         };
         eventually(SOON, || async { find().is_some() }).await;
         find().unwrap()

@@ -33,7 +33,7 @@ fn headers(lines: &[(&'static str, &str)]) -> HeaderMap {
 }
 
 #[test]
-fn only_the_whole_token_as_a_bearer_gets_in() {
+fn only_the_exact_bearer_token_is_accepted() {
     let gate = guarded(SECRET);
     let gets_in = |shown: &str| gate.visitor(HERE, &headers(&[("authorization", shown)])).is_ok();
 
@@ -53,7 +53,7 @@ fn only_the_whole_token_as_a_bearer_gets_in() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_address_that_guesses_learns_nothing_for_a_minute() {
+async fn an_address_that_guesses_tokens_is_blocked_for_a_minute() {
     let gate = guarded(SECRET);
     for _ in 0..GUESSES.0 {
         assert_eq!(gate.token(HERE, "wrong").err(), Some(Refusal::Unknown));
@@ -66,7 +66,7 @@ async fn an_address_that_guesses_learns_nothing_for_a_minute() {
 }
 
 #[test]
-fn a_session_holds_at_every_process_until_its_time_or_its_token_ends() {
+fn a_session_is_valid_in_every_process_until_it_expires_or_its_token_changes() {
     let token = &guarded(SECRET).settings.tokens[0];
     let holds = |secret, session: &str| {
         guarded(secret)
@@ -77,12 +77,12 @@ fn a_session_holds_at_every_process_until_its_time_or_its_token_ends() {
 
     assert!(holds(SECRET, &fresh));
     assert!(!holds("another-token-by-now", &fresh));
-    assert!(!holds(SECRET, &format!("9{fresh}")), "its time cannot be changed");
+    assert!(!holds(SECRET, &format!("9{fresh}")), "a session's expiry time cannot be changed");
     assert!(!holds(SECRET, &session(token, unix_time())));
 }
 
 #[test]
-fn only_the_proxy_is_believed_about_users_and_groups() {
+fn user_and_group_headers_are_trusted_only_from_the_proxy() {
     let gate = gate("proxy = { from = [\"10.1.0.0/24\"], operators = [\"sre\"] }");
     let may = |peer: &str, lines: &[_]| {
         gate.visitor(peer.parse().unwrap(), &headers(lines)).ok().map(|it| it.permission)
@@ -106,7 +106,7 @@ fn only_the_proxy_is_believed_about_users_and_groups() {
 }
 
 #[test]
-fn without_tokens_nobody_acts_through_a_public_address() {
+fn without_tokens_a_public_url_is_read_only() {
     let may = |keys| gate(keys).visitor(HERE, &HeaderMap::new()).unwrap().permission;
 
     assert_eq!(
@@ -116,11 +116,11 @@ fn without_tokens_nobody_acts_through_a_public_address() {
 }
 
 #[test]
-fn other_names_and_other_origins_are_strangers() {
+fn other_hosts_and_origins_are_rejected() {
     let gate = gate("url = \"https://Ops.example.com:443/consign/\"");
     let is_addressed = |host| gate.is_addressed(&headers(&[("host", host)]));
-    let is_from_here =
-        |lines: &[_]| gate.is_from_here(&headers(&[&[("host", "ops.example.com")], lines].concat()));
+    let is_same_origin =
+        |lines: &[_]| gate.is_same_origin(&headers(&[&[("host", "ops.example.com")], lines].concat()));
     let (own, same) = (("origin", "https://ops.example.com"), ("sec-fetch-site", "same-origin"));
 
     assert!(
@@ -129,12 +129,12 @@ fn other_names_and_other_origins_are_strangers() {
             .all(is_addressed)
     );
     assert!(!["ops.example.com.evil.test", "127.0.0.1.evil.test", ""].into_iter().any(is_addressed));
-    assert!(is_from_here(&[own]) && is_from_here(&[same]) && is_from_here(&[own, same]));
-    assert!(!is_from_here(&[]) && !is_from_here(&[own, ("sec-fetch-site", "same-site")]));
+    assert!(is_same_origin(&[own]) && is_same_origin(&[same]) && is_same_origin(&[own, same]));
+    assert!(!is_same_origin(&[]) && !is_same_origin(&[own, ("sec-fetch-site", "same-site")]));
     for origin in
         ["null", "http://ops.example.com", "https://ops.example.com:444", "https://ops.example.com.evil.test"]
     {
-        assert!(!is_from_here(&[("origin", origin), same]), "{origin}");
+        assert!(!is_same_origin(&[("origin", origin), same]), "{origin}");
     }
     assert_eq!(
         gate.cookie(&headers(&[own]), "a", "b", SESSION),
@@ -173,7 +173,7 @@ fn metrics_need_a_token_under_a_name_that_the_public_dns_could_rebind() {
 #[test]
 fn a_session_cookie_is_secure_unless_the_browser_used_plain_http() {
     let gate = gate("url = \"https://ops.example.com\"");
-    // A proxy that rewrites Host sends the same one as a browser at the process's own address.
+    // A proxy that rewrites Host sends the same value as a browser that connects directly.
     let is_secure = |name, origin: &[_]| {
         let request = headers(&[&[("host", "10.1.2.3:9185")], origin].concat());
         gate.cookie(&request, name, "b", SESSION).ends_with("; Secure")

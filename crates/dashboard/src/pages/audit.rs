@@ -1,4 +1,4 @@
-//! Who did what, and why. Each database has the lines about its own rows.
+//! The audit log. Each database stores the entries about its own rows.
 
 use maud::html;
 
@@ -34,8 +34,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         @if databases.len() > 1 {
             (tabs(databases.into_iter().map(|(name, outbox)| (name, visit.link("audit", &[("outbox", outbox)]), outbox == here))))
         }
-        (table(visit.say(["At", "Who", "Action", "Subject", "Note"], ["时间", "操作人", "操作", "对象", "备注"]), rows))
-        @if lines.is_empty() { p.notice { (visit.say("No action is recorded here.", "这里没有操作记录。")) } }
+        (table(visit.say(["Time", "User", "Action", "Subject", "Note"], ["时间", "操作人", "操作", "对象", "备注"]), rows))
+        @if lines.is_empty() { p.notice { (visit.say("No actions have been recorded.", "这里没有操作记录。")) } }
         @if let Some(last) = lines.get(ROWS as usize - 1) {
             p {
                 a rel="next" href=(visit.link("audit", &[("outbox", here), ("before", &last.id.to_string())])) { (visit.say("Next page", "下一页")) }

@@ -1,4 +1,4 @@
-//! Keys that came again with other content: both contents side by side, and the decision.
+//! The list of conflicts, and a page that compares both versions of one conflict.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use consign_store::record::{ConflictFilter, ConflictRecord};
 use hyper::StatusCode;
 use maud::{Markup, html};
 
-use super::parts::{Mood, ROWS, actions, command, date, event_link, table, text};
+use super::parts::{Level, ROWS, actions, command, date, event_link, table, text};
 use super::visit::{Answer, Visit};
 use super::{frame, payload};
 use crate::reply::Reply;
@@ -27,10 +27,10 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
         ]
     });
     let content = html! {
-        @if conflicts.is_empty() { (Mood::Good.notice(visit.say("No conflict waits for a decision.", "没有待处理的冲突。"))) }
-        (table(visit.say(["Key", "Consumer", "Applied", "Came later", "Last seen"], ["业务键", "消费者", "已生效", "后到", "最近出现"]), rows))
+        @if conflicts.is_empty() { (Level::Good.notice(visit.say("No unresolved conflicts.", "没有待处理的冲突。"))) }
+        (table(visit.say(["Key", "Consumer", "Applied", "Received later", "Last seen"], ["业务键", "消费者", "已生效", "后到", "最近出现"]), rows))
         @if conflicts.len() == ROWS as usize {
-            p.quiet { (visit.say("These are the newest. The command lists more.", "这里只列出最新的；命令行可列出更多。")) }
+            p.quiet { (visit.say("Only the newest conflicts are shown. Use the command below to list more.", "这里只列出最新的；命令行可列出更多。")) }
         }
         (command(visit, &["conflicts", "list"]))
     };
@@ -48,7 +48,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             event_link(visit, conflict.event_id.as_deref()),
         ],
         [
-            text(visit.say("Compared", "比较内容")),
+            text(visit.say("Compared values", "比较内容")),
             compared(&conflict.existing),
             compared(&conflict.comparison),
         ],
@@ -59,12 +59,12 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     ];
     let content = html! {
         p { (text(conflict.consumer.as_str())) " · " (conflict.count) " × · " (date(conflict.last_seen_at.as_str())) }
-        (table(visit.say(["What", "Applied", "Came later"], ["项目", "已生效", "后到"]), facts.into_iter().chain(payloads(visit, &conflict))))
+        (table(visit.say(["Field", "Applied", "Received later"], ["项目", "已生效", "后到"]), facts.into_iter().chain(payloads(visit, &conflict))))
         @if let Some(resolution) = &conflict.resolution {
-            (Mood::Good.notice(html! { (text(resolution.as_str())) " · " (date(conflict.resolved_at.as_deref())) }))
+            (Level::Good.notice(html! { (text(resolution.as_str())) " · " (date(conflict.resolved_at.as_deref())) }))
         } @else if visit.may_act() {
-            (Mood::Doubtful.notice(visit.say(
-                "Reprocess undoes nothing: the later message is applied in addition to the first.",
+            (Level::Warning.notice(visit.say(
+                "Reprocess does not undo the first message: the later message is applied in addition to it.",
                 "重新处理不会撤销任何效果：后到的消息会在第一条之外再生效一次。",
             )))
             form method="post" action=(link(visit, conflict.id)) { (actions(visit, &buttons)) }
@@ -74,10 +74,10 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     Ok(frame::page(visit, &conflict.business_key, &content))
 }
 
-/// Member by member, with those marked that differ; else both as they are.
+/// Compares two JSON payloads field by field and marks the differences. Other payloads are shown whole.
 fn payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup; 3]> {
     let applied = conflict.existing_payload.as_ref();
-    let Some((applied, came)) = applied
+    let Some((applied, received)) = applied
         .and_then(|kept| payload::members(visit, kept))
         .zip(payload::members(visit, &conflict.payload))
     else {
@@ -90,13 +90,13 @@ fn payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup; 3]> {
             payload::body(visit, &conflict.payload, conflict.payload_bytes),
         ]];
     };
-    let places: BTreeSet<&String> = applied.keys().chain(came.keys()).collect();
+    let places: BTreeSet<&String> = applied.keys().chain(received.keys()).collect();
     let rows = places.into_iter().map(|place| {
-        let values = [&applied, &came].map(|members| members.get(place).copied());
+        let values = [&applied, &received].map(|members| members.get(place).copied());
         let [one, other] = values.map(|value| value.map(|value| Json::parse(value.as_bytes()).ok()));
-        let [applied, came] = values
+        let [applied, received] = values
             .map(|value| html! { @if one == other { (text(value)) } @else { mark { "≠ " (text(value)) } } });
-        [text(place.as_str()), applied, came]
+        [text(place.as_str()), applied, received]
     });
     rows.collect()
 }
@@ -109,7 +109,7 @@ pub async fn resolve(visit: &Visit<'_>) -> Answer {
         _ => {
             return Err(visit.failure(
                 StatusCode::BAD_REQUEST,
-                "The action is keep or reprocess.",
+                "The action must be keep or reprocess.",
                 "操作只能是 keep 或 reprocess。",
             ));
         }
@@ -117,7 +117,7 @@ pub async fn resolve(visit: &Visit<'_>) -> Answer {
     if !is_resolved {
         return Err(visit.failure(
             StatusCode::CONFLICT,
-            "Nothing was done: it waits for no decision.",
+            "Nothing was changed: the conflict is already resolved or does not exist.",
             "未执行任何操作：它已不再等待处理。",
         ));
     }

@@ -1,20 +1,20 @@
-//! Dead letters of both sides, grouped by what they died of; trying one, and deciding about those that were shown.
+//! Dead letters grouped by failure reason, with forms to dry-run, requeue and discard them.
 
 use std::collections::BTreeMap;
 
 use consign_operations::dead::{Filters, Letter, LetterId, Listing, Verb, find};
-use consign_operations::rehearsal::{Outcome, rehearse};
+use consign_operations::dry_run::{Outcome, try_message};
 use hyper::StatusCode;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
-use super::parts::{Mood, actions, command, date, event_link, letter_link, table, text};
+use super::parts::{Level, actions, command, date, event_link, letter_link, table, text};
 use super::visit::{Answer, Failure, Visit};
 use super::{frame, payload, task};
 
-/// So many of the oldest are shown.
+/// Maximum number of dead letters shown, oldest first.
 const SHOWN: u32 = 500;
-/// Browsers rewrite line breaks in the values of a form.
+/// Characters to percent-encode, because browsers rewrite line breaks in form values.
 const IN_FORM: &AsciiSet = &CONTROLS.add(b'%');
 
 pub async fn list(visit: &Visit<'_>) -> Answer {
@@ -36,10 +36,10 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
     let content = html! {
         (news)
         (task::running(visit))
-        @if letters.is_empty() { (Mood::Good.notice(visit.say("Nothing dead waits in a table.", "表中没有待处理的死信。"))) }
+        @if letters.is_empty() { (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。"))) }
         @if more {
-            (Mood::Doubtful.notice(visit.say(
-                format!("These are the oldest {SHOWN}. The command takes any number."),
+            (Level::Warning.notice(visit.say(
+                format!("Only the oldest {SHOWN} are shown. Use the command below to list more."),
                 format!("这里只列出最早的 {SHOWN} 条；命令行不限数量。"),
             )))
         }
@@ -50,7 +50,7 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))
 }
 
-/// The consumer, or the outbox.
+/// Returns the name of the dead letter's consumer or outbox.
 fn owner(letter: &Letter) -> &str {
     match letter {
         Letter::Event { outbox, .. } => outbox,
@@ -58,7 +58,7 @@ fn owner(letter: &Letter) -> &str {
     }
 }
 
-/// A reason without its numbers.
+/// Strips the numbers from a reason, so that similar reasons form one group.
 fn cause(reason: &str) -> Vec<&str> {
     reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty()).collect()
 }
@@ -78,15 +78,15 @@ fn group(visit: &Visit<'_>, letters: &[&Letter]) -> Markup {
             h2 { span.step { (letters.len()) } (text(owner(first))) " · " (text(first.letter_type())) }
             p { (text(first.reason())) }
             details {
-                summary { (date(first.at())) " – " (date(last.at())) }
-                (table(visit.say(["Letter", "Key", "Attempts", "At"], ["死信", "业务键", "尝试次数", "时间"]), rows))
+                summary { (visit.say("Show list: ", "展开列表：")) (date(first.at())) " – " (date(last.at())) }
+                (table(visit.say(["Dead letter", "Key", "Attempts", "Time"], ["死信", "业务键", "尝试次数", "时间"]), rows))
             }
             (buttons(visit, &first.id(), letters.len()))
         }
     }
 }
 
-/// The form for one letter.
+/// Renders the actions for a single dead letter.
 pub fn form(visit: &Visit<'_>, id: &LetterId) -> Markup {
     html! {
         form method="post" action=(visit.link("dead", &[])) { input type="hidden" name="id" value=(in_form(id)); (buttons(visit, id, 1)) }
@@ -95,16 +95,16 @@ pub fn form(visit: &Visit<'_>, id: &LetterId) -> Markup {
 
 fn buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
     let requeue = if letters > 1 {
-        visit.say("Requeue one, ten, the rest", "重新入队：一条、十条、其余")
+        visit.say("Requeue in steps (1, 10, then the rest)", "重新入队：一条、十条、其余")
     } else {
         visit.say("Requeue", "重新入队")
     };
     let all = [
-        ("try", visit.say("Try one", "试运行一条")),
+        ("try", visit.say("Dry-run one", "试运行一条")),
         ("requeue", requeue),
         ("discard", visit.say("Discard", "丢弃")),
     ];
-    // A publish cannot be rolled back.
+    // Events get no dry run, because a publish cannot be rolled back.
     actions(visit, &all[usize::from(matches!(first, LetterId::Event { .. }))..])
 }
 
@@ -117,7 +117,7 @@ pub async fn delivery(visit: &Visit<'_>) -> Answer {
     let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await?;
     let (dead, id) = (found.ok_or_else(|| visit.not_found())?, LetterId::Delivery(number));
     let headings = visit.say(
-        ["Consumer", "Key", "Event", "Type", "At", "Decided"],
+        ["Consumer", "Key", "Event", "Type", "Time", "Resolution"],
         ["消费者", "业务键", "事件", "类型", "时间", "处理结果"],
     );
     let facts = [
@@ -129,7 +129,7 @@ pub async fn delivery(visit: &Visit<'_>) -> Answer {
         text(dead.resolution.as_deref()),
     ];
     let content = html! {
-        (Mood::Bad.notice(text(dead.reason.as_str())))
+        (Level::Bad.notice(text(dead.reason.as_str())))
         (table(headings, [facts]))
         (payload::message(visit, &dead.headers, &dead.payload, dead.payload_bytes))
         @if dead.resolution.is_none() { (form(visit, &id)) }
@@ -141,7 +141,7 @@ pub async fn delivery(visit: &Visit<'_>) -> Answer {
 pub async fn act(visit: &Visit<'_>) -> Answer {
     let ids: Vec<LetterId> = visit
         .fields("id")
-        .map(|id| LetterId::meant(visit.config, &percent_decode_str(id).decode_utf8_lossy()))
+        .map(|id| LetterId::parse_for(visit.config, &percent_decode_str(id).decode_utf8_lossy()))
         .collect::<Result<_, _>>()?;
     match (visit.field("action"), ids.as_slice()) {
         (Some("try"), [first, ..]) => listed(visit, &tried(visit, first).await?).await,
@@ -150,27 +150,28 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
         (Some("discard"), [_, ..]) => task::start(visit, Verb::Discard, ids, visit.audit_with_note()?),
         _ => Err(visit.failure(
             StatusCode::BAD_REQUEST,
-            "Choose at least one letter, and an action.",
+            "Select at least one dead letter and an action.",
             "请至少选择一条死信和一个操作。",
         )),
     }
 }
 
-/// What a delivery would do now.
+/// Dry-runs a dead delivery and renders the result.
 async fn tried(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
     let (store, config) = (visit.store(None).await?, visit.config);
     let letter = find(store, config, id).await?.ok_or_else(|| visit.not_found())?;
     let consumer = config.consumers.iter().find(|consumer| consumer.consumer.name() == owner(&letter));
     let (consumer, message) = consumer.zip(letter.message()).ok_or_else(|| {
-        let english = "Only a delivery of a consumer of this config can be tried.";
+        let english = "A dry run needs a delivery whose consumer is in this config.";
         visit.failure(StatusCode::UNPROCESSABLE_ENTITY, english, "只能试运行本配置中消费者的投递。")
     })?;
     store.home.note(&visit.audit(), "dead_delivery_try", &id.to_string()).await?;
-    let outcome = match rehearse(consumer, &message, std::future::ready(store.inbox(config))).await?.outcome {
-        Outcome::Conflict(applied) => Outcome::Conflict(visit.contents().of(&applied).into()),
-        outcome => outcome,
-    };
-    let mood = if outcome.goes_through() { Mood::Good } else { Mood::Bad };
+    let outcome =
+        match try_message(consumer, &message, std::future::ready(store.inbox(config))).await?.outcome {
+            Outcome::Conflict(applied) => Outcome::Conflict(visit.contents().of(&applied).into()),
+            outcome => outcome,
+        };
+    let level = if outcome.succeeds() { Level::Good } else { Level::Bad };
     let undone = visit.say(" was tried and rolled back: ", " 已试运行并回滚：");
-    Ok(mood.notice(html! { (letter_link(visit, id)) (undone) (text(outcome.explanation().as_str())) }))
+    Ok(level.notice(html! { (letter_link(visit, id)) (undone) (text(outcome.explanation().as_str())) }))
 }

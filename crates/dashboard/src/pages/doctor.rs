@@ -1,4 +1,5 @@
-//! The findings of `consign doctor`. It asks every server, so it does so beside the request, and once a minute at most.
+//! The findings of `consign doctor`. The checks query every server, so they run in the background, at most
+//! once a minute.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use maud::{Markup, html};
 use tokio::time::Instant;
 
 use super::frame;
-use super::parts::{Mood, command, span, table, text};
+use super::parts::{Level, command, duration, table, text};
 use super::visit::Visit;
 use crate::lock;
 use crate::reply::Reply;
@@ -20,20 +21,20 @@ const FRESH: Duration = Duration::from_mins(1);
 #[derive(Clone, Default)]
 pub struct Inspection {
     is_under_way: bool,
-    /// When the last one ended, and what it found or why it failed.
+    /// The end time and result of the last inspection.
     last: Option<(Instant, Result<Vec<Finding>, String>)>,
 }
 
 pub fn show(visit: &Visit<'_>) -> Reply {
     let Inspection { is_under_way, last } = renewed(visit, &visit.site.inspection);
     let content = html! {
-        @if is_under_way { p.notice { (visit.say("The servers are being asked.", "正在检查各服务器。")) } }
+        @if is_under_way { p.notice { (visit.say("Checking the servers…", "正在检查各服务器。")) } }
         @if let Some((ended, found)) = last {
-            @let age = span(ended.elapsed().as_secs_f64());
-            p.quiet { (visit.say(format!("As it was {age} ago."), format!("{age} 前的结果。"))) }
+            @let age = duration(ended.elapsed().as_secs_f64());
+            p.quiet { (visit.say(format!("Checked {age} ago."), format!("{age} 前的结果。"))) }
             @match found {
                 Ok(found) => (list(visit, found)),
-                Err(why) => (Mood::Bad.notice(text(why.as_str()))),
+                Err(why) => (Level::Bad.notice(text(why.as_str()))),
             }
         }
         (command(visit, &["doctor"]))
@@ -42,7 +43,7 @@ pub fn show(visit: &Visit<'_>) -> Reply {
     if is_under_way { page.with(REFRESH, "1") } else { page }
 }
 
-/// Begins another inspection when the last one is old.
+/// Starts a new inspection if the last one is stale, and returns the current state.
 fn renewed(visit: &Visit<'_>, shared: &Arc<Mutex<Inspection>>) -> Inspection {
     let mut inspection = lock(shared);
     if !inspection.is_under_way && inspection.last.as_ref().is_none_or(|(ended, _)| ended.elapsed() >= FRESH)
@@ -61,9 +62,9 @@ fn list(visit: &Visit<'_>, mut found: Vec<Finding>) -> Markup {
     found.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     let rows = found.iter().map(|finding| {
         let severity = match finding.severity {
-            Severity::Error => Mood::Bad.mark(visit.say("error", "错误")),
-            Severity::Warning => Mood::Doubtful.mark(visit.say("warning", "警告")),
-            Severity::Fine => Mood::Good.mark(visit.say("fine", "正常")),
+            Severity::Error => Level::Bad.mark(visit.say("error", "错误")),
+            Severity::Warning => Level::Warning.mark(visit.say("warning", "警告")),
+            Severity::Fine => Level::Good.mark(visit.say("fine", "正常")),
         };
         let what = html! { (text(finding.text.as_str())) " " code.quiet { (finding.code) } };
         [severity, text(finding.subject.as_str()), what, text(finding.fix.as_str())]

@@ -1,10 +1,10 @@
-//! Effects at providers: what is not in order, and the latest answers.
+//! HTTP calls that are in doubt or were executed twice, and the latest results.
 
 use consign_operations::effects;
 use maud::html;
 
 use super::frame;
-use super::parts::{Mood, ROWS, command, date, event_link, table, tabs, text};
+use super::parts::{Level, ROWS, command, date, event_link, table, tabs, text};
 use super::visit::{Answer, Visit};
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
@@ -13,12 +13,15 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let open = effects::open(config, &outbox, ROWS).await?;
     let results = if config.has_effects() { outbox.latest_results(ROWS).await? } else { Vec::new() };
     let open_rows = open.iter().map(|open| {
-        let (mood, chinese) =
-            if open.kind == "doubled" { (Mood::Bad, "重复") } else { (Mood::Doubtful, "存疑") };
+        let (level, state) = if open.kind == "doubled" {
+            (Level::Bad, visit.say("executed twice", "重复"))
+        } else {
+            (Level::Warning, visit.say("in doubt", "存疑"))
+        };
         [
             event_link(visit, Some(&open.event_id)),
             text(&*open.destination),
-            mood.mark(visit.say(open.kind, chinese)),
+            level.mark(state),
             text(&*open.key),
             text(&*open.text),
         ]
@@ -43,20 +46,20 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         .iter()
         .map(|outbox| (&*outbox.name, visit.link("effects", &[("outbox", &outbox.name)]), outbox == chosen));
     let open_headings = visit
-        .say(["Event", "Provider", "State", "Key", "What"], ["事件", "服务商", "状态", "幂等键", "说明"]);
+        .say(["Event", "Provider", "State", "Key", "Details"], ["事件", "服务商", "状态", "幂等键", "说明"]);
     let result_headings = visit.say(
-        ["Event", "Provider", "At", "Outcome", "Reference", "Follow-up"],
+        ["Event", "Provider", "Time", "Outcome", "Reference", "Follow-up"],
         ["事件", "服务商", "时间", "结果", "服务商单号", "后续事件"],
     );
     let content = html! {
         @if config.outboxes.len() > 1 { (tabs(outboxes)) }
         @if open.is_empty() {
-            (Mood::Good.notice(visit.say("No effect is in doubt, and none was done twice.", "没有结果存疑或重复执行的外部效果。")))
+            (Level::Good.notice(visit.say("No HTTP call is in doubt or was executed twice.", "没有结果存疑或重复执行的 HTTP 调用。")))
         }
         (table(open_headings, open_rows))
-        @if !results.is_empty() { h2 { (visit.say("Latest answers", "最近的答复")) } }
+        @if !results.is_empty() { h2 { (visit.say("Latest results", "最近的答复")) } }
         (table(result_headings, result_rows))
         (command(visit, &["effects", "list"]))
     };
-    Ok(frame::page(visit, visit.say("Effects", "外部效果"), &content))
+    Ok(frame::page(visit, visit.say("HTTP calls", "HTTP 调用"), &content))
 }

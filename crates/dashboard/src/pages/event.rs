@@ -1,4 +1,4 @@
-//! One event through its three handoffs, and the search that leads there.
+//! The trace of one event, and the search page.
 
 use std::sync::Arc;
 
@@ -6,18 +6,19 @@ use consign_config::OutboxConfig;
 use consign_core::event::EventId;
 use consign_operations::dead::LetterId;
 use consign_operations::horizon;
-use consign_operations::places::{PATIENCE, Places};
+use consign_operations::places::{Places, TIMEOUT};
 use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
 use maud::{Markup, html};
 
-use super::parts::{Mood, actions, command, date, event_link, table, text};
+use super::parts::{Level, actions, command, date, event_link, table, text};
 use super::visit::{Answer, Failure, Visit};
 use super::{dead, frame, payload};
 use crate::lock;
 use crate::reply::Reply;
 
-/// A page searches by key and then by aggregate, and is to be quick all the same. The command looks further back.
+/// Rows searched per status. Lower than for `consign trace`, because a page runs two searches and must stay
+/// fast.
 const DEPTH: u32 = 4000;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
@@ -33,7 +34,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     Ok(frame::page(visit, id, &content))
 }
 
-/// Looks by keys only: a record's name, an event's id, a business key, an aggregate.
+/// Searches for an exact dead letter id, conflict id, event id, business key or aggregate id.
 pub async fn search(visit: &Visit<'_>) -> Answer {
     let sought = visit.field("q").map(str::trim).ok_or_else(|| visit.not_found())?;
     if let Some((page @ ("delivery" | "conflict"), number)) = sought.split_once(':')
@@ -78,7 +79,7 @@ async fn places(visit: &Visit<'_>) -> Arc<Places> {
     if let Some(places) = lock(&visit.site.places).clone() {
         return places;
     }
-    let places = Arc::new(Places::open(&visit.site.dashboard.config, PATIENCE).await);
+    let places = Arc::new(Places::open(&visit.site.dashboard.config, TIMEOUT).await);
     *lock(&visit.site.places) = places.are_open().then(|| Arc::clone(&places));
     places
 }
@@ -89,7 +90,7 @@ fn is_row(fact: &Fact) -> bool {
 
 fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
     let headings =
-        visit.say(["Handoff", "Place", "Evidence", "At", "What"], ["交接", "位置", "证据", "时间", "说明"]);
+        visit.say(["Step", "Place", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
     html! {
         @for facts in report.facts.chunk_by(|one, next| one.event == next.event) {
             @let event = &facts[0].event;
@@ -107,27 +108,27 @@ fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
 
 fn line(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
     let handoff = match fact.handoff {
-        Handoff::Intent => "意图",
-        Handoff::Broker => "中间件",
-        Handoff::Effect => "效果",
+        Handoff::Intent => visit.say("outbox", "发件箱"),
+        Handoff::Broker => visit.say("publish", "发布"),
+        Handoff::Effect => visit.say("processing", "处理"),
     };
-    let (mood, evidence) = match fact.evidence {
-        Evidence::Proved => (Mood::Good, "已证实"),
-        Evidence::Recorded => (Mood::Good, "有记录"),
-        Evidence::Inferred => (Mood::Doubtful, "推断"),
-        Evidence::Missing => (Mood::Bad, "缺失"),
-        Evidence::Unknown => (Mood::Doubtful, "未知"),
+    let (level, evidence) = match fact.evidence {
+        Evidence::Proved => (Level::Good, "已证实"),
+        Evidence::Recorded => (Level::Good, "有记录"),
+        Evidence::Inferred => (Level::Warning, "推断"),
+        Evidence::Missing => (Level::Bad, "缺失"),
+        Evidence::Unknown => (Level::Warning, "未知"),
     };
     [
-        text(visit.say(fact.handoff.word(), handoff)),
+        text(handoff),
         text(fact.place.as_str()),
-        mood.mark(visit.say(fact.evidence.word(), evidence)),
+        level.mark(visit.say(fact.evidence.word(), evidence)),
         date(fact.at.as_deref()),
         text(fact.text.as_str()),
     ]
 }
 
-/// The message, and what can be done with it.
+/// Renders the event's payload and the available actions.
 async fn row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -> Result<Markup, Failure> {
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
     let Some(traced) = store.trace(&EventId::stored(id)).await? else { return Ok(html! {}) };
@@ -139,7 +140,7 @@ async fn row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -> Result<Marku
         @if traced.status == "DEAD" { (dead::form(visit, &LetterId::of_event(visit.config, outbox, id))) }
         @if traced.status == "SENT" {
             form method="post" action=(visit.link("event", &[("outbox", &outbox.name), ("id", id)])) {
-                (actions(visit, &[("replay", visit.say("Replay under the same id", "以相同 ID 重放"))]))
+                (actions(visit, &[("replay", visit.say("Replay with the same id", "以相同 ID 重放"))]))
             }
         }
     })

@@ -1,5 +1,5 @@
-//! The events of one status, a page at a time. No page is reached by skipping others. Above the first page of
-//! NEW events, those that are stuck are grouped by their last error.
+//! Lists the events of one status with keyset pagination. The first page of NEW events also groups stuck
+//! events.
 
 use consign_operations::output::shortened;
 use consign_store::mapping::STATUSES;
@@ -7,11 +7,11 @@ use consign_store::record::EventFilter;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Mood, ROWS, command, date, event_link, span, table, tabs, text};
+use super::parts::{Level, ROWS, command, date, duration, event_link, table, tabs, text};
 use super::visit::{Answer, Visit};
 use crate::lock;
 
-/// Of a reason, so many characters are shown.
+/// Maximum number of characters shown of an error.
 const REASON_SHOWN: usize = 160;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
@@ -20,7 +20,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         .into_iter()
         .find(|status| visit.field("status").is_some_and(|it| it.eq_ignore_ascii_case(status)));
     let status = status.unwrap_or("NEW");
-    // Of what waits, the oldest matter.
+    // For pending events, the oldest are the most relevant.
     let order =
         visit.field("order").unwrap_or(if matches!(status, "NEW" | "SENDING") { "oldest" } else { "newest" });
     let filter = EventFilter {
@@ -51,7 +51,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             text(event.event_type.as_deref()),
             text(event.aggregate_id.as_deref()),
             date(event.due_at.as_deref()),
-            text(event.age.map(|age| span(age.as_secs_f64())).as_deref()),
+            text(event.age.map(|age| duration(age.as_secs_f64())).as_deref()),
             html! { (event.attempts) },
             text(event.last_error.as_ref().map(|reason| shortened(reason, REASON_SHOWN)).as_deref()),
         ]
@@ -65,11 +65,12 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (tabs(orders.map(|(it, name)| (name, link(&outbox.name, status, &[("order", it)]), it == order))))
         @if status == "SENT" {
             p.quiet {
-                (visit.say("SENT means that the broker took it. An event's page tells its effects.", "SENT 只表示中间件已接收；效果请看各事件的页面。"))
+                (visit.say("SENT means that the destination accepted the event. Open an event to see whether \
+                     consumers applied it.", "SENT 只表示中间件已接收；效果请看各事件的页面。"))
             }
         }
         (table(headings, rows))
-        @if events.is_empty() { p.notice { (visit.say("There is no event here.", "这里没有事件。")) } }
+        @if events.is_empty() { p.notice { (visit.say("No events have this status.", "这里没有事件。")) } }
         @if let Some((due, id)) = last {
             p {
                 a rel="next" href=(link(&outbox.name, status, &[("order", order), ("due", due), ("id", id)])) { (visit.say("Next page", "下一页")) }
@@ -80,14 +81,15 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     Ok(frame::page(visit, visit.say("Events", "事件"), &content))
 }
 
-/// The groups that the sampler last found; a process that does not sample this outbox shows none.
+/// Renders the groups from the sampler's last poll, which are empty if this process does not sample the
+/// outbox.
 fn stuck_events(visit: &Visit<'_>, outbox: &str) -> Markup {
     let found = lock(&visit.site.dashboard.stuck).get(outbox).cloned().unwrap_or_default();
     let rows = found.shown().iter().map(|group| {
         [
-            Mood::Bad.mark(html! { (group.count) @if found.truncated { "+" } }),
+            Level::Bad.mark(html! { (group.count) @if found.truncated { "+" } }),
             text(group.target.as_deref()),
-            text(span(group.age.as_secs_f64()).as_str()),
+            text(duration(group.age.as_secs_f64()).as_str()),
             event_link(visit, group.example.as_deref()),
             text(group.error.as_str()),
         ]

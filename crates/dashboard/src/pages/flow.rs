@@ -1,4 +1,5 @@
-//! Who does the work: processes, destinations, queues, and in ordered mode partitions and what is held up.
+//! The state of processes, destinations and queues and, in ordered mode, of partitions and blocked
+//! aggregates.
 
 use consign::metrics::catalog::{ACCEPTING, FAILING_EVENTS, INBOX_OPEN, QUEUE_CONSUMERS, QUEUE_MESSAGES};
 use consign_config::OutboxConfig;
@@ -6,7 +7,7 @@ use consign_core::relay::Order;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Mood, command, grouped, table, text};
+use super::parts::{Level, command, grouped, table, text};
 use super::visit::{Answer, Failure, Visit};
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
@@ -16,7 +17,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             orders.push(
                 order(visit, outbox)
                     .await
-                    .unwrap_or_else(|failure| Mood::Bad.notice(text(failure.text.as_str()))),
+                    .unwrap_or_else(|failure| Level::Bad.notice(text(failure.text.as_str()))),
             );
         }
     }
@@ -27,21 +28,21 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     };
     let processes = board.processes().into_iter().map(|process| {
         let state = match process.unready.join("; ").as_str() {
-            "" => Mood::Good.mark(visit.say("ready", "就绪")),
-            unready => Mood::Bad.mark(text(unready)),
+            "" => Level::Good.mark(visit.say("ready", "就绪")),
+            unready => Level::Bad.mark(text(unready)),
         };
         [text(process.name.as_str()), text(process.command.as_str()), text(process.version.as_str()), state]
     });
     let destinations = config.destinations.keys().map(|name| {
         let failing = figures.sum(FAILING_EVENTS, &[name.as_str()]).unwrap_or_default();
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
-            _ if failing > 0.0 => Mood::Bad.mark(html! {
+            _ if failing > 0.0 => Level::Bad.mark(html! {
                 a href=(visit.link("events", &[])) { (visit.say("failing events: ", "发送失败的事件：")) (grouped(failing)) }
             }),
-            Some(1.0..) => Mood::Good.mark(visit.say("takes messages", "正在接收")),
-            Some(_) => Mood::Bad.mark(visit.say("takes nothing", "不接收")),
+            Some(1.0..) => Level::Good.mark(visit.say("accepting messages", "正在接收")),
+            Some(_) => Level::Bad.mark(visit.say("not accepting messages", "不接收")),
             None => {
-                Mood::Doubtful.mark(visit.say("unknown: no relay tells of it", "未知：没有 relay 报告其状态"))
+                Level::Warning.mark(visit.say("unknown: no relay reports its state", "未知：没有 relay 报告其状态"))
             }
         };
         [text(name.as_str()), state]
@@ -59,11 +60,11 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let content = html! {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))
         p.quiet { (visit.say("Processes are listed when their config has [dashboard].", "只列出配置中含有 [dashboard] 的进程。")) }
-        @if let Some(why) = board.blindness() {
-            (Mood::Doubtful.notice(html! { (visit.say("Other processes are unknown: ", "无法得知其他进程：")) (text(why.as_str())) }))
+        @if let Some(why) = board.exchange_error() {
+            (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (text(why.as_str())) }))
         }
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
-        (table(visit.say(["Consumer", "Queue", "Messages", "Readers", "Parked"], ["消费者", "队列", "消息数", "连接数", "暂存"]), queues))
+        (table(visit.say(["Consumer", "Queue", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "消息数", "连接数", "暂存"]), queues))
         @for order in orders { (order) }
         (command(visit, &["status"]))
     };
@@ -75,7 +76,7 @@ async fn order(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, Failu
         visit.store(Some(outbox)).await?.order_status(visit.config, outbox).await?.unwrap_or_default();
     let shares = status.relays.iter().map(|share| [text(share.relay.as_str()), html! { (share.partitions) }]);
     let free =
-        (status.free > 0).then(|| [Mood::Bad.mark(visit.say("nobody", "无")), html! { (status.free) }]);
+        (status.free > 0).then(|| [Level::Bad.mark(visit.say("unassigned", "无")), html! { (status.free) }]);
     let blocked = status.blocked.iter().map(|blocked| {
         let id = blocked.aggregate_id.as_str();
         [
@@ -87,6 +88,6 @@ async fn order(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, Failu
     Ok(html! {
         h2 { (outbox.name) }
         (table(visit.say(["Relay", "Partitions"], ["relay", "分区数"]), shares.chain(free)))
-        (table(visit.say(["Aggregate that is held up", "Dead", "Waiting"], ["被阻塞的聚合", "死信", "等待中"]), blocked))
+        (table(visit.say(["Blocked aggregate", "Dead", "Waiting"], ["被阻塞的聚合", "死信", "等待中"]), blocked))
     })
 }

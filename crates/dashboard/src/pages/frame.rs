@@ -1,16 +1,16 @@
-//! What surrounds every page: search, the other pages, and whatever is away.
+//! The layout of every page: search, navigation, outage notices and footer.
 
 use consign::metrics::catalog::{DISCREPANCIES, EFFECTS_OPEN, EVENTS, INBOX_OPEN};
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-use super::parts::{Mood, clock, grouped, span, text};
+use super::parts::{Level, clock, duration, grouped, text};
 use super::visit::{Failure, Visit};
-use crate::access::Entrance;
+use crate::access::AuthMethod;
 use crate::reply::Reply;
 use crate::{VERSION, lock, unix_time};
 
-/// One of the files that pages load. They hold nothing of anybody's, and the page for signing in needs them.
+/// Serves a static asset. Assets need no authentication: they hold no data, and the sign-in page uses them.
 pub fn file(name: &str) -> Option<Reply> {
     let (media_type, content) = match name {
         "style.css" => ("text/css", include_str!("../../assets/style.css")),
@@ -26,11 +26,11 @@ pub fn page(visit: &Visit<'_>, title: &str, content: &Markup) -> Reply {
 }
 
 pub fn failure(visit: &Visit<'_>, failure: &Failure) -> Reply {
-    let content = Mood::Bad.notice(text(failure.text.as_str()));
+    let content = Level::Bad.notice(text(failure.text.as_str()));
     Reply::new(
         failure.status,
         "text/html",
-        document(visit, visit.say("That did not work", "未能完成"), &content),
+        document(visit, visit.say("That did not work", "Request failed"), &content),
     )
 }
 
@@ -52,7 +52,7 @@ pub fn document(visit: &Visit<'_>, title: &str, content: &Markup) -> String {
                 (bar(visit))
                 @if is_in { (navigation(visit)) }
                 main #main {
-                    @if is_in { (away(visit)) }
+                    @if is_in { (outages(visit)) }
                     h1 { (text(title)) }
                     (content)
                 }
@@ -87,7 +87,7 @@ fn bar(visit: &Visit<'_>) -> Markup {
                     @if visit.may_act() { (visit.say("operator", "操作员")) } @else { (visit.say("viewer", "查看者")) }
                 }
             }
-            @if visit.came_by(Entrance::Cookie) {
+            @if visit.came_by(AuthMethod::Cookie) {
                 form method="post" action=(visit.link("logout", &[])) { button { (visit.say("Sign out", "退出")) } }
             }
         }
@@ -100,9 +100,9 @@ fn navigation(visit: &Visit<'_>) -> Markup {
     let pages = [
         ("", "o", visit.say("Overview", "总览"), 0.0),
         ("events", "e", visit.say("Events", "事件"), 0.0),
-        ("dead", "d", visit.say("Dead", "死信"), open(EVENTS, "dead") + open(INBOX_OPEN, "dead")),
+        ("dead", "d", visit.say("Dead letters", "死信"), open(EVENTS, "dead") + open(INBOX_OPEN, "dead")),
         ("conflicts", "c", visit.say("Conflicts", "冲突"), open(INBOX_OPEN, "conflict")),
-        ("effects", "x", visit.say("Effects", "外部效果"), open(EFFECTS_OPEN, "*")),
+        ("effects", "x", visit.say("HTTP calls", "HTTP 调用"), open(EFFECTS_OPEN, "*")),
         ("reconcile", "r", visit.say("Reconcile", "对账"), open(DISCREPANCIES, "*")),
         ("flow", "f", visit.say("Flow", "链路"), 0.0),
         ("doctor", "t", visit.say("Doctor", "诊断"), 0.0),
@@ -120,22 +120,22 @@ fn navigation(visit: &Visit<'_>) -> Markup {
     }
 }
 
-fn away(visit: &Visit<'_>) -> Markup {
-    let away = lock(&visit.site.dashboard.away).clone();
+fn outages(visit: &Visit<'_>) -> Markup {
+    let outages = lock(&visit.site.dashboard.outages).clone();
     html! {
         div #silent hidden role="alert" {
-            (Mood::Bad.notice(visit.say(
-                "The process does not answer, or the session has ended. These numbers are old.",
+            (Level::Bad.notice(visit.say(
+                "The process is not responding, or your session has expired. These numbers are out of date.",
                 "进程没有响应，或会话已结束。以下数字已过时。",
             )))
         }
-        @for (place, since) in away {
-            @let (long, since) = (span(unix_time().saturating_sub(since).as_secs_f64()), clock(since));
+        @for (place, since) in outages {
+            @let (long, since) = (duration(unix_time().saturating_sub(since).as_secs_f64()), clock(since));
             @let line = visit.say(
-                format!("{place} has been away since {since}, for {long}."),
+                format!("{place} has been unavailable since {since} ({long})."),
                 format!("{place} 自 {since} 起无法连接，已持续 {long}。"),
             );
-            (Mood::Bad.notice(visit.live(format!("away {place}"), line)))
+            (Level::Bad.notice(visit.live(format!("away {place}"), line)))
         }
     }
 }
@@ -145,17 +145,18 @@ fn footer(visit: &Visit<'_>) -> Markup {
         footer.quiet {
             p {
                 "consign " (VERSION) " · " (visit.live("now", clock(unix_time()))) " · "
-                (visit.say("Dates without a zone are those of their database.", "未标时区的时间以所在数据库为准。"))
+                (visit.say("Times without a zone are in the database's time zone.", "未标时区的时间以所在数据库为准。"))
             }
             details #keys hidden {
-                summary { (visit.say("Keys", "快捷键")) }
+                summary { (visit.say("Keyboard shortcuts", "快捷键")) }
                 p {
                     (visit.say(
-                        "/ searches. g, then o e d c r f t a, opens a page. j and k go through rows, x chooses one. ? shows this.",
+                        "Press / to search. Press g and then o, e, d, c, r, f, t or a to open a page. j and \
+                         k move between rows, x selects a row, and ? shows this help.",
                         "/ 搜索；先按 g，再按 o e d c r f t a 打开页面；j、k 在行间移动，x 选择；? 显示本说明。",
                     ))
                 }
-                label { input type="checkbox"; (visit.say("Use these keys", "启用快捷键")) }
+                label { input type="checkbox"; (visit.say("Enable keyboard shortcuts", "启用快捷键")) }
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Signing in with a token, and out.
+//! Sign-in with a token, and sign-out.
 
 use std::time::Duration;
 
@@ -6,19 +6,19 @@ use hyper::header::SET_COOKIE;
 use maud::html;
 
 use super::frame;
-use super::parts::Mood;
+use super::parts::Level;
 use super::visit::Visit;
 use crate::access::{Refusal, SESSION, SESSION_COOKIE, session};
 use crate::reply::Reply;
 use crate::unix_time;
 
-/// What a stranger gets instead of any page.
+/// Renders the sign-in page, which replaces any page for an unauthenticated request.
 pub fn form(visit: &Visit<'_>, refusal: Refusal) -> Reply {
     let content = html! {
         @if visit.site.gate.settings.tokens.is_empty() {
-            p { (visit.say("Come through the proxy that signs people in.", "请通过负责登录的代理访问。")) }
+            p { (visit.say("Open the dashboard through the authenticating proxy.", "请通过负责登录的代理访问。")) }
         } @else {
-            @if visit.field("token").is_some() { (Mood::Bad.notice(visit.say("That token is not known.", "令牌无效。"))) }
+            @if visit.field("token").is_some() { (Level::Bad.notice(visit.say("Invalid token.", "令牌无效。"))) }
             form.actions method="post" action=(visit.link("login", &[])) {
                 input type="hidden" name="next" value=(visit.field("next").map_or_else(|| visit.again(None), str::to_owned));
                 label { (visit.say("Token", "令牌")) input type="password" name="token" required autofocus; }

@@ -1,4 +1,4 @@
-//! What needs somebody, and the three handoffs in numbers. Everything comes from memory.
+//! Current problems and the metrics of each step, served from memory.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -13,29 +13,29 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use super::frame;
-use super::parts::{Mood, command, grouped, span};
+use super::parts::{Level, command, duration, grouped};
 use super::visit::Visit;
 use crate::board::{Figures, POINTS};
 use crate::lock;
 use crate::reply::Reply;
 
-/// As in the alert `EventsLate`, in seconds.
+/// Age in seconds from which an event is late, as in the alert `EventsLate`.
 const LATE: f64 = 60.0;
-/// Of a chart, in the units of its drawing.
+/// Chart height in SVG units.
 const HEIGHT: f64 = 40.0;
 
 pub fn show(visit: &Visit<'_>) -> Reply {
     let dashboard = &visit.site.dashboard;
     let figures = dashboard.board.figures();
-    let needs = needs(visit, &figures);
+    let problems = problems(visit, &figures);
     let is_known = figures.sum(EVENTS, &[]).or(figures.sum(INBOX_OPEN, &[])).is_some()
-        && lock(&dashboard.away).is_empty();
+        && lock(&dashboard.outages).is_empty();
     let content = html! {
-        @if needs.is_empty() && is_known {
-            (Mood::Good.notice(visit.live("quiet", visit.say("All quiet: nothing waits for anybody.", "一切正常，没有需要处理的事项。"))))
+        @if problems.is_empty() && is_known {
+            (Level::Good.notice(visit.live("quiet", visit.say("Nothing needs attention.", "一切正常，没有需要处理的事项。"))))
         }
-        @for ((mood, name), (page, line)) in needs {
-            (mood.notice(html! { a href=(visit.link(page, &[])) { (visit.live(name, line)) } }))
+        @for ((level, name), (page, line)) in problems {
+            (level.notice(html! { a href=(visit.link(page, &[])) { (visit.live(name, line)) } }))
         }
         div.handoffs { (intent(visit, &figures)) (broker(visit, &figures)) (effect(visit, &figures)) }
         (command(visit, &["status"]))
@@ -43,43 +43,43 @@ pub fn show(visit: &Visit<'_>) -> Reply {
     frame::page(visit, visit.say("Overview", "总览"), &content)
 }
 
-/// The texts of the page that change, by name. The page itself is made for that, so that both cannot differ.
+/// Returns the page's live values as JSON. They are collected by rendering the page, so the two always agree.
 pub fn live(visit: &Visit<'_>) -> Reply {
     show(visit);
     Reply::new(StatusCode::OK, "application/json", json!(*lock(&visit.live)).to_string())
 }
 
-/// What needs somebody, the worst first: under its name, the page that tells more and a line.
-fn needs(visit: &Visit<'_>, figures: &Figures) -> BTreeMap<(Mood, String), (&'static str, String)> {
-    use Mood::{Bad, Doubtful};
-    let late: fn(f64) -> Option<String> = |age| (age > LATE).then(|| span(age));
+/// Returns the current problems, most severe first, each with its detail page and its text.
+fn problems(visit: &Visit<'_>, figures: &Figures) -> BTreeMap<(Level, String), (&'static str, String)> {
+    use Level::{Bad, Warning};
+    let late: fn(f64) -> Option<String> = |age| (age > LATE).then(|| duration(age));
     let none = |number: f64| (number < 1.0).then(String::new);
     let any = |number: f64| (number > 0.0).then(|| grouped(number.ceil()));
     #[rustfmt::skip]
     let rules = [
-        (Bad, OLDEST_PENDING, &[][..], late, "events", "its oldest event has waited for ", "最早的事件已等待 "),
-        (Bad, ACCEPTING, &[], none, "flow", "the destination takes nothing", "目的地不接收消息"),
+        (Bad, OLDEST_PENDING, &[][..], late, "events", "the oldest event has waited for ", "最早的事件已等待 "),
+        (Bad, ACCEPTING, &[], none, "flow", "the destination is not accepting messages", "目的地不接收消息"),
         (Bad, FAILING_EVENTS, &[], any, "events", "failing events: ", "发送失败的事件："),
         (Bad, UNROUTED_EVENTS, &[], any, "events", "events without a route: ", "没有路由的事件："),
-        (Bad, QUEUE_CONSUMERS, &[], none, "flow", "nobody reads its queue", "队列没有消费者"),
+        (Bad, QUEUE_CONSUMERS, &[], none, "flow", "no consumer is connected to its queue", "队列没有消费者"),
         (Bad, FREE_PARTITIONS, &[], any, "flow", "partitions without a relay: ", "没有 relay 的分区："),
-        (Bad, BLOCKED_AGGREGATES, &[], any, "flow", "aggregates behind a dead event: ", "被死信阻塞的聚合："),
-        (Doubtful, PUBLISHES, &["*", "*", "unroutable"], any, "doctor", "unroutable events a second: ", "每秒无法路由的事件："),
-        (Doubtful, EVENTS, &["*", "dead"], any, "dead", "dead events: ", "已放弃的事件："),
-        (Doubtful, INBOX_OPEN, &["*", "dead"], any, "dead", "dead deliveries: ", "已放弃的投递："),
-        (Doubtful, INBOX_OPEN, &["*", "conflict"], any, "conflicts", "conflicts: ", "冲突："),
-        (Doubtful, INBOX_OPEN, &["*", "parked"], any, "doctor", "deliveries that wait for another try: ", "等待重试的投递："),
-        (Doubtful, DISCREPANCIES, &[], any, "reconcile", "discrepancies: ", "对账差异："),
-        (Bad, EFFECTS_OPEN, &["*", "doubled"], any, "effects", "effects that were done twice: ", "重复执行的外部效果："),
-        (Doubtful, EFFECTS_OPEN, &["*", "doubtful"], any, "effects", "effects in doubt: ", "结果存疑的外部效果："),
+        (Bad, BLOCKED_AGGREGATES, &[], any, "flow", "aggregates blocked by a dead event: ", "被死信阻塞的聚合："),
+        (Warning, PUBLISHES, &["*", "*", "unroutable"], any, "doctor", "unroutable events per second: ", "每秒无法路由的事件："),
+        (Warning, EVENTS, &["*", "dead"], any, "dead", "dead events: ", "已放弃的事件："),
+        (Warning, INBOX_OPEN, &["*", "dead"], any, "dead", "dead deliveries: ", "已放弃的投递："),
+        (Warning, INBOX_OPEN, &["*", "conflict"], any, "conflicts", "conflicts: ", "冲突："),
+        (Warning, INBOX_OPEN, &["*", "parked"], any, "doctor", "messages waiting for a retry: ", "等待重试的投递："),
+        (Warning, DISCREPANCIES, &[], any, "reconcile", "discrepancies: ", "对账差异："),
+        (Bad, EFFECTS_OPEN, &["*", "doubled"], any, "effects", "HTTP calls executed twice: ", "重复执行的 HTTP 调用："),
+        (Warning, EFFECTS_OPEN, &["*", "doubtful"], any, "effects", "HTTP calls in doubt: ", "结果存疑的 HTTP 调用："),
     ];
-    let mut needs = BTreeMap::new();
-    for (rule, (mood, metric, labels, judge, page, english, chinese)) in rules.into_iter().enumerate() {
+    let mut problems = BTreeMap::new();
+    for (rule, (level, metric, labels, judge, page, english, chinese)) in rules.into_iter().enumerate() {
         let mut sums: BTreeMap<&str, f64> = BTreeMap::new();
         figures.each(metric, labels).for_each(|(name, number)| *sums.entry(name).or_default() += number);
         for (name, number) in sums.into_iter().filter_map(|(name, sum)| Some((name, judge(sum)?))) {
-            needs.insert(
-                (mood, format!("need {rule:02} {name}")),
+            problems.insert(
+                (level, format!("need {rule:02} {name}")),
                 (page, format!("{name} · {}{number}", visit.say(english, chinese))),
             );
         }
@@ -88,20 +88,20 @@ fn needs(visit: &Visit<'_>, figures: &Figures) -> BTreeMap<(Mood, String), (&'st
     {
         let name = format!("{} {}", process.command, process.name);
         let line = format!("{name} · {}{}", visit.say("not ready: ", "未就绪："), process.unready.join("; "));
-        needs.insert((Bad, format!("unready {name}")), ("flow", line));
+        problems.insert((Bad, format!("unready {name}")), ("flow", line));
     }
-    needs
+    problems
 }
 
 fn intent(visit: &Visit<'_>, figures: &Figures) -> Markup {
     let outboxes = visit.config.outboxes.iter().filter(|_| visit.config.produces()).map(|outbox| {
         let name = outbox.name.as_str();
         let events = |status| figures.sum(EVENTS, &[name, status]).map(grouped);
-        (name, [events("new"), events("sending"), figures.sum(OLDEST_PENDING, &[name]).map(span)])
+        (name, [events("new"), events("sending"), figures.sum(OLDEST_PENDING, &[name]).map(duration)])
     });
     let words = visit.say(
-        ["Intent", "A row is committed.", "waiting", "sending", "oldest"],
-        ["意图", "事件行已提交。", "等待中", "发送中", "最早"],
+        ["Outbox", "Events committed by your service.", "waiting", "sending", "oldest"],
+        ["发件箱", "事件行已提交。", "等待中", "发送中", "最早"],
     );
     handoff(visit, 0, words, outboxes)
 }
@@ -122,8 +122,14 @@ fn broker(visit: &Visit<'_>, figures: &Figures) -> Markup {
         )
     });
     let words = visit.say(
-        ["Broker", "The broker has confirmed it: SENT.", "confirmed/s", "failed/s", "takes"],
-        ["中间件", "中间件已确认：SENT。", "确认/秒", "失败/秒", "耗时"],
+        [
+            "Published",
+            "Events confirmed by a broker or HTTP provider (SENT).",
+            "confirmed/s",
+            "failed/s",
+            "latency",
+        ],
+        ["发布", "中间件或 HTTP 服务商已确认（SENT）。", "确认/秒", "失败/秒", "耗时"],
     );
     handoff(visit, 1, words, destinations)
 }
@@ -136,8 +142,8 @@ fn effect(visit: &Visit<'_>, figures: &Figures) -> Markup {
         (name, [applied.map(rate), figures.sum(QUEUE_MESSAGES, &[name]).map(grouped), behind])
     });
     let words = visit.say(
-        ["Effect", "A marker is committed with it.", "applied/s", "queued", "behind"],
-        ["效果", "标记已随效果一同提交。", "生效/秒", "排队中", "延迟"],
+        ["Consumed", "Messages applied by your consumers.", "applied/s", "queued", "lag"],
+        ["消费", "消费者已处理的消息。", "生效/秒", "排队中", "延迟"],
     );
     handoff(visit, 2, words, consumers)
 }
@@ -150,9 +156,9 @@ fn rate(per_second: f64) -> String {
     }
 }
 
-/// There is none while nothing happens.
+/// Formats a mean duration, or a dash if there was no traffic.
 fn mean(seconds: Option<f64>) -> String {
-    seconds.map_or_else(|| "–".into(), span)
+    seconds.map_or_else(|| "–".into(), duration)
 }
 
 fn handoff<'n>(
@@ -161,7 +167,7 @@ fn handoff<'n>(
     [title, proof, labels @ ..]: [&str; 5],
     parts: impl Iterator<Item = (&'n str, [Option<String>; 3])>,
 ) -> Markup {
-    let spans = visit.say(["last hour", "last day"], ["最近一小时", "最近一天"]);
+    let periods = visit.say(["last hour", "last day"], ["最近一小时", "最近一天"]);
     html! {
         section.card {
             h2 { span.step { (number + 1) } (title) }
@@ -178,13 +184,13 @@ fn handoff<'n>(
                 }
             }
             @for (place, points) in visit.site.dashboard.board.charts(number).iter().enumerate() {
-                (chart(visit, &format!("chart {number} {place}"), &format!("{}, {}", labels[0], spans[place]), points))
+                (chart(visit, &format!("chart {number} {place}"), &format!("{}, {}", labels[0], periods[place]), points))
             }
         }
     }
 }
 
-/// The present is at the right edge. Where nothing is known, as before the start, there is no line.
+/// Draws a chart with the present at the right edge. Periods without data have no line.
 fn chart(visit: &Visit<'_>, name: &str, caption: &str, points: &[Option<f64>]) -> Markup {
     let highest = points.iter().flatten().copied().fold(0.0, f64::max);
     let (mut path, mut pen) = (String::new(), 'M');

@@ -1,4 +1,5 @@
-//! What pages are made of. Whatever a database or a request says goes in as text, which the templates escape.
+//! Shared page components. Values from databases and requests are always inserted as text, which maud
+//! escapes.
 
 use std::time::Duration;
 
@@ -8,45 +9,45 @@ use maud::{Markup, html};
 
 use super::visit::Visit;
 
-/// A list has so many rows on a page.
+/// Number of rows per page of a list.
 pub const ROWS: u32 = 50;
 
-/// How something stands. It is shown by a sign, never by colour alone.
+/// A status level. Each level has a symbol, so that it does not depend on colour alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mood {
+pub enum Level {
     Bad,
-    Doubtful,
+    Warning,
     Good,
 }
 
-impl Mood {
+impl Level {
     pub fn mark(self, content: impl maud::Render) -> Markup {
         let (class, sign) = match self {
             Self::Bad => ("bad", "✖"),
-            Self::Doubtful => ("doubtful", "▲"),
+            Self::Warning => ("doubtful", "▲"),
             Self::Good => ("good", "✔"),
         };
         html! { span.mood.(class) { span aria-hidden="true" { (sign) } span { (content) } } }
     }
 
-    /// The same as a paragraph that stands out.
+    /// Renders the content as a highlighted paragraph.
     pub fn notice(self, content: impl maud::Render) -> Markup {
         html! { p.notice { (self.mark(content)) } }
     }
 }
 
-/// A stored text. Characters that hide or turn others are made visible.
+/// Renders stored text, escaping invisible and bidirectional characters.
 pub fn text<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
     html! { (stored.into().map_or_else(|| "–".into(), printable)) }
 }
 
-/// A date of a database, to the second.
+/// Renders a database timestamp without its fraction of a second.
 pub fn date<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
     let stored = stored.into();
     html! { span.date title=[stored] { (text(stored.and_then(|date| date.split('.').next()))) } }
 }
 
-/// A whole number, in groups of three digits.
+/// Formats a whole number with thousands separators.
 pub fn grouped(number: f64) -> String {
     let mut digits = format!("{number:.0}");
     for at in (1..digits.len().saturating_sub(2)).rev().step_by(3) {
@@ -55,21 +56,21 @@ pub fn grouped(number: f64) -> String {
     digits
 }
 
-/// A span in its largest unit of which it has two.
-pub fn span(seconds: f64) -> String {
+/// Formats a duration in the largest unit that gives a value of at least 2.
+pub fn duration(seconds: f64) -> String {
     let units = [(86_400.0, "d"), (3_600.0, "h"), (60.0, "min"), (1.0, "s")];
     let (length, unit) =
         units.into_iter().find(|(length, _)| seconds >= 2.0 * length).unwrap_or((0.001, "ms"));
     if seconds > 0.0 { format!("{:.0} {unit}", seconds / length) } else { "0 s".into() }
 }
 
-/// The time of day of a Unix time.
+/// Formats the UTC time of day of a Unix time.
 pub fn clock(time: Duration) -> String {
     let seconds = time.as_secs();
     format!("{:02}:{:02}:{:02} UTC", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
 }
 
-/// Every cell carries its heading, which a narrow screen shows beside it.
+/// Renders a table. Each cell carries its heading, which narrow screens show beside it.
 pub fn table<const N: usize>(headings: [&str; N], rows: impl IntoIterator<Item = [Markup; N]>) -> Markup {
     let mut rows = rows.into_iter().peekable();
     html! {
@@ -86,12 +87,12 @@ pub fn table<const N: usize>(headings: [&str; N], rows: impl IntoIterator<Item =
     }
 }
 
-/// Links of which one is the present page.
+/// Renders links as tabs. The flag marks the current tab.
 pub fn tabs<'t>(links: impl IntoIterator<Item = (&'t str, String, bool)>) -> Markup {
     html! { div.tabs { @for (name, link, is_here) in links { a href=(link) aria-current=[is_here.then_some("true")] { (name) } } } }
 }
 
-/// The command that tells or does the same. A stored word stays one word, whatever a shell would make of it.
+/// Renders the equivalent `consign` command, with each argument quoted for the shell.
 pub fn command(visit: &Visit<'_>, words: &[&str]) -> Markup {
     let line = words.iter().fold("consign".to_owned(), |line, word| line + " " + &quoted(word));
     html! { p.command { code { (line) } button type="button" data-copy hidden { (visit.say("Copy", "复制")) } } }
@@ -116,12 +117,13 @@ pub fn letter_link(visit: &Visit<'_>, id: &LetterId) -> Markup {
     }
 }
 
-/// The note and the buttons of a form, each with its action and its label; nothing for who may not act.
+/// Renders a form's note field and its `(action, label)` buttons, or nothing for a read-only user.
 pub fn actions(visit: &Visit<'_>, buttons: &[(&str, &str)]) -> Markup {
     html! {
         @if visit.may_act() {
             div.actions {
-                // Enter in a field presses the first button of its form, and no key is to change data.
+                // Enter submits with a form's first button. This disabled one keeps a key press from changing
+                // data.
                 button disabled hidden {}
                 label { (visit.say("Note", "备注")) input name="note" maxlength="250" autocomplete="off"; }
                 @for (action, label) in buttons { button name="action" value=(action) { (label) } }
@@ -135,10 +137,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_and_spans_are_short() {
+    fn numbers_and_durations_are_short() {
         assert_eq!([0.0, 999.0, 1000.0, 1_204_331.4].map(grouped), ["0", "999", "1,000", "1,204,331"]);
         assert_eq!(
-            [0.0, 0.031, 119.0, 900.0, 259_200.0].map(span),
+            [0.0, 0.031, 119.0, 900.0, 259_200.0].map(duration),
             ["0 s", "31 ms", "119 s", "15 min", "3 d"]
         );
     }

@@ -1,4 +1,4 @@
-//! What somebody sees of a message. Values stay as they were written: no number passes through a float.
+//! Renders payloads and headers with masking. Values keep their original text, so numbers lose no precision.
 
 use std::collections::BTreeMap;
 
@@ -11,14 +11,14 @@ use super::parts::{table, text};
 use super::visit::Visit;
 
 const MASK: &str = "***";
-/// A longer payload is not taken apart, a deeper member neither, and no more is shown of it.
+/// Larger or more deeply nested payloads are not parsed into fields.
 const BYTES_MAX: usize = 64 << 10;
 const DEPTH_MAX: usize = 32;
 
-/// The values of a JSON payload as written, by their JSON pointers.
+/// The original text of each value in a JSON payload, by JSON pointer.
 pub type Members<'p> = BTreeMap<String, &'p str>;
 
-/// Headers and payload, of which `kept` is there and `bytes` the whole length.
+/// Renders headers and payload. `kept` is the stored part of the payload, and `bytes` its full length.
 pub fn message(visit: &Visit<'_>, headers: &[(String, String)], kept: &[u8], bytes: u64) -> Markup {
     let redact = &visit.site.gate.settings.redact;
     let headers =
@@ -33,30 +33,31 @@ pub fn message(visit: &Visit<'_>, headers: &[(String, String)], kept: &[u8], byt
 pub fn body(visit: &Visit<'_>, kept: &[u8], bytes: u64) -> Markup {
     html! {
         @if !visit.sees_payloads() {
-            p.quiet { (visit.say("You may not see payloads: see payloads of [dashboard].", "你无权查看消息体：见 [dashboard] 的 payloads。")) }
+            p.quiet { (visit.say("You are not allowed to see payloads: see the payloads setting in [dashboard].", "你无权查看消息体：见 [dashboard] 的 payloads。")) }
         } @else if visit.site.gate.settings.redact.is_empty() {
             pre { @for line in Payload::new(kept, bytes).lines().lines() { (line.strip_prefix("    ").unwrap_or(line)) "\n" } }
         } @else if let Some(members) = members(visit, kept) {
-            (table(visit.say(["Member", "Value"], ["字段", "值"]), members.iter().map(|(place, value)| [text(place.as_str()), text(*value)])))
+            (table(visit.say(["Field", "Value"], ["字段", "值"]), members.iter().map(|(place, value)| [text(place.as_str()), text(*value)])))
         } @else {
             p.quiet {
-                (visit.say("It is hidden: it is no JSON, or too large, so nothing in it can be masked.", "已隐藏：它不是 JSON 或过大，无法对其脱敏。"))
+                (visit.say("The payload is hidden, because it is not JSON or is too large for its fields to be \
+                     masked.", "已隐藏：它不是 JSON 或过大，无法对其脱敏。"))
             }
         }
     }
 }
 
-/// `None` for who may not see it, and for what cannot be taken apart.
+/// Returns the masked fields, or `None` if the user may not see payloads or the payload cannot be parsed.
 pub fn members<'p>(visit: &Visit<'_>, payload: &'p [u8]) -> Option<Members<'p>> {
-    taken_apart(payload, &visit.site.gate.settings.redact).filter(|_| visit.sees_payloads())
+    flatten(payload, &visit.site.gate.settings.redact).filter(|_| visit.sees_payloads())
 }
 
-fn taken_apart<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
+fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
     BYTES_MAX.checked_sub(payload.len())?;
     let whole: &RawValue = serde_json::from_slice(unmarked(payload)).ok()?;
     let (mut members, mut open) = (Members::new(), vec![(String::new(), whole.get(), 0)]);
-    // A long name above a long list is repeated in the pointer of each item.
-    let mut room = 4 * BYTES_MAX;
+    // Limit the total size, because a long key above a long array is repeated in every item's pointer.
+    let mut budget = 4 * BYTES_MAX;
     while let Some((place, value, depth)) = open.pop() {
         let inner: Vec<(String, &RawValue)> = match value.as_bytes().first() {
             Some(b'{' | b'[') if depth == DEPTH_MAX => return None,
@@ -73,7 +74,7 @@ fn taken_apart<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> 
         }
         for (name, value) in inner {
             let pointer = format!("{place}/{}", name.replace('~', "~0").replace('/', "~1"));
-            room = room.checked_sub(pointer.len())?;
+            budget = budget.checked_sub(pointer.len())?;
             open.push((
                 pointer,
                 if redact.contains(&name.to_lowercase()) { MASK } else { value.get() },
@@ -84,7 +85,7 @@ fn taken_apart<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> 
     Some(members)
 }
 
-/// A text that holds such a name is masked whole: it may be JSON, or a query, inside a string.
+/// Masks a whole value that mentions a redacted name, because a string may contain JSON or a query.
 fn masked<'v>(name: &str, value: &'v str, redact: &[String]) -> &'v str {
     let plain = serde_json::from_str::<String>(value).as_deref().unwrap_or(value).to_lowercase();
     if redact.iter().any(|secret| *secret == name.to_lowercase() || plain.contains(secret)) {
@@ -102,7 +103,7 @@ mod tests {
     fn members_are_masked_at_any_depth_in_any_spelling_and_numbers_stay_as_written() {
         let payload = br#"{"n": 9007199254740993.10, "a/b": [{"Pin": {"x": 1}}, []], "\u0070in": 2, "in": "{\"pin\": 3}"}"#;
 
-        let members = taken_apart(payload, &["pin".into()]).unwrap();
+        let members = flatten(payload, &["pin".into()]).unwrap();
 
         let expected = [
             ("/a~1b/0/Pin", MASK),
@@ -115,12 +116,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_deep_or_would_swell_is_not_taken_apart() {
+    fn truncated_deep_and_expanding_payloads_are_not_flattened() {
         let deep = format!("{}{}", "[".repeat(99), "]".repeat(99));
         let swelling = format!("{{\"{}\": [{}1]}}", "n".repeat(20_000), "1,".repeat(20_000));
 
         for payload in ["{\"pin\": 1", "pin=1", &deep, &swelling] {
-            assert_eq!(taken_apart(payload.as_bytes(), &[]), None);
+            assert_eq!(flatten(payload.as_bytes(), &[]), None);
         }
     }
 }

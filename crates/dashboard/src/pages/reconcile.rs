@@ -1,4 +1,4 @@
-//! What the checks came to last, and one check with its discrepancies and its history.
+//! The latest result of each check, and a page with one check's discrepancies and history.
 
 use consign_operations::reconcile::checks;
 use consign_store::reconcile::Run;
@@ -6,37 +6,38 @@ use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Mood, ROWS, actions, command, date, event_link, grouped, table, text};
+use super::parts::{Level, ROWS, actions, command, date, event_link, grouped, table, text};
 use super::visit::{Answer, Visit};
 use crate::real;
 use crate::reply::Reply;
-use crate::schedule::Standing;
+use crate::schedule::RunState;
 
-/// Of a check's history, so many runs are shown.
+/// Number of runs shown in a check's history.
 const RUNS: u32 = 20;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
     if let Some(check) = visit.field("check") {
         return one(visit, check).await;
     }
-    // Before the history, which is then as new as what this says.
-    let standing = visit.site.dashboard.schedule.standing();
+    // Read the state first, so that the history is at least as recent.
+    let state = visit.site.dashboard.schedule.state();
     let (home, mut last) = (&visit.store(None).await?.home, Vec::new());
     for check in checks(visit.config) {
         last.push((home.runs(&check, 1).await?.pop(), check));
     }
-    let is_running = matches!(standing, Standing::Runs(_));
+    let is_running = matches!(state, RunState::Running(_));
     let content = html! {
         p.quiet {
             (visit.say(
-                "Each consumer is compared with the sent events that it gets. [[reconcile.check]] adds business rows and balances.",
+                "Each check compares a consumer's sent events (left) with its deduplication records \
+                 (right). [[reconcile.check]] adds checks of business rows and balances.",
                 "每个消费者都会与它应收到的已发送事件对账；[[reconcile.check]] 可再加入业务行和余额。",
             ))
         }
-        @match &standing {
-            Standing::Rests => {},
-            Standing::Runs(line) => (Mood::Doubtful.notice(html! { (visit.say("A run is under way. ", "正在对账。")) (line) })),
-            Standing::Failed(why) => (Mood::Bad.notice(text(why.as_str()))),
+        @match &state {
+            RunState::Idle => {},
+            RunState::Running(line) => (Level::Warning.notice(html! { (visit.say("Reconciliation is running. ", "正在对账。")) (line) })),
+            RunState::Failed(why) => (Level::Bad.notice(text(why.as_str()))),
         }
         (runs(visit, last.iter().map(|(run, check)| (check.as_str(), run.as_ref()))))
         @if !is_running && !last.is_empty() {
@@ -50,7 +51,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
 
 pub async fn run(visit: &Visit<'_>) -> Answer {
     visit.store(None).await?.home.note(&visit.audit(), "reconcile_run", "all checks").await?;
-    visit.site.dashboard.schedule.wish();
+    visit.site.dashboard.schedule.request();
     Ok(Reply::see_other(&visit.link("reconcile", &[])))
 }
 
@@ -59,24 +60,24 @@ async fn one(visit: &Visit<'_>, check: &str) -> Answer {
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
     let (found, history) = (home.discrepancies(check, from, ROWS).await?, home.runs(check, RUNS).await?);
     let rows = found.iter().map(|found| {
-        let tells_values = found.kind == "different" && found.place.is_none();
+        let shows_values = found.kind == "different" && found.place.is_none();
         [
             text(found.kind.as_str()),
             text(found.key.as_str()),
             event_link(visit, found.event_id.as_deref()),
             text(found.place.as_deref()),
-            text(if tells_values { visit.contents().of(&found.detail) } else { &found.detail }),
+            text(if shows_values { visit.contents().of(&found.detail) } else { &found.detail }),
             date(found.first_seen_at.as_deref()),
         ]
     });
     let headings = visit.say(
-        ["Kind", "Key", "Event", "Place", "What", "First seen, UTC"],
+        ["Kind", "Key", "Event", "Place", "Details", "First seen, UTC"],
         ["类别", "键", "事件", "位置", "说明", "首次发现（UTC）"],
     );
     let next = visit.link("reconcile", &[("check", check), ("from", &from.saturating_add(ROWS).to_string())]);
     let content = html! {
         (table(headings, rows))
-        @if found.is_empty() { p.notice { (visit.say("No discrepancy is recorded here.", "这里没有差异记录。")) } }
+        @if found.is_empty() { p.notice { (visit.say("No discrepancies are recorded.", "这里没有差异记录。")) } }
         @if found.len() == ROWS as usize { p { a rel="next" href=(next) { (visit.say("Next page", "下一页")) } } }
         h2 { (visit.say("History", "历史")) }
         (runs(visit, history.iter().map(|run| (check, Some(run)))))
@@ -89,10 +90,12 @@ fn runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Option<&'r R
     let rows = runs.map(|(check, run)| {
         let outcome = run.map(|run| run.outcome.as_ref());
         let result = match outcome {
-            None => Mood::Doubtful.mark(visit.say("never run", "从未运行")),
-            Some(Err(why)) => Mood::Bad.mark(text(why.as_str())),
-            Some(Ok(counts)) if counts.discrepancies() > 0 => Mood::Bad.mark(visit.say("differs", "有差异")),
-            Some(Ok(_)) => Mood::Good.mark(visit.say("agrees", "一致")),
+            None => Level::Warning.mark(visit.say("never run", "从未运行")),
+            Some(Err(why)) => Level::Bad.mark(text(why.as_str())),
+            Some(Ok(counts)) if counts.discrepancies() > 0 => {
+                Level::Bad.mark(visit.say("discrepancies", "有差异"))
+            }
+            Some(Ok(_)) => Level::Good.mark(visit.say("consistent", "一致")),
         };
         let numbers = outcome
             .and_then(Result::ok)
@@ -112,7 +115,7 @@ fn runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Option<&'r R
         ]
     });
     let headings = visit.say(
-        ["Check", "Result", "Left", "Right", "Missing", "Extra", "Different", "Unjudged", "Finished, UTC"],
+        ["Check", "Result", "Left", "Right", "Missing", "Extra", "Different", "Skipped", "Finished, UTC"],
         ["检查", "结果", "左侧", "右侧", "缺失", "多余", "不同", "未判定", "完成时间（UTC）"],
     );
     table(headings, rows)

@@ -1,4 +1,4 @@
-//! A requeue or a discard while it goes on, and what came of each letter.
+//! The progress and results of a bulk requeue or discard.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -10,13 +10,13 @@ use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Mood, letter_link, table, text};
+use super::parts::{Level, letter_link, table, text};
 use super::visit::{Answer, Failure, Visit};
 use crate::bulk::{End, Task};
 use crate::lock;
 use crate::reply::Reply;
 
-/// So many are kept, ended or not.
+/// Maximum number of running and finished tasks kept in memory.
 const TASKS_MAX: usize = 16;
 
 pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> Answer {
@@ -25,7 +25,7 @@ pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit
         let ended = tasks.iter().position(|task| lock(&task.end).is_some()).ok_or_else(|| {
             visit.failure(
                 StatusCode::TOO_MANY_REQUESTS,
-                "Too many tasks are under way: stop one, or wait.",
+                "Too many tasks are running: stop one, or wait.",
                 "进行中的任务过多：请停止一个，或稍候。",
             )
         })?;
@@ -45,11 +45,11 @@ pub async fn stop(visit: &Visit<'_>) -> Answer {
     Ok(Reply::see_other(&link(visit, &task)))
 }
 
-/// Links to those that have not ended.
+/// Renders links to the running tasks.
 pub fn running(visit: &Visit<'_>) -> Markup {
     html! {
         @for task in lock(&visit.site.tasks).iter().filter(|task| lock(&task.end).is_none()) {
-            (Mood::Doubtful.notice(html! { a href=(link(visit, task)) { (visit.say("A task is under way.", "有任务正在进行。")) } }))
+            (Level::Warning.notice(html! { a href=(link(visit, task)) { (visit.say("A task is running.", "有任务正在进行。")) } }))
         }
     }
 }
@@ -59,8 +59,8 @@ pub fn show(visit: &Visit<'_>) -> Answer {
     let end = lock(&task.end).clone();
     let lines = lock(&task.lines).clone();
     let rows = lines.iter().rev().map(|(id, result)| match result {
-        Ok(meaning) => [letter_link(visit, id), Mood::Good.mark(format!("{}: {meaning}", task.verb.done()))],
-        Err(why) => [letter_link(visit, id), Mood::Doubtful.mark(text(why.as_str()))],
+        Ok(meaning) => [letter_link(visit, id), Level::Good.mark(format!("{}: {meaning}", task.verb.done()))],
+        Err(why) => [letter_link(visit, id), Level::Warning.mark(text(why.as_str()))],
     });
     let content = html! {
         p { progress value=(lines.len()) max=(task.letters.len()) {} " " (lines.len()) " / " (task.letters.len()) }
@@ -69,7 +69,7 @@ pub fn show(visit: &Visit<'_>) -> Answer {
         } @else if visit.may_act() {
             form.actions method="post" action=(link(visit, &task)) { button autofocus { (visit.say("Stop", "停止")) } }
         }
-        (table(visit.say(["Letter", "Result"], ["死信", "结果"]), rows))
+        (table(visit.say(["Dead letter", "Result"], ["死信", "结果"]), rows))
     };
     let title = match task.verb {
         Verb::Requeue | Verb::Renew => visit.say("Requeue", "重新入队"),
@@ -81,19 +81,19 @@ pub fn show(visit: &Visit<'_>) -> Answer {
 
 fn ending(visit: &Visit<'_>, end: &End) -> Markup {
     let why = match end {
-        End::Finished => return Mood::Good.notice(visit.say("Finished.", "已完成。")),
-        End::Stopped => html! { (visit.say("Somebody asked for that.", "有人要求停止。")) },
-        End::DiedAgain(id, reason) => {
-            html! { (letter_link(visit, id)) (visit.say(" died again: ", " 再次成为死信：")) (text(reason.as_str())) }
+        End::Finished => return Level::Good.notice(visit.say("Finished.", "已完成。")),
+        End::Stopped => html! { (visit.say("An operator stopped the task.", "有人要求停止。")) },
+        End::DeadAgain(id, reason) => {
+            html! { (letter_link(visit, id)) (visit.say(" failed again: ", " 再次成为死信：")) (text(reason.as_str())) }
         }
         End::Waits(id) => html! {
             (letter_link(visit, id))
-            (visit.say(" has not come through: it is still refused, or nobody works on it.", " 尚未通过：它仍被拒绝，或没有进程在处理它。"))
+            (visit.say(" has not been processed: it is still failing, or no relay or consumer is running.", " 尚未通过：它仍被拒绝，或没有进程在处理它。"))
         },
         End::Failed(why) => text(why.as_str()),
     };
-    Mood::Bad
-        .notice(html! { (visit.say("Stopped, and the rest is untouched. ", "已停止，其余未作改动。")) (why) })
+    Level::Bad
+        .notice(html! { (visit.say("Stopped. The remaining dead letters are unchanged. ", "已停止，其余未作改动。")) (why) })
 }
 
 fn link(visit: &Visit<'_>, task: &Task) -> String {
@@ -105,7 +105,8 @@ fn find(visit: &Visit<'_>) -> Result<Arc<Task>, Failure> {
         || {
             visit.failure(
                 StatusCode::NOT_FOUND,
-                "A task is known only to the process that began it. What it did stands in the audit.",
+                "This process does not know the task. Tasks exist only in the process that started them; \
+                 see the Audit page for the results.",
                 "任务只保存在发起它的进程中。它做过什么，请查看审计记录。",
             )
         },

@@ -1,4 +1,4 @@
-//! One request for a page: who asks for what, and in which language.
+//! One page request: its user, parameters, language and theme.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,11 +18,11 @@ use maud::{Markup, html};
 use percent_encoding::percent_decode_str;
 
 use super::Site;
-use crate::access::{Entrance, Refusal, Visitor, cookies};
+use crate::access::{AuthMethod, Refusal, Visitor, cookies};
 use crate::reply::Reply;
 use crate::{HOME, lock, store_of};
 
-/// What people choose by a link and a cookie keeps: its name, and what it may be.
+/// The name and allowed values of a preference, which a link sets and a cookie stores.
 type Choice = (&'static str, &'static [&'static str]);
 
 const LANGUAGE: Choice = ("language", &["en", "zh"]);
@@ -31,7 +31,7 @@ const CHOICE_LASTS: Duration = Duration::from_hours(365 * 24);
 
 pub type Answer = Result<Reply, Failure>;
 
-/// Why a page cannot be shown, or an action was not done.
+/// Why a page or action failed.
 #[derive(Debug)]
 pub struct Failure {
     pub status: StatusCode,
@@ -43,15 +43,15 @@ pub struct Visit<'v> {
     pub config: &'v Config,
     pub peer: IpAddr,
     pub visitor: Result<Visitor, Refusal>,
-    /// The first step of the path, and the rest of it.
+    /// The first path segment. `subject` is the rest of the path.
     pub page: &'v str,
     pub subject: Option<String>,
     pub language: &'static str,
     pub theme: &'static str,
     head: &'v Parts,
-    /// Those of the query, then those of a form.
+    /// The query parameters, followed by the form fields.
     fields: Vec<(String, String)>,
-    /// What a script keeps up to date, by name.
+    /// The values that the page's script refreshes, by name.
     pub live: Mutex<BTreeMap<String, String>>,
 }
 
@@ -87,7 +87,8 @@ impl<'v> Visit<'v> {
         self.fields.extend(form_urlencoded::parse(form).into_owned());
     }
 
-    /// Every text stands in both languages where it is used, so that none can be left behind.
+    /// Picks the text for the user's language. Taking both as arguments ensures that no translation is
+    /// missing.
     pub fn say<T>(&self, english: T, chinese: T) -> T {
         if self.language == "zh" { chinese } else { english }
     }
@@ -103,12 +104,12 @@ impl<'v> Visit<'v> {
         self.fields(name).next()
     }
 
-    /// The number in the path.
+    /// Parses the id in the path.
     pub fn numbered<T: FromStr>(&self) -> Result<T, Failure> {
         self.subject.as_ref().and_then(|subject| subject.parse().ok()).ok_or_else(|| self.not_found())
     }
 
-    /// The outbox that the request names, else the first one.
+    /// Returns the outbox that the request names, or else the first one.
     pub fn outbox(&self) -> Result<&'v OutboxConfig, Failure> {
         let named = self.field("outbox");
         self.config
@@ -118,15 +119,16 @@ impl<'v> Visit<'v> {
             .ok_or_else(|| self.not_found())
     }
 
-    /// Every link is made here. Stored texts go into the query, where neither browser nor proxy makes anything of `..` or `/`.
+    /// Builds a link. Stored text belongs in `fields`, where browsers and proxies do not interpret `..` or
+    /// `/`.
     pub fn link(&self, path: &str, fields: &[(&str, &str)]) -> String {
         let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
-        // Browsers read two slashes, leaning either way, as the beginning of another host.
+        // Browsers treat two leading slashes or backslashes as the start of another host.
         let path = path.trim_start_matches(|first: char| !first.is_ascii_alphabetic() && first != '?');
         format!("{}/{path}{}{query}", self.site.prefix(), if fields.is_empty() { "" } else { "?" })
     }
 
-    /// The link to this very page, with another choice or none.
+    /// Returns the link to the current page, optionally with a changed preference.
     pub fn again(&self, choice: Option<(&str, &str)>) -> String {
         let fields: Vec<_> =
             query(self.head).filter(|(name, _)| name != LANGUAGE.0 && name != THEME.0).collect();
@@ -139,12 +141,11 @@ impl<'v> Visit<'v> {
         self.fields(choice.0).chain(cookies(&self.head.headers, &cookie)).find_map(|word| among(choice, word))
     }
 
-    /// The value of `Set-Cookie` in the response.
     pub fn cookie(&self, name: &str, value: &str, lasts: Duration) -> String {
         self.site.gate.cookie(&self.head.headers, name, value, lasts)
     }
 
-    /// The cookie for what the request has chosen.
+    /// Returns the cookie that stores a preference set by this request.
     pub fn chosen(&self) -> Option<String> {
         [LANGUAGE, THEME].into_iter().find_map(|choice| {
             let word = among(choice, self.field(choice.0)?)?;
@@ -152,7 +153,7 @@ impl<'v> Visit<'v> {
         })
     }
 
-    /// A text that a script keeps up to date.
+    /// Renders a value that the page's script refreshes.
     pub fn live(&self, name: impl Into<String>, text: impl Into<String>) -> Markup {
         let (name, text) = (name.into(), text.into());
         let shown = html! { span data-live=(name) { (text) } };
@@ -160,7 +161,7 @@ impl<'v> Visit<'v> {
         shown
     }
 
-    pub fn came_by(&self, entrance: Entrance) -> bool {
+    pub fn came_by(&self, entrance: AuthMethod) -> bool {
         self.visitor.as_ref().is_ok_and(|visitor| visitor.by == entrance)
     }
 
@@ -176,7 +177,8 @@ impl<'v> Visit<'v> {
         self.site.gate.settings.payloads.is_some_and(|needed| self.has(needed))
     }
 
-    /// A compared value has the name of its column, so nobody can tell whether it is a member that is masked.
+    /// Hides compared values if any field is redacted, since a column name does not reveal which field it
+    /// came from.
     pub fn contents(&self) -> Contents {
         if self.sees_payloads() && self.site.gate.settings.redact.is_empty() {
             Contents::Shown
@@ -185,7 +187,6 @@ impl<'v> Visit<'v> {
         }
     }
 
-    /// Who acts, and the note.
     pub fn audit(&self) -> Audit {
         let actor = self.visitor.as_ref().map(|visitor| visitor.name.clone()).unwrap_or_default();
         Audit {
@@ -194,24 +195,26 @@ impl<'v> Visit<'v> {
         }
     }
 
-    /// The same for what nobody does without saying why.
+    /// Like `audit`, but fails if the note is empty.
     pub fn audit_with_note(&self) -> Result<Audit, Failure> {
         Some(self.audit()).filter(|audit| audit.detail.is_some()).ok_or_else(|| {
             self.failure(
                 StatusCode::BAD_REQUEST,
-                "Nothing was done: go back, and say why in the note.",
+                "Nothing was changed, because this action requires a note. Go back and enter the reason in \
+                 the Note field.",
                 "未执行任何操作：请返回并在备注中写明原因。",
             )
         })
     }
 
-    /// The databases, unless that of the outbox, or that of `[store]`, is known to be away: nobody is to wait for that.
+    /// Returns the store. Fails immediately if the database of `outbox`, or of `[store]`, is known to be
+    /// unavailable.
     pub async fn store(&self, outbox: Option<&OutboxConfig>) -> Result<&'v Store, Failure> {
         let dashboard = &self.site.dashboard;
-        if lock(&dashboard.away).contains_key(&outbox.map_or_else(|| HOME.to_owned(), store_of)) {
+        if lock(&dashboard.outages).contains_key(&outbox.map_or_else(|| HOME.to_owned(), store_of)) {
             return Err(self.failure(
                 StatusCode::SERVICE_UNAVAILABLE,
-                "This page needs the database.",
+                "This page needs the database, which is unavailable.",
                 "此页面需要访问数据库。",
             ));
         }
@@ -236,7 +239,7 @@ fn among((_, words): Choice, word: &str) -> Option<&'static str> {
 }
 
 impl<E: Into<anyhow::Error>> From<E> for Failure {
-    /// What a store cannot do may pass. Everything else is a refusal of what was asked.
+    /// Maps database failures, which may be temporary, to 503, and rejected requests to 422.
     fn from(error: E) -> Self {
         let error = error.into();
         let status = match error.downcast_ref::<StoreError>() {

@@ -1,4 +1,4 @@
-//! Requeue and discard: small batches, each in a transaction of its own with its lines of the audit.
+//! Requeues and discards dead letters in small batches. Each batch and its audit rows share a transaction.
 
 use std::collections::{HashMap, HashSet};
 
@@ -10,33 +10,30 @@ use consign_store::record::Audit;
 use super::letter::{self, Letter, LetterId};
 use crate::effects;
 
-/// Decides in somebody's name.
+/// Requeues or discards dead letters on behalf of an operator.
 pub struct Decider<'a> {
     pub store: &'a Store,
     pub config: &'a Config,
-    /// Who, and why.
     pub audit: Audit,
 }
 
-/// Something is out on its way in spite of its status.
-const MAYBE_SENT: &str = "; an earlier publish of it may have reached its consumers";
+/// Warning for an event whose earlier publish had an unknown outcome.
+const MAYBE_SENT: &str = "; an earlier publish may already have reached its consumers";
 
-/// An owner publishes rows that are still NEW.
+/// Warning for exclusive mode, where the leader publishes rows while they are still NEW.
 const MAYBE_READ: &str =
-    "; if it was due, the owner of the outbox may have read it, and publishes it all the same";
+    "; if the event was due, the leader may already have read it and will still publish it";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
-    /// Try again.
     Requeue,
-    /// Try again under a new key, whatever came of earlier copies at a provider.
+    /// Requeue with a new idempotency key, regardless of earlier calls to the provider.
     Renew,
-    /// Give up for good.
     Discard,
 }
 
 impl Verb {
-    /// What became of a letter.
+    /// Returns the past tense, for messages and JSON keys.
     pub const fn done(self) -> &'static str {
         match self {
             Self::Requeue | Self::Renew => "requeued",
@@ -46,14 +43,16 @@ impl Verb {
 
     const fn meaning(self, id: &LetterId) -> &'static str {
         match (self, id) {
-            (Self::Requeue, LetterId::Event { .. }) => "a relay publishes it again under the same event id",
-            (Self::Renew, LetterId::Event { .. }) => "a relay sends it as a new effect, under a new key",
-            (Self::Requeue | Self::Renew, LetterId::Delivery(_)) => "its consumer processes it again",
-            (Self::Discard, _) => "it stays in its table",
+            (Self::Requeue, LetterId::Event { .. }) => "a relay will publish it again with the same event id",
+            (Self::Renew, LetterId::Event { .. }) => {
+                "a relay will send it as a new call with a new idempotency key"
+            }
+            (Self::Requeue | Self::Renew, LetterId::Delivery(_)) => "its consumer will process it again",
+            (Self::Discard, _) => "the row stays in its table",
         }
     }
 
-    /// The statuses an event must have.
+    /// Returns the event statuses to which this action applies.
     const fn statuses(self) -> &'static [&'static str] {
         match self {
             Self::Requeue | Self::Renew => &["DEAD"],
@@ -61,21 +60,19 @@ impl Verb {
         }
     }
 
-    /// Why an event was not changed that has this status a moment later.
+    /// Explains why an event was not changed, given the status that was read afterwards.
     fn refusal(self, status: &str) -> String {
         let statuses = self.statuses();
         if statuses.contains(&status) || (self, status) == (Self::Discard, "SENDING") {
-            return "a relay had the event at that moment; try again".to_owned();
+            return "a relay had claimed the event at that moment; try again".to_owned();
         }
         format!("the event is {status}, and only an event that is {} can be changed", statuses.join(" or "))
     }
 }
 
 impl Decider<'_> {
-    /// Decides about one of [`batches`]. For each letter: what that means for it, or why it stays as it is.
-    ///
-    /// # Errors
-    /// The store refused the whole batch.
+    /// Applies `verb` to one of the [`batches`], and returns a description or an error for each dead letter.
+    /// The outer error means that the whole batch failed.
     pub async fn decide(
         &self,
         verb: Verb,
@@ -84,11 +81,11 @@ impl Decider<'_> {
         let withheld = self.withheld(verb, batch).await?;
         let why_withheld = |id: &LetterId| withheld.get(&event_id(id)?);
         let free: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
-        let decided = self.carry_out(verb, &free).await?;
+        let decided = self.execute(verb, &free).await?;
         let maybe_sent = self.maybe_sent(batch).await;
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
-            let doubt = if maybe_sent.contains(id) {
+            let warning = if maybe_sent.contains(id) {
                 MAYBE_SENT
             } else if verb == Verb::Discard && self.config.relay.exclusive && event_id(id).is_some() {
                 MAYBE_READ
@@ -96,9 +93,9 @@ impl Decider<'_> {
                 ""
             };
             results.push(if decided.contains(id) {
-                Ok(format!("{}{doubt}", verb.meaning(id)))
+                Ok(format!("{}{warning}", verb.meaning(id)))
             } else if let Some(why) = why_withheld(id) {
-                Err(anyhow::anyhow!("the effect {why}"))
+                Err(anyhow::anyhow!("the HTTP call {why}"))
             } else {
                 Err(self.unchanged(id, verb).await)
             });
@@ -114,20 +111,20 @@ impl Decider<'_> {
         effects::withheld(self.config, &outbox, &batch.iter().filter_map(event_id).collect::<Vec<_>>()).await
     }
 
-    /// Those events of the batch that may have reached the broker. Whoever cannot be asked knows of none.
+    /// Returns the events that may have reached the broker, or an empty set if the query fails.
     async fn maybe_sent(&self, batch: &[LetterId]) -> HashSet<LetterId> {
         let [LetterId::Event { outbox: name, .. }, ..] = batch else { return HashSet::new() };
-        let asking = async {
+        let query = async {
             let outbox = self.store.outbox(letter::outbox(self.config, name.as_deref())?)?;
             let ids: Vec<EventId> = batch.iter().filter_map(event_id).collect();
             anyhow::Ok(outbox.maybe_sent(&ids).await?)
         };
-        let found = asking.await.unwrap_or_default();
+        let found = query.await.unwrap_or_default();
         found.into_iter().map(|event_id| LetterId::Event { outbox: name.clone(), event_id }).collect()
     }
 
-    /// Those of the batch that were changed.
-    async fn carry_out(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<HashSet<LetterId>> {
+    /// Updates the batch and returns the dead letters that changed.
+    async fn execute(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<HashSet<LetterId>> {
         let (store, audit) = (self.store, &self.audit);
         let mut decided = HashSet::new();
         match batch {
@@ -162,14 +159,14 @@ impl Decider<'_> {
         Ok(decided)
     }
 
-    /// Why nothing was changed.
+    /// Explains why a dead letter was not changed.
     async fn unchanged(&self, id: &LetterId, verb: Verb) -> anyhow::Error {
         match super::find(self.store, self.config, id).await {
             Ok(Some(Letter::Event { event, .. })) => anyhow::anyhow!(verb.refusal(&event.status)),
             Ok(Some(Letter::Delivery(delivery))) => anyhow::anyhow!(
-                "was {} at {} already",
-                delivery.resolution.as_deref().unwrap_or("dealt with"),
-                delivery.resolved_at.as_deref().unwrap_or("some time")
+                "the delivery was already {} at {}",
+                delivery.resolution.as_deref().unwrap_or("resolved"),
+                delivery.resolved_at.as_deref().unwrap_or("an unknown time")
             ),
             Ok(None) => anyhow::anyhow!(super::missing(id)),
             Err(error) => error,
@@ -177,7 +174,8 @@ impl Decider<'_> {
     }
 }
 
-/// Cuts letters into batches of one table each. A delivery is a batch of its own: it is put back with its message.
+/// Splits ids into batches of one table each. Each delivery is its own batch, as its message is copied back
+/// too.
 pub fn batches(ids: &[LetterId], size: usize) -> impl Iterator<Item = &[LetterId]> {
     let together = |one: &LetterId, other: &LetterId| match (one, other) {
         (LetterId::Event { outbox: one, .. }, LetterId::Event { outbox: other, .. }) => one == other,
@@ -198,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_meets_a_claim_is_told_to_try_again_and_nobody_else_is() {
+    fn only_a_race_with_a_relay_suggests_trying_again() {
         for status in ["NEW", "SENDING", "DEAD"] {
             assert!(Verb::Discard.refusal(status).ends_with("try again"), "{status}");
         }

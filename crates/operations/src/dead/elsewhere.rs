@@ -1,11 +1,11 @@
-//! Dead letters that are in no table: consumers with a `dead_letter` publish them to a broker.
+//! Notes about consumers with a `dead_letter` route, whose dead letters go to a broker instead of a table.
 
 use consign_config::{Config, DestinationConfig, RocketMqConfig};
 use consign_core::route::Route;
 
 use crate::reach;
 
-/// One note for each consumer whose dead letters are elsewhere; of one consumer when it is named.
+/// Returns a note for each such consumer, or only for `consumer` if it is given.
 pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
     let mut notes = Vec::new();
     for declared in &config.consumers {
@@ -25,13 +25,13 @@ pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
     notes
 }
 
-/// The queues that a route leads to, as far as the config tells.
+/// Describes the queues that a route leads to, according to the config.
 fn place(config: &Config, route: &Route) -> String {
     if let Some(DestinationConfig::RocketMq(cluster)) = config.destinations.get(&route.destination) {
         return topic_place(cluster, &route.key);
     }
     match reach::queues(config, route, "").as_slice() {
-        [] => "and no queue of the config is bound for it: ask the broker".into(),
+        [] => "and the config binds no queue to that key: check the broker".into(),
         [queue] => format!("which is queue {queue:?}"),
         queues => format!(
             "which is queues {}",
@@ -40,7 +40,7 @@ fn place(config: &Config, route: &Route) -> String {
     }
 }
 
-/// The topic that a route key is, and who reads it.
+/// Describes a RocketMQ topic by the consumer groups that read it.
 fn topic_place(cluster: &RocketMqConfig, topic: &str) -> String {
     let readers = cluster.groups.iter().filter(|group| group.subscription.topic == topic);
     let readers: Vec<String> = readers.map(|group| format!("{:?}", group.name)).collect();

@@ -1,4 +1,4 @@
-//! A dead letter of either side under one name: an event of the outbox that was given up, or a delivery.
+//! One type for both kinds of dead letter: DEAD outbox events and dead deliveries.
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,42 +14,30 @@ use serde_json::{Map, Value, json};
 
 use crate::reach;
 
-/// The name of a dead letter on the command line.
+/// The id of a dead letter on the command line.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum LetterId {
-    /// `outbox:EVENT_ID`, or `outbox/NAME:EVENT_ID` where there are several.
-    Event {
-        /// The outbox's name, when it is given.
-        outbox: Option<String>,
-        event_id: String,
-    },
+    /// `outbox:EVENT_ID`, or `outbox/NAME:EVENT_ID` if there are several outboxes.
+    Event { outbox: Option<String>, event_id: String },
     /// `delivery:ID`.
     Delivery(i64),
 }
 
-/// A dead letter.
 #[derive(Clone, Debug)]
 pub enum Letter {
-    /// An event of an outbox.
-    Event {
-        id: LetterId,
-        /// The outbox's name.
-        outbox: String,
-        /// What is known about it.
-        event: DeadEvent,
-    },
+    Event { id: LetterId, outbox: String, event: DeadEvent },
     Delivery(DeadDeliveryRecord),
 }
 
 impl LetterId {
-    /// The name of an event; its outbox is named only where there are several.
+    /// Returns an event's id, which includes the outbox only if there are several.
     pub fn of_event(config: &Config, outbox: &OutboxConfig, event_id: &str) -> Self {
         let outbox = (config.outboxes.len() > 1).then(|| outbox.name.clone());
         Self::Event { outbox, event_id: event_id.into() }
     }
 
-    /// The letter that somebody means. An event of no named outbox is one of that whose prefix its id has.
-    pub fn meant(config: &Config, text: &str) -> anyhow::Result<Self> {
+    /// Parses an id from user input. If it names no outbox, the prefix of the event id selects the outbox.
+    pub fn parse_for(config: &Config, text: &str) -> anyhow::Result<Self> {
         let id = text.parse()?;
         let Self::Event { outbox: None, event_id } = &id else { return Ok(id) };
         let outbox = OutboxConfig::named_by(&config.outboxes, event_id);
@@ -57,7 +45,7 @@ impl LetterId {
     }
 }
 
-/// The outbox that a name means.
+/// Returns the outbox with this name, or the only outbox if `name` is `None`.
 pub fn outbox<'a>(config: &'a Config, name: Option<&str>) -> anyhow::Result<&'a OutboxConfig> {
     let names = || config.outboxes.iter().map(|outbox| outbox.name.as_str()).collect::<Vec<_>>().join(", ");
     match (name, config.outboxes.as_slice()) {
@@ -86,14 +74,14 @@ impl FromStr for LetterId {
     fn from_str(text: &str) -> anyhow::Result<Self> {
         const FORMS: &str =
             "write delivery:ID, outbox:EVENT_ID or outbox/NAME:EVENT_ID, as `consign dead list` does";
-        let bad = || anyhow::anyhow!("{text:?} names no dead letter: {FORMS}");
-        // What a log, a broker or a consumer shows is the event's id alone.
+        let bad = || anyhow::anyhow!("{text:?} is not a dead letter id: {FORMS}");
+        // Accept a plain event id, which is what logs, brokers and consumers show.
         let side = text.split([':', '/']).next().unwrap_or_default();
         let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
         if !is_number && !["outbox", "delivery", "inbox"].contains(&side) {
             return Ok(Self::Event { outbox: None, event_id: text.into() });
         }
-        // An event id may hold colons, an outbox's name may not.
+        // An event id may contain colons, but an outbox name cannot.
         let (side, id) = text.split_once(':').filter(|(_, id)| !id.is_empty()).ok_or_else(bad)?;
         match side.split_once('/') {
             None if side == "delivery" => {
@@ -109,7 +97,7 @@ impl FromStr for LetterId {
 }
 
 impl Letter {
-    /// The letter of an event. Where the row names no destination, it gets the one that the routes give it.
+    /// Wraps a dead event. If its row has no destination, the routes supply one.
     pub(crate) fn of_event(
         config: &Config,
         id: LetterId,
@@ -128,7 +116,7 @@ impl Letter {
         }
     }
 
-    /// Whether it waits for a decision.
+    /// Returns whether the dead letter is still unresolved.
     pub fn is_dead(&self) -> bool {
         match self {
             Self::Event { event, .. } => event.status == "DEAD",
@@ -136,7 +124,8 @@ impl Letter {
         }
     }
 
-    /// When it died, as far as that is kept: the delivery's last time, or when the event was written.
+    /// Returns when a delivery last failed or when an event was written, which is the closest stored
+    /// timestamp.
     pub fn at(&self) -> &str {
         match self {
             Self::Event { event, .. } => event.created_at.as_deref().unwrap_or_default(),
@@ -144,7 +133,6 @@ impl Letter {
         }
     }
 
-    /// Why, when that is kept.
     pub fn reason(&self) -> Option<&str> {
         match self {
             Self::Event { event, .. } => event.last_error.as_deref().or(event.last_outcome.as_deref()),
@@ -159,7 +147,6 @@ impl Letter {
         }
     }
 
-    /// Its business key, when it is known.
     pub fn key(&self) -> Option<&str> {
         match self {
             Self::Event { event, .. } => event.business_key.as_deref(),
@@ -167,7 +154,7 @@ impl Letter {
         }
     }
 
-    /// The event's destination, or the delivery's consumer.
+    /// Returns the event's destination or the delivery's consumer.
     pub fn addressee(&self) -> Option<&str> {
         match self {
             Self::Event { event, .. } => event.destination.as_deref(),
@@ -175,7 +162,6 @@ impl Letter {
         }
     }
 
-    /// How often it was tried, when that is kept.
     pub fn attempts(&self) -> Option<u32> {
         match self {
             Self::Event { event, .. } => Some(event.attempts),
@@ -183,7 +169,7 @@ impl Letter {
         }
     }
 
-    /// What lists and pages say, payload and headers left out.
+    /// Returns the fields for lists and pages, without payload and headers.
     pub fn facts(&self) -> Map<String, Value> {
         let facts = match self {
             Self::Event { id, outbox, event } => json!({
@@ -208,7 +194,7 @@ impl Letter {
         }
     }
 
-    /// The message's headers; those of events are made when they are published.
+    /// Returns a delivery's headers. An event has none here, because they are generated when it is published.
     pub fn headers(&self) -> &[(String, String)] {
         let headers: Option<&Headers> = match self {
             Self::Event { .. } => None,
@@ -217,7 +203,7 @@ impl Letter {
         headers.map_or(&[], |headers| headers)
     }
 
-    /// A delivery as its consumer would get it again.
+    /// Rebuilds the message that the consumer would receive after a requeue.
     pub fn message(&self) -> Option<Message> {
         let Self::Delivery(delivery) = self else { return None };
         Some(Message {
@@ -231,7 +217,6 @@ impl Letter {
         })
     }
 
-    /// Its payload, when there is one.
     pub fn payload(&self) -> Option<Payload<'_>> {
         match self {
             Self::Event { event, .. } => {
@@ -244,13 +229,13 @@ impl Letter {
     }
 }
 
-/// The event that somebody means, and its outbox.
+/// Parses an event id from user input, and returns it with its outbox.
 pub fn event<'c>(config: &'c Config, text: &str) -> anyhow::Result<(&'c OutboxConfig, EventId)> {
-    match LetterId::meant(config, text)? {
+    match LetterId::parse_for(config, text)? {
         LetterId::Event { outbox: name, event_id } => {
             Ok((outbox(config, name.as_deref())?, EventId::stored(event_id)))
         }
-        LetterId::Delivery(_) => anyhow::bail!("{text} is a delivery: name an event"),
+        LetterId::Delivery(_) => anyhow::bail!("{text} is a delivery, but this command needs an event id"),
     }
 }
 
@@ -274,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn other_names_are_refused_with_the_forms() {
+    fn an_invalid_id_is_rejected_with_the_valid_forms() {
         for text in [
             "",
             "7",

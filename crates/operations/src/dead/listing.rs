@@ -1,4 +1,4 @@
-//! Filters, and both sides in one list.
+//! Filters dead events and dead deliveries, and merges them into one list.
 
 use std::time::Duration;
 
@@ -11,53 +11,52 @@ use super::elsewhere;
 use super::letter::{Letter, LetterId};
 use crate::age;
 
-/// A plan counts no further than this.
+/// Maximum number of dead letters that a dry run counts.
 pub const COUNTED_MAX: u32 = 100_000;
 
-/// Which dead letters are meant.
+/// The filters that select dead letters.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Filters {
-    /// Of this side only.
+    /// Only dead letters of the outbox, or only those of consumers.
     #[arg(long, value_enum)]
     side: Option<Side>,
-    /// Of this event type or message type.
+    /// Only this event or message type.
     #[arg(long = "type", value_name = "TYPE")]
     letter_type: Option<String>,
-    /// Events for this destination: their row names it, or the routes send their type there.
+    /// Only events for this destination, whether their row names it or a route selects it.
     #[arg(long, value_name = "NAME")]
     destination: Option<String>,
-    /// Deliveries of this consumer.
+    /// Only deliveries of this consumer.
     #[arg(long, value_name = "NAME")]
     consumer: Option<String>,
-    /// Whose reason holds this text.
+    /// Only dead letters whose failure reason contains this text.
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// Deliveries that died, and events that were written, longer ago than this: 90s, 15m, 2h, 30d.
+    /// Only deliveries that failed, and events that were written, longer ago than this: 90s, 15m, 2h, 30d.
     #[arg(long, value_name = "AGE", value_parser = age::parse)]
     older_than: Option<Duration>,
 }
 
-/// The two sides of the chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Side {
-    /// Events that a relay gave up.
+    /// Events that a relay could not publish.
     Outbox,
-    /// Deliveries that a consumer gave up.
+    /// Messages that a consumer could not process.
     Inbox,
 }
 
-/// What the filters let through.
+/// The dead letters that match the filters.
 #[derive(Debug, Default)]
 pub struct Listing {
-    /// The letters, the oldest first.
+    /// Oldest first.
     pub letters: Vec<Letter>,
-    /// What the list cannot show.
+    /// Notes about dead letters that the list cannot include.
     pub notes: Vec<String>,
     pub more: bool,
 }
 
 impl Filters {
-    /// Whether any is set.
+    /// Returns whether any filter is set.
     pub const fn any(&self) -> bool {
         self.side.is_some()
             || self.letter_type.is_some()
@@ -67,19 +66,19 @@ impl Filters {
             || self.older_than.is_some()
     }
 
-    /// The same, and at least this old.
+    /// Returns these filters with a minimum age of at least `age`.
     pub(super) fn older(&self, age: Duration) -> Self {
         Self { older_than: Some(self.older_than.map_or(age, |own| own.max(age))), ..self.clone() }
     }
 
-    /// The same, narrowed to letters with this reason; `None` when the filter by reason excludes them.
+    /// Narrows the filters to `reason`. Returns `None` if the existing reason filter excludes it.
     pub(super) fn with_reason(&self, reason: &str) -> Option<Self> {
         let passes = self.reason.as_ref().is_none_or(|own| reason.contains(own));
         passes.then(|| Self { reason: Some(reason.to_owned()), ..self.clone() })
     }
 
-    /// Filters that nothing can pass.
-    pub fn mistake(&self) -> Option<String> {
+    /// Returns an error message if the filters contradict each other.
+    pub fn usage_error(&self) -> Option<String> {
         match (&self.destination, &self.consumer, self.side) {
             (Some(_), Some(_), _) => {
                 Some("--destination is for events and --consumer is for deliveries: give one of them".into())
@@ -94,7 +93,8 @@ impl Filters {
         }
     }
 
-    /// At most `limit` letters that pass. A side without tables gets a note, or an error when it was asked for.
+    /// Lists up to `limit` matches. A side without tables yields a note, or an error if it was selected
+    /// explicitly.
     pub async fn letters(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Listing> {
         let mut listing = Listing::default();
         let mut failed = None;
@@ -115,7 +115,7 @@ impl Filters {
                 Err(error) => {
                     let missing = missing_schema(&error).filter(|_| self.only_side().is_none());
                     let Some(missing) = missing else { return Err(error) };
-                    listing.notes.push(format!("{} is left out: {missing}", side.words()));
+                    listing.notes.push(format!("{} is not listed: {missing}", side.words()));
                     failed = Some(error);
                 }
             }
@@ -126,7 +126,7 @@ impl Filters {
         if self.only_side() != Some(Side::Outbox) {
             listing.notes.extend(elsewhere::notes(config, self.consumer.as_deref()));
         }
-        // Both sides have dates of one form, from one server.
+        // Both sides use the same timestamp format and the same server's clock.
         listing.letters.sort_by(|one, other| one.at().cmp(other.at()));
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         listing.more = listing.letters.len() > limit;
@@ -159,7 +159,7 @@ impl Filters {
             event_type: self.letter_type.clone(),
             reason_contains: self.reason.clone(),
             older_than: self.older_than,
-            // One more than asked for tells whether there are more.
+            // Read one extra row to detect whether the list is truncated.
             limit: limit.saturating_add(1),
             ..DeadFilter::default()
         }
@@ -170,7 +170,7 @@ impl Filters {
         [Side::Outbox, Side::Inbox].into_iter().filter(move |side| only.is_none_or(|only| only == *side))
     }
 
-    /// The side that was asked for, by its name or by what only it has.
+    /// Returns the side that `--side`, `--destination` or `--consumer` selects.
     fn only_side(&self) -> Option<Side> {
         let by_destination = self.destination.is_some().then_some(Side::Outbox);
         let by_consumer = self.consumer.is_some().then_some(Side::Inbox);
@@ -192,17 +192,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn filters_that_nothing_can_pass_are_refused() {
+    fn contradictory_filters_are_rejected() {
         let name = || Some("x".to_owned());
-        let mistaken = [
+        let contradictory = [
             Filters { destination: name(), consumer: name(), ..Filters::default() },
             Filters { destination: name(), side: Some(Side::Inbox), ..Filters::default() },
             Filters { consumer: name(), side: Some(Side::Outbox), ..Filters::default() },
         ];
 
-        assert!(mistaken.iter().all(|filters| filters.mistake().is_some()));
+        assert!(contradictory.iter().all(|filters| filters.usage_error().is_some()));
         assert_eq!(
-            Filters { consumer: name(), side: Some(Side::Inbox), ..Filters::default() }.mistake(),
+            Filters { consumer: name(), side: Some(Side::Inbox), ..Filters::default() }.usage_error(),
             None
         );
     }

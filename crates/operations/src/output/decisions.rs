@@ -1,4 +1,4 @@
-//! What became of each record that somebody decided about: told line by line, or as one document at the end.
+//! Reports the result for each record of a bulk command, line by line or as one JSON document.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::Exit;
 use super::{print, print_json, printable};
 
-/// The answers of a command that was given several records.
+/// The results of a command that changes several records.
 #[derive(Debug)]
 pub struct Decisions {
     form: Form,
@@ -15,32 +15,27 @@ pub struct Decisions {
     failed: Vec<Value>,
 }
 
-/// How answers are told.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// A line for each, at once.
+    /// One line per record, printed immediately.
     Lines,
-    /// One JSON document.
+    /// One JSON document at the end.
     Json,
 }
 
 impl Form {
-    /// JSON when it was asked for.
     pub const fn of(json: bool) -> Self {
         if json { Self::Json } else { Self::Lines }
     }
 }
 
 impl Decisions {
-    /// No answers yet.
     pub const fn new(form: Form) -> Self {
         Self { form, done: Vec::new(), failed: Vec::new() }
     }
 
-    /// A record was changed; `word` says how, and `text` what that means.
-    ///
-    /// # Errors
-    /// Stdout is gone.
+    /// Reports a changed record. `word` names the action, and `text` explains its consequence.
     pub fn done(&mut self, id: impl Into<Value>, word: &str, text: &str) -> io::Result<()> {
         let id = id.into();
         let line = format!("{}: {word}: {text}\n", plain(&id));
@@ -51,7 +46,7 @@ impl Decisions {
         }
     }
 
-    /// A record was not changed.
+    /// Reports a record that could not be changed.
     pub fn failed(&mut self, id: impl Into<Value>, error: &anyhow::Error) {
         let (id, text) = (id.into(), format!("{error:#}"));
         if self.form == Form::Lines {
@@ -60,15 +55,12 @@ impl Decisions {
         self.failed.push(json!({ "id": id, "error": text }));
     }
 
-    /// How many records were changed.
+    /// Returns the number of changed records.
     pub fn count(&self) -> usize {
         self.done.len()
     }
 
-    /// Tells the rest. The command failed when one of its records did.
-    ///
-    /// # Errors
-    /// Stdout is gone.
+    /// Prints the JSON document, if requested. Returns [`Exit::Failed`] if any record failed.
     pub fn end(self, verb: &str, further: Map<String, Value>) -> io::Result<Exit> {
         let exit = if self.failed.is_empty() { Exit::Fine } else { Exit::Failed };
         if self.form == Form::Json {

@@ -1,22 +1,20 @@
-//! Exit codes: 0 fine, 1 failed, 2 usage or config, 3 findings.
+//! The exit codes of all commands.
 
 use std::process::ExitCode;
 
-/// How a command ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// It did what it was asked.
+    /// The command succeeded.
     Fine,
-    /// It could not do it.
+    /// The command failed.
     Failed,
-    /// The command line or the config cannot be used.
+    /// The command line or the config is invalid.
     Usage,
-    /// It looked, and found something that needs attention.
+    /// The command ran and found a problem that needs attention.
     Findings,
 }
 
 impl Exit {
-    /// The process's exit code.
     pub const fn code(self) -> u8 {
         match self {
             Self::Fine => 0,

@@ -1,5 +1,4 @@
-//! Payloads for people and programs: text where it is text, hexadecimal digits where it is not, and never more than a
-//! bounded part.
+//! Displays a bounded part of a payload, as text if it is UTF-8 and otherwise in hexadecimal.
 
 use std::fmt::Write as _;
 
@@ -7,10 +6,8 @@ use serde_json::{Value, json};
 
 use super::printable;
 
-/// Of a payload, at most this many bytes are shown.
 const SHOWN_BYTES_MAX: usize = 64 * 1024;
 
-/// A payload to show.
 #[derive(Clone, Copy, Debug)]
 pub struct Payload<'a> {
     shown: Shown<'a>,
@@ -25,13 +22,13 @@ enum Shown<'a> {
 }
 
 impl<'a> Payload<'a> {
-    /// What is kept of a payload, and how long it really is.
+    /// `kept` is the stored part of the payload, and `bytes` is its full length.
     pub fn new(kept: &'a [u8], bytes: u64) -> Self {
         let part = &kept[..kept.len().min(SHOWN_BYTES_MAX)];
         let cut = u64::try_from(part.len()).unwrap_or(u64::MAX) < bytes;
         let shown = match std::str::from_utf8(part) {
             Ok(text) => Shown::Text(text),
-            // A cut may have gone through the last character.
+            // Truncation may have split the last character.
             Err(error) if cut && error.error_len().is_none() => {
                 Shown::Text(std::str::from_utf8(&part[..error.valid_up_to()]).unwrap_or_default())
             }
@@ -40,7 +37,7 @@ impl<'a> Payload<'a> {
         Self { shown, bytes, cut }
     }
 
-    /// As a JSON object: `encoding` is `utf-8` or `hex`, `bytes` is the real length.
+    /// Returns a JSON object in which `encoding` is `utf-8` or `hex`, and `bytes` is the full length.
     pub fn json(self) -> Value {
         let (encoding, content) = match self.shown {
             Shown::Text(text) => ("utf-8", text.to_owned()),
@@ -49,7 +46,7 @@ impl<'a> Payload<'a> {
         json!({ "encoding": encoding, "content": content, "bytes": self.bytes, "truncated": self.cut })
     }
 
-    /// As indented lines, which stored data can neither forge nor leave.
+    /// Returns indented, escaped lines, so that the payload cannot imitate other output.
     pub fn lines(self) -> String {
         let mut lines = String::new();
         let mut line = |text: &str| {
@@ -61,7 +58,7 @@ impl<'a> Payload<'a> {
             Shown::Binary(bytes) => bytes.chunks(32).for_each(|chunk| line(&hexadecimal(chunk))),
         }
         if self.cut {
-            let _ = writeln!(lines, "    ... cut: the payload has {} bytes", self.bytes);
+            let _ = writeln!(lines, "    ... truncated: the payload has {} bytes", self.bytes);
         }
         lines
     }
@@ -98,7 +95,7 @@ mod tests {
         let broken = Payload::new(&kept[..3], 3).json();
 
         assert_eq!(cut, json!({ "encoding": "utf-8", "content": "a", "bytes": 4, "truncated": true }));
-        assert_eq!(broken["encoding"], "hex", "nothing was cut, so it is no text");
+        assert_eq!(broken["encoding"], "hex", "invalid UTF-8 that was not truncated is binary");
     }
 
     #[test]
@@ -109,7 +106,7 @@ mod tests {
 
         assert_eq!(shown.json()["content"].as_str().unwrap().len(), SHOWN_BYTES_MAX);
         assert_eq!(shown.json()["bytes"], SHOWN_BYTES_MAX + 1);
-        assert!(shown.lines().ends_with("... cut: the payload has 65537 bytes\n"));
+        assert!(shown.lines().ends_with("... truncated: the payload has 65537 bytes\n"));
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! The checks of `[[reconcile.check]]`. No index need lead to a key, so the second look is a second walk: a suspect counts when
-//! both sides said the very same about it twice.
+//! The checks of `[[reconcile.check]]`. Keys may be unindexed, so the recheck is a second full scan. A
+//! candidate becomes a discrepancy if both scans give the same result for it.
 
 use std::sync::Arc;
 
@@ -15,22 +15,22 @@ use super::equality::{are_equal, are_same_key, contrasted};
 use super::folder::Folder;
 use super::outcome::{Discrepancy, Kind, Origin, Outcome};
 use super::sorted::{Entry, Sorted, Weight};
-use super::walk::{Stretch, Window, events_kept};
+use super::walk::{Segment, Window, events_kept};
 use super::{Reconciler, key};
 use crate::places::Sender;
 
 const COLLISION: &str = "different values of the key's columns give this same key";
 
-/// What one side says about a key.
+/// The rows of one side that share a key.
 #[derive(Debug, Default)]
 struct Tally {
     rows: u64,
-    /// That of its heaviest row; `None` without any.
+    /// The highest weight of the rows, or `None` if there are no rows.
     weight: Option<Weight>,
     has_young: bool,
-    /// Those of its first row.
+    /// The key values of the first row.
     parts: Vec<Cell>,
-    /// `None` without rows, unless it is a sum.
+    /// `None` if there are no rows, except for a sum.
     value: Option<Cell>,
     /// Why the rows cannot be compared.
     flaw: Option<String>,
@@ -38,17 +38,17 @@ struct Tally {
 }
 
 pub async fn check(run: &Reconciler<'_>, check: &DeclaredCheck, folder: &Folder) -> anyhow::Result<Outcome> {
-    let left = stretches(run, check, "left", [&check.left, &check.right]).await.context("left")?;
-    let right = stretches(run, check, "right", [&check.right, &check.left]).await.context("right")?;
-    let (mut outcome, mut looks) = (Outcome::default(), Vec::new());
-    for look in ["first", "second"] {
-        let (folder, name) = (folder.inner(look)?, &check.name);
+    let left = segments(run, check, "left", [&check.left, &check.right]).await.context("left")?;
+    let right = segments(run, check, "right", [&check.right, &check.left]).await.context("right")?;
+    let (mut outcome, mut passes) = (Outcome::default(), Vec::new());
+    for pass in ["first", "second"] {
+        let (folder, name) = (folder.inner(pass)?, &check.name);
         let right = run
-            .walk(&format!("{name}, {look} look, right"), &right, folder.inner("right")?)
+            .walk(&format!("{name}, {pass} pass, right"), &right, folder.inner("right")?)
             .await
             .context("right")?;
         let left = run
-            .walk(&format!("{name}, {look} look, left"), &left, folder.inner("left")?)
+            .walk(&format!("{name}, {pass} pass, left"), &left, folder.inner("left")?)
             .await
             .context("left")?;
         outcome = compare(check, left, right, &folder).await?;
@@ -56,15 +56,15 @@ pub async fn check(run: &Reconciler<'_>, check: &DeclaredCheck, folder: &Folder)
         if folder.read::<Discrepancy>("suspects")?.is_none() {
             return Ok(outcome);
         }
-        looks.push(folder.lines("suspects")?);
+        passes.push(folder.lines("suspects")?);
     }
-    let mut earlier: Option<Discrepancy> = looks[0].next()?;
-    while let Some(suspect) = looks[1].next::<Discrepancy>()? {
-        while earlier.as_ref().is_some_and(|earlier| earlier.key < suspect.key) {
-            earlier = looks[0].next()?;
+    let mut earlier: Option<Discrepancy> = passes[0].next()?;
+    while let Some(candidate) = passes[1].next::<Discrepancy>()? {
+        while earlier.as_ref().is_some_and(|earlier| earlier.key < candidate.key) {
+            earlier = passes[0].next()?;
         }
-        if earlier.as_ref() == Some(&suspect) {
-            outcome.add(suspect);
+        if earlier.as_ref() == Some(&candidate) {
+            outcome.add(candidate);
         } else {
             outcome.counts.unjudged += 1;
         }
@@ -73,30 +73,30 @@ pub async fn check(run: &Reconciler<'_>, check: &DeclaredCheck, folder: &Folder)
     Ok(outcome)
 }
 
-/// The outboxes of a side of events; none for a table.
+/// Returns the outboxes for a side that reads events, and none for a side that reads a table.
 fn senders<'r>(run: &'r Reconciler<'_>, side: &Side) -> Vec<(usize, &'r Sender)> {
     let is_meant =
         |sender: &Sender| matches!(side.source, Source::Events(_)) && sender.neighbour == side.database;
     run.places.senders.iter().enumerate().filter(|(_, sender)| is_meant(sender)).collect()
 }
 
-/// What to read of a side that is a table.
+/// Returns the query for a side that reads a table.
 pub fn rows(side: &Side) -> Option<Rows> {
     let Source::Table { name, condition, at } = side.source.clone() else { return None };
     Some(Rows { table: name, only: None, condition, columns: fields(side).map(str::to_owned).collect(), at })
 }
 
-/// Those of the key, then that of the value.
+/// Returns the key's fields, followed by the value's field.
 fn fields(side: &Side) -> impl Iterator<Item = &str> {
     side.key.names().chain(side.measure.field())
 }
 
-async fn stretches(
+async fn segments(
     run: &Reconciler<'_>,
     check: &DeclaredCheck,
     label: &'static str,
     [side, other]: [&Side; 2],
-) -> anyhow::Result<Vec<Stretch>> {
+) -> anyhow::Result<Vec<Segment>> {
     let window = Window { grace: run.options.grace, kept: events_kept(&senders(run, other)) };
     let neighbour =
         side.database.as_ref().and_then(|name| run.places.neighbours.get(name)).cloned().transpose()?;
@@ -114,9 +114,9 @@ async fn stretches(
             }
             Some(entry)
         };
-        return Ok(vec![Stretch::Rows(Box::new(table), Box::new(entry))]);
+        return Ok(vec![Segment::Rows(Box::new(table), Box::new(entry))]);
     }
-    let mut stretches = Vec::new();
+    let mut segments = Vec::new();
     for (number, sender) in senders(run, side) {
         let side = side.clone();
         let entry = move |OutboxRow { walked: WalkedEvent { event, age, .. }, garbled, .. }| {
@@ -141,16 +141,18 @@ async fn stretches(
             let origin = Origin::Event(number, id.to_owned());
             Some(Entry { value: flaw.map_or(entry.value, Err), origin, ..entry })
         };
-        stretches.push(Stretch::Events(sender.store.clone()?, Arc::new(entry)));
+        segments.push(Segment::Events(sender.store.clone()?, Arc::new(entry)));
     }
     ensure!(
-        !stretches.is_empty(),
-        "no outbox is known there: give its [database.NAME] the config of a service with routes"
+        !segments.is_empty(),
+        "that database has no known outbox: set config in its [database.NAME] to the config of a service \
+         with routes"
     );
-    Ok(stretches)
+    Ok(segments)
 }
 
-/// `None` for a place in a payload that is not JSON. An absent field is NULL.
+/// Reads an event field. An absent field is NULL. Returns `None` for a pointer into a payload that is not
+/// JSON.
 fn field(event: &Event, name: &str) -> Option<Cell> {
     let text = match (name, &event.payload) {
         ("event_id", _) => Some(event.id.as_str().to_owned()),
@@ -169,7 +171,8 @@ fn field(event: &Event, name: &str) -> Option<Cell> {
     Some(text.map_or(Cell::Null, Cell::Text))
 }
 
-/// The entry for the cells of [`fields`]. A row without a usable key is sorted by its `identity` and reported by its `name`.
+/// Builds an entry from the cells of [`fields`]. A row without a usable key is sorted by `identity` and
+/// reported by `name`.
 fn entry(
     side: &Side,
     mut cells: Vec<Cell>,
@@ -183,35 +186,42 @@ fn entry(
         None => (key::of(text, &cells), Ok(value)),
     };
     let is_ambiguous = matches!(cells[..], [_, _, ..] | [Cell::Timestamp(..)]);
-    Entry { key, parts: if is_ambiguous { cells } else { Vec::new() }, value, weight, origin: Origin::Untold }
+    Entry {
+        key,
+        parts: if is_ambiguous { cells } else { Vec::new() },
+        value,
+        weight,
+        origin: Origin::Unknown,
+    }
 }
 
-/// Counts the keys, and writes down the suspects.
+/// Counts the keys and writes the candidate discrepancies to a file.
 async fn compare(
     check: &DeclaredCheck,
     mut lefts: Sorted,
     mut rights: Sorted,
     folder: &Folder,
 ) -> anyhow::Result<Outcome> {
-    let (mut outcome, mut suspects) = (Outcome::default(), folder.draft("suspects")?);
-    // Templates of different shapes, such as "{shop}/{id}" and "{reference}", have only their text in common.
+    let (mut outcome, mut candidates) = (Outcome::default(), folder.draft("suspects")?);
+    // Keys from templates of different shapes, such as "{shop}/{id}" and "{reference}", can only be compared
+    // as text.
     let shape = |side: &Side| side.key.fill(std::iter::repeat("{}"));
-    let are_shaped_alike = shape(&check.left) == shape(&check.right);
+    let same_shape = shape(&check.left) == shape(&check.right);
     while let Some(key) = lefts.next_key(&rights) {
         let (left, right) =
             (tally(&mut lefts, &key, &check.left).await?, tally(&mut rights, &key, &check.right).await?);
         outcome.counts.left += u64::from(left.rows > 0);
         outcome.counts.right += u64::from(right.rows > 0);
-        let Some((kind, detail)) = disagreement(check, &left, &right, are_shaped_alike) else { continue };
+        let Some((kind, detail)) = disagreement(check, &left, &right, same_shape) else { continue };
         let weight = match kind {
             Kind::Missing => left.weight,
             Kind::Extra => right.weight,
-            Kind::Different if left.has_young || right.has_young => Some(Weight::Doubtful),
+            Kind::Different if left.has_young || right.has_young => Some(Weight::Undecided),
             Kind::Different => Some(Weight::Due),
         };
-        outcome.counts.unjudged += u64::from(weight == Some(Weight::Doubtful));
+        outcome.counts.unjudged += u64::from(weight == Some(Weight::Undecided));
         if weight == Some(Weight::Due) {
-            suspects.add(&Discrepancy {
+            candidates.add(&Discrepancy {
                 kind,
                 key,
                 place: None,
@@ -220,18 +230,18 @@ async fn compare(
             })?;
         }
     }
-    suspects.finish()?;
+    candidates.finish()?;
     Ok(outcome)
 }
 
-/// `None` only if the sides are proved to agree about a key.
+/// Describes how the sides differ for a key. Returns `None` only if they provably agree.
 fn disagreement(
     check: &DeclaredCheck,
     left: &Tally,
     right: &Tally,
-    are_shaped_alike: bool,
+    same_shape: bool,
 ) -> Option<(Kind, String)> {
-    let (here, there) = (|| called(&check.left), || called(&check.right));
+    let (here, there) = (|| side_name(&check.left), || side_name(&check.right));
     if left.flaw.is_some() || right.flaw.is_some() {
         let flaws = [(&left.flaw, here()), (&right.flaw, there())];
         let flaws: Vec<_> =
@@ -244,7 +254,7 @@ fn disagreement(
         return Some((kind, flaws.join("; ")));
     }
     match (&left.value, &right.value) {
-        _ if are_shaped_alike && !are_same_key(&left.parts, &right.parts) => {
+        _ if same_shape && !are_same_key(&left.parts, &right.parts) => {
             Some((Kind::Different, format!("between {} and {}, {COLLISION}", here(), there())))
         }
         (Some(one), Some(other)) if are_equal(one, other) => None,
@@ -252,8 +262,8 @@ fn disagreement(
             let [one, other] = contrasted([one, other]);
             Some((Kind::Different, format!("{one} in {}, {other} in {}", here(), there())))
         }
-        (Some(_), None) => Some((Kind::Missing, format!("it is in {}, and not in {}", here(), there()))),
-        (None, _) => Some((Kind::Extra, format!("it is in {}, and not in {}", there(), here()))),
+        (Some(_), None) => Some((Kind::Missing, format!("the key is in {}, but not in {}", here(), there()))),
+        (None, _) => Some((Kind::Extra, format!("the key is in {}, but not in {}", there(), here()))),
     }
 }
 
@@ -273,7 +283,7 @@ async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<T
                 let Some(number) = digits.and_then(plain_number) else {
                     bail!(
                         "{field} in {} is not a number for the key {:?}: compare it with `value`, or correct the row",
-                        called(side),
+                        side_name(side),
                         key::shown(key)
                     );
                 };
@@ -283,11 +293,12 @@ async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<T
         }
         tally.rows += 1;
         tally.weight = tally.weight.max(Some(weight));
-        tally.has_young |= weight == Weight::Doubtful;
+        tally.has_young |= weight == Weight::Undecided;
         tally.origin = origin;
     }
     if matches!(side.measure, Measure::Sum(_)) {
-        // No rows add up to 0. Rows that are all NULL add up to NULL, as in SQL: they do not prove a balance of 0.
+        // The sum of no rows is 0. The sum of only NULLs is NULL, as in SQL, since they do not prove a
+        // balance of 0.
         let sum = sum.or_else(|| (tally.rows == 0).then(BigDecimal::default));
         tally.value = Some(sum.map_or(Cell::Null, |sum| Cell::Number(sum.normalized().to_plain_string())));
     } else if tally.rows > 1 && tally.flaw.is_none() {
@@ -295,15 +306,15 @@ async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<T
     }
     // A repair must not pick one of several rows.
     if tally.flaw.is_some() && matches!(tally.origin, Origin::Row(_)) {
-        tally.origin = Origin::Untold;
+        tally.origin = Origin::Unknown;
     }
     Ok(tally)
 }
 
-fn called(side: &Side) -> String {
+fn side_name(side: &Side) -> String {
     let of = side.database.as_ref().map(|database| format!(" of {database}")).unwrap_or_default();
     match &side.source {
         Source::Table { name, .. } => format!("{name}{of}"),
-        Source::Events(event_type) => format!("the events {event_type}{of}"),
+        Source::Events(event_type) => format!("the {event_type} events{of}"),
     }
 }

@@ -1,5 +1,5 @@
-//! The check that every consumer has: each sent event that it gets has its marker, with the same content, and each marker has its
-//! event. The walks only find suspects; the rule that judges them is that of `trace`.
+//! The built-in check of a consumer: every sent event has a marker with the same content, and every marker
+//! has an event. The scans only find candidates, which are then rechecked with the rules of `trace`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,18 +17,19 @@ use tokio::time::Instant;
 use super::folder::Folder;
 use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place};
 use super::sorted::{Entry, Sorted, Weight};
-use super::walk::{Stretch, Window, events_kept};
-use super::{PATIENCE, Reconciler, key};
-use crate::places::{QueueLook, Receiver, Sender};
+use super::walk::{Segment, Window, events_kept};
+use super::{Reconciler, TIMEOUT, key};
+use crate::places::{QueueInfo, Receiver, Sender};
 use crate::reach::{self, Reach};
-use crate::trace::judge::{Standing, stands};
+use crate::trace::judge::{ConsumerState, state_of};
 
-/// Suspects that are looked at together; their payloads are in memory meanwhile.
+/// Number of candidates rechecked together. Their payloads are held in memory.
 const BATCH: u32 = 256;
 
 pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -> anyhow::Result<Outcome> {
     let name = &receiver.name;
-    // Transaction messages are in no outbox, and an unread config may name one.
+    // Markers without an event are expected for transaction messages, and for an outbox in an unreadable
+    // config.
     let is_fed = run.config.reconcile.fed_by_others.contains(name)
         || run.config.transaction.is_some()
         || run.places.neighbours.values().any(Result::is_err);
@@ -39,16 +40,16 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     let markers = [markers(receiver, Window { grace, kept }).await?];
     let window = Window { grace, kept: receiver.config.inbox.retention };
     let since = run.config.reconcile.since.get(name).copied();
-    let events: Vec<Stretch> = senders
+    let events: Vec<Segment> = senders
         .iter()
         .map(|&sender| events(sender, receiver, window, since))
         .collect::<anyhow::Result<_>>()?;
-    // Markers first: the event of each was committed before it, so the second walk cannot pass it by.
+    // Scan markers first. Each marker's event was committed earlier, so the second scan cannot miss it.
     let right = run.walk(&format!("{name}, markers"), &markers, folder.inner("right")?).await?;
     let left = run.walk(&format!("{name}, events"), &events, folder.inner("left")?).await?;
     let mut outcome = compare(left, right, folder).await?;
     consign_failpoint::pass("reconcile.after_compare");
-    look_again(run, receiver, folder, &mut outcome).await?;
+    recheck(run, receiver, folder, &mut outcome).await?;
     let is_nowhere = |found: &Discrepancy| found.place == Some(Place::Nowhere);
     let first = outcome.named.iter().find(|found| is_nowhere(found)).and_then(Discrepancy::event_id);
     if let Some(first) = first
@@ -61,14 +62,14 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     Ok(outcome)
 }
 
-/// These columns of a consumer's markers.
+/// Returns the query for these columns of a consumer's markers.
 fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
     let table = &receiver.config.inbox;
     let only = (table.actual("consumer_name").to_owned(), receiver.consumer.consumer.name().to_owned());
     Rows { table: table.table.clone(), only: Some(only), columns, ..Rows::default() }
 }
 
-async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Stretch> {
+async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment> {
     let (inbox, table) = (receiver.inbox.clone()?, &receiver.config.inbox);
     let actual = |column| table.actual(column).to_owned();
     let names_events = inbox.keeps("event_id").await?;
@@ -99,10 +100,10 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Stretch>
             ),
             None => (key::of(text, &parts), Ok(content(cells))),
         };
-        let origin = event_id.map_or(Origin::Untold, |id| Origin::Marker(id.to_owned()));
+        let origin = event_id.map_or(Origin::Unknown, |id| Origin::Marker(id.to_owned()));
         Some(Entry { key, parts: Vec::new(), value, weight: window.weigh(age), origin })
     };
-    Ok(Stretch::Rows(table, Box::new(entry)))
+    Ok(Segment::Rows(table, Box::new(entry)))
 }
 
 fn events(
@@ -110,7 +111,7 @@ fn events(
     receiver: &Receiver,
     window: Window,
     since: Option<i64>,
-) -> anyhow::Result<Stretch> {
+) -> anyhow::Result<Segment> {
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let (producer, receiver) = (Arc::clone(&sender.config), receiver.clone());
     let entry = move |OutboxRow { walked, .. }| {
@@ -120,11 +121,11 @@ fn events(
             _ if !walked.is_sent => Weight::Unsent,
             _ if event.created_at_micros < since => Weight::Excused,
             Reach::Gets => Weight::Due,
-            // Who lists the types says that they come.
-            Reach::Untold if !receiver.consumer.events.is_empty() => Weight::Due,
-            Reach::Untold | Reach::Shares => Weight::Doubtful,
+            // A consumer that lists its event types is assumed to receive them.
+            Reach::Unknown if !receiver.consumer.events.is_empty() => Weight::Due,
+            Reach::Unknown | Reach::Shares => Weight::Undecided,
         };
-        // A marker is as old as the first copy, and the last one may still be on its way.
+        // The marker's age depends on the first publish, while the latest publish may still be in flight.
         let weight = at_most.min(window.weigh(walked.age)).min(window.weigh(walked.rest));
         let (key, value) = match receiver.read(event).1 {
             Ok(Operation { key, comparison, .. }) => (key::plain(key), compared(comparison)),
@@ -133,10 +134,10 @@ fn events(
         let origin = Origin::Event(number, event.id.as_str().to_owned());
         Some(Entry { key, parts: Vec::new(), value: Ok(value), weight, origin })
     };
-    Ok(Stretch::Events(outbox, Arc::new(entry)))
+    Ok(Segment::Events(outbox, Arc::new(entry)))
 }
 
-/// What an operation compares, as a marker most likely holds it. Another spelling costs a second look, and no more.
+/// Formats compared values as a marker most likely stores them. A different format only costs a recheck.
 fn compared(comparison: Comparison) -> Cell {
     match comparison {
         Comparison::Fingerprint(digest) => content([Cell::Text(digest)]),
@@ -148,7 +149,7 @@ fn compared(comparison: Comparison) -> Cell {
     }
 }
 
-/// Several values as one text that no others give.
+/// Joins values into an unambiguous text.
 fn content(values: impl IntoIterator<Item = Cell>) -> Cell {
     let texts = values.into_iter().map(|value| match &value {
         Cell::Null => "-".into(),
@@ -158,17 +159,17 @@ fn content(values: impl IntoIterator<Item = Cell>) -> Cell {
     Cell::Text(texts.collect())
 }
 
-/// Counts the keys, and writes down the suspects.
+/// Counts the keys and writes the candidate discrepancies to a file.
 async fn compare(mut events: Sorted, mut markers: Sorted, folder: &Folder) -> anyhow::Result<Outcome> {
-    let (mut outcome, mut suspects) = (Outcome::default(), folder.draft("suspects")?);
+    let (mut outcome, mut candidates) = (Outcome::default(), folder.draft("suspects")?);
     while let Some(key) = events.next_key(&markers) {
         let marker = markers.next_of(&key).await?;
         outcome.counts.right += u64::from(marker.is_some());
-        let mut is_doubted = false;
-        let mut suspect = |kind, Entry { key, value, weight, origin, .. }| {
-            is_doubted |= weight == Weight::Doubtful;
+        let mut is_undecided = false;
+        let mut candidate = |kind, Entry { key, value, weight, origin, .. }| {
+            is_undecided |= weight == Weight::Undecided;
             if weight == Weight::Due {
-                suspects.add(&Discrepancy {
+                candidates.add(&Discrepancy {
                     kind,
                     key,
                     place: None,
@@ -181,77 +182,83 @@ async fn compare(mut events: Sorted, mut markers: Sorted, folder: &Folder) -> an
         };
         // The table's unique key prevents this, except on SQLite between a text and a blob of the same bytes.
         while let Some(second) = markers.next_of(&key).await? {
-            suspect(Kind::Extra, Entry { value: Err("the key has more than one marker".into()), ..second })?;
+            candidate(
+                Kind::Extra,
+                Entry { value: Err("the key has more than one marker".into()), ..second },
+            )?;
         }
         let mut heaviest = None;
         while let Some(event) = events.next_of(&key).await? {
             heaviest = heaviest.max(Some(event.weight));
             match &marker {
-                None => suspect(Kind::Missing, event)?,
-                Some(marker) if marker.value != event.value => suspect(Kind::Different, event)?,
+                None => candidate(Kind::Missing, event)?,
+                Some(marker) if marker.value != event.value => candidate(Kind::Different, event)?,
                 Some(_) => {}
             }
         }
         if let (Some(marker), None) = (marker, heaviest) {
-            suspect(Kind::Extra, marker)?;
+            candidate(Kind::Extra, marker)?;
         }
         outcome.counts.left += u64::from(heaviest > Some(Weight::Unsent));
-        outcome.counts.unjudged += u64::from(is_doubted);
+        outcome.counts.unjudged += u64::from(is_undecided);
     }
-    suspects.finish()?;
+    candidates.finish()?;
     Ok(outcome)
 }
 
-/// Asks both databases about each suspect by its key, since both have moved on.
-async fn look_again(
+/// Looks up each candidate in both databases again, because they may have changed since the scan.
+async fn recheck(
     run: &Reconciler<'_>,
     receiver: &Receiver,
     folder: &Folder,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
-    let (mut suspects, mut seen) = (folder.lines("suspects")?, 0);
+    let (mut candidates, mut seen) = (folder.lines("suspects")?, 0);
     let mut counted = None;
     loop {
         let asked = Instant::now();
         let batch: Vec<Discrepancy> =
-            (0..BATCH).map_while(|_| suspects.next().transpose()).collect::<Result<_, _>>()?;
+            (0..BATCH).map_while(|_| candidates.next().transpose()).collect::<Result<_, _>>()?;
         if batch.is_empty() {
             return Ok(());
         }
         seen += batch.len();
-        let mut standing = standing(run, receiver, &batch).await?;
-        for suspect in batch {
-            let (kind, place, detail) = match (suspect.kind, standing.remove(&suspect.origin)) {
-                (Kind::Extra, _) if !suspect.detail.is_empty() => (Kind::Extra, None, suspect.detail.clone()),
+        let mut verdicts_of = verdicts_of(run, receiver, &batch).await?;
+        for candidate in batch {
+            let (kind, place, detail) = match (candidate.kind, verdicts_of.remove(&candidate.origin)) {
+                (Kind::Extra, _) if !candidate.detail.is_empty() => {
+                    (Kind::Extra, None, candidate.detail.clone())
+                }
                 (Kind::Extra, _) => {
-                    (Kind::Extra, None, "it was applied, and no outbox has an event that leads to it".into())
+                    (Kind::Extra, None, "the key was applied, but no outbox has an event for it".into())
                 }
                 (_, Some(verdict)) => verdict,
                 (_, None) => continue,
             };
-            // Several events of one key are one discrepancy.
-            if counted.replace(suspect.key.clone()).as_ref() != Some(&suspect.key) {
-                outcome.add(Discrepancy { kind, place, detail, ..suspect });
+            // Count several events with the same key as one discrepancy.
+            if counted.replace(candidate.key.clone()).as_ref() != Some(&candidate.key) {
+                outcome.add(Discrepancy { kind, place, detail, ..candidate });
             }
         }
-        (run.progress)(format!("{}: {seen} suspects looked at again", receiver.name));
+        (run.progress)(format!("{}: candidates rechecked: {seen}", receiver.name));
         run.rest(asked, BATCH).await;
     }
 }
 
-/// What is wrong with an event, where it is, and that in words.
+/// The kind of discrepancy, the event's location and a description.
 type Verdict = (Kind, Option<Place>, String);
 
-/// Those suspected events that are still SENT and still lack their effect.
-async fn standing(
+/// Returns a verdict for each candidate event that is still SENT and still not applied.
+async fn verdicts_of(
     run: &Reconciler<'_>,
     receiver: &Receiver,
-    suspects: &[Discrepancy],
+    candidates: &[Discrepancy],
 ) -> anyhow::Result<HashMap<Origin, Verdict>> {
     let mut verdicts = HashMap::new();
     for (number, sender) in run.places.senders.iter().enumerate() {
-        let own =
-            suspects.iter().filter(|suspect| matches!(suspect.origin, Origin::Event(of, _) if of == number));
+        let own = candidates
+            .iter()
+            .filter(|candidate| matches!(candidate.origin, Origin::Event(of, _) if of == number));
         let ids: Vec<&str> = own.filter_map(Discrepancy::event_id).collect();
         if ids.is_empty() {
             continue;
@@ -269,10 +276,12 @@ async fn standing(
             let id = row.walked.event.id.as_str();
             let verdict = match (verdict(receiver, id, operation, found), &row.problem) {
                 (None, _) => continue,
-                // It gets no place, so that `--repair` does not try to replay it.
-                (Some((Kind::Missing, None | Some(Place::Nowhere), _)), Some(problem)) => {
-                    (Kind::Missing, None, format!("its row is SENT, but no relay can publish it: {problem}"))
-                }
+                // Leave the place empty, so that `--repair` does not try to replay the event.
+                (Some((Kind::Missing, None | Some(Place::Nowhere), _)), Some(problem)) => (
+                    Kind::Missing,
+                    None,
+                    format!("the event is SENT, but no relay can publish it again: {problem}"),
+                ),
                 (Some(verdict), _) => verdict,
             };
             verdicts.insert(Origin::Event(number, id.to_owned()), verdict);
@@ -320,7 +329,7 @@ async fn read_exactly(
     Ok(())
 }
 
-/// `None` when the event had its effect, needs none, or people have decided that it gets none.
+/// Returns `None` if the event was applied, needs no effect, or was dismissed by an operator.
 fn verdict(
     receiver: &Receiver,
     event_id: &str,
@@ -332,40 +341,47 @@ fn verdict(
     let see = |command: &str, record: &TracedRecord| {
         record.id.map(|id| format!("; see `consign {command}{id}`")).unwrap_or_default()
     };
-    Some(match stands(found, operation.as_ref().ok(), event_id) {
-        Standing::Applied | Standing::Repeat(_) | Standing::Stale => return None,
-        Standing::Conflict(Some(record)) | Standing::Dead(record) if is_decided(record) => return None,
-        Standing::Conflict(Some(record)) => (
+    Some(match state_of(found, operation.as_ref().ok(), event_id) {
+        ConsumerState::Applied | ConsumerState::Duplicate(_) | ConsumerState::Stale => return None,
+        ConsumerState::Conflict(Some(record)) | ConsumerState::Dead(record) if is_decided(record) => {
+            return None;
+        }
+        ConsumerState::Conflict(Some(record)) => (
             Kind::Different,
             Some(Place::Conflict),
-            format!("the key was applied with other content{}", see("conflicts show ", record)),
+            format!("the key was applied with different content{}", see("conflicts show ", record)),
         ),
-        Standing::Conflict(None) => {
-            (Kind::Different, None, "the marker has other content, and no conflict is recorded".into())
+        ConsumerState::Conflict(None) => {
+            (Kind::Different, None, "the marker has different content, and no conflict is recorded".into())
         }
-        Standing::OtherComparison(version) => (
+        ConsumerState::OtherComparison(version) => (
             Kind::Different,
             None,
-            format!("the marker was compared by version {version}: add that to compare_history"),
+            format!("the marker was written with comparison version {version}: add it to compare_history"),
         ),
-        Standing::Parked => (
+        ConsumerState::Parked => (
             Kind::Missing,
             Some(Place::Parked),
-            format!("it waits for its next try: {}", found.parked.as_ref()?.detail),
+            format!("the message is waiting for a retry: {}", found.parked.as_ref()?.detail),
         ),
-        Standing::Dead(record) => (
+        ConsumerState::Dead(record) => (
             Kind::Missing,
             Some(Place::Dead),
-            format!("it was given up{}", see("dead show delivery:", record)),
+            format!("the message was dead-lettered{}", see("dead show delivery:", record)),
         ),
-        Standing::Nowhere => match (operation, &receiver.consumer.dead_letter) {
-            (Err(refusal), _) => (Kind::Missing, None, format!("the consumer cannot read it: {refusal}")),
-            (Ok(_), None) => {
-                (Kind::Missing, Some(Place::Nowhere), "neither its database nor its queue shows it".into())
+        ConsumerState::Nowhere => match (operation, &receiver.consumer.dead_letter) {
+            (Err(refusal), _) => {
+                (Kind::Missing, None, format!("the consumer cannot parse the message: {refusal}"))
             }
+            (Ok(_), None) => (
+                Kind::Missing,
+                Some(Place::Nowhere),
+                "the message is in neither the consumer's database nor its queue".into(),
+            ),
             (Ok(_), Some(route)) => {
                 let detail = format!(
-                    "neither its database nor its queue shows it; it may be among the dead letters under {:?}",
+                    "the message is in neither the consumer's database nor its queue; it may be among the \
+                     dead letters published with the key {:?}",
                     route.key
                 );
                 (Kind::Missing, Some(Place::Nowhere), detail)
@@ -374,22 +390,24 @@ fn verdict(
     })
 }
 
-/// Why an event may still come out of the consumer's queue, if it may.
+/// Returns an explanation if the event may still be in the consumer's queue.
 pub async fn may_be_queued(receiver: &Receiver, event_id: &str) -> Option<String> {
     let queue = &receiver.consumer.queue;
-    match receiver.queue(event_id, PATIENCE).await {
+    match receiver.queue(event_id, TIMEOUT).await {
         Ok(
-            QueueLook::Depth { messages: 0, .. }
-            | QueueLook::Searched(Look { messages: 0, .. })
-            | QueueLook::Stored { is_passed: true, .. }
-            | QueueLook::Untold(_),
+            QueueInfo::Depth { messages: 0, .. }
+            | QueueInfo::Searched(Look { messages: 0, .. })
+            | QueueInfo::Stored { is_passed: true, .. }
+            | QueueInfo::Unknown(_),
         ) => None,
-        Ok(QueueLook::Depth { .. } | QueueLook::Searched(_) | QueueLook::Stored { .. }) => {
-            Some(format!("it may be among the messages that wait in queue {queue}"))
+        Ok(QueueInfo::Depth { .. } | QueueInfo::Searched(_) | QueueInfo::Stored { .. }) => {
+            Some(format!("the message may still be waiting in queue {queue}"))
         }
-        Ok(QueueLook::Hidden) => {
+        Ok(QueueInfo::Hidden) => {
             Some(format!("the broker shows no queue {queue}: see `consign topology check`"))
         }
-        Err(silence) => Some(format!("it may wait in queue {queue}, which cannot be asked: {silence}")),
+        Err(failure) => {
+            Some(format!("the message may be waiting in queue {queue}, which cannot be queried: {failure}"))
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! When two values of a declared check are proved to be equal.
+//! Equality of values in a declared check.
 
 use crate::output::shortened;
 use consign_store::walk::{Cell, plain_number};
@@ -31,7 +31,7 @@ pub fn are_same_key(one: &[Cell], other: &[Cell]) -> bool {
     })
 }
 
-/// Two unequal values for a message, with their types where they would look alike.
+/// Formats two unequal values for a message, adding their types if they would look the same.
 pub fn contrasted(values: [&Cell; 2]) -> [String; 2] {
     let shown = values.map(|value| shortened(text(value), SHOWN));
     if shown[0] != shown[1] {

@@ -1,4 +1,4 @@
-//! The work folder. A file there is whole or absent, so that a run which is killed anywhere can be continued.
+//! The work folder. Files are written atomically, so a run can be resumed wherever it was killed.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,30 +12,30 @@ use rustix::process::geteuid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The folder of one user and one database, which one run has at a time.
+/// The locked work folder of one user and one database.
 pub struct Work {
     folder: Folder,
     _lock: File,
 }
 
-/// Files of values, one JSON document a line.
+/// A directory of files with one JSON value per line.
 #[derive(Clone, Debug)]
 pub struct Folder(pub PathBuf);
 
-/// A file that has its name only once it is finished.
+/// A file that is written under a temporary name and renamed when it is complete.
 pub struct Draft {
     out: BufWriter<File>,
     path: PathBuf,
 }
 
-/// A file that is read.
+/// A reader for a file with one JSON value per line.
 pub struct Lines {
     from: BufReader<File>,
     line: String,
 }
 
 impl Work {
-    /// Takes the folder. Keys are business data, so nobody else may read it.
+    /// Creates and locks the folder. Keys are business data, so only the owner may read it.
     pub fn take(config: &Config) -> anyhow::Result<Self> {
         let database = match &config.store.database {
             Database::Sqlite { path } => digest(&fs::canonicalize(path).ok()),
@@ -46,21 +46,25 @@ impl Work {
             .unwrap_or_else(std::env::temp_dir)
             .join(format!("consign-reconcile-{user}-{database:016x}"));
         let unusable =
-            || format!("cannot work in {}: name another work_folder in [reconcile]", path.display());
+            || format!("cannot work in {}: set another work_folder in [reconcile]", path.display());
         DirBuilder::new().recursive(true).mode(0o700).create(&path).with_context(unusable)?;
         let found = fs::symlink_metadata(&path)?;
-        ensure!(found.is_dir() && found.uid() == user, "{}, since this one is somebody else's", unusable());
+        ensure!(
+            found.is_dir() && found.uid() == user,
+            "{}, because this one belongs to another user",
+            unusable()
+        );
         let lock = File::open(&path).with_context(unusable)?;
         match lock.try_lock() {
             Ok(()) => Ok(Self { folder: Folder(path), _lock: lock }),
             Err(TryLockError::WouldBlock) => {
-                bail!("another run is at work in {}: wait for its end", path.display())
+                bail!("another run is using {}: wait for it to finish", path.display())
             }
             Err(TryLockError::Error(error)) => Err(error).with_context(unusable),
         }
     }
 
-    /// An empty folder for a run of this plan.
+    /// Returns an empty folder for a new run of `plan`.
     pub fn begin(&self, plan: &impl Hash) -> anyhow::Result<Folder> {
         self.folder.inner("run")?.remove()?;
         let run = self.folder.inner("run")?;
@@ -68,13 +72,14 @@ impl Work {
         Ok(run)
     }
 
-    /// The folder as the last run left it; an empty one when that run came to its end.
+    /// Returns the folder of the interrupted run, or an empty folder if the last run finished.
     pub fn resume(&self, plan: &impl Hash) -> anyhow::Result<Folder> {
         let run = self.folder.inner("run")?;
         let Some(earlier) = run.read::<u64>("plan")? else { return self.begin(plan) };
         ensure!(
             earlier == digest(plan),
-            "the run that ended early had another config, other checks or another grace: give the same, or leave out --continue"
+            "the interrupted run had a different config, checks or grace: use the same settings, or remove \
+             --continue"
         );
         Ok(run)
     }
@@ -93,7 +98,7 @@ impl Folder {
         Ok(Self(path))
     }
 
-    /// Takes it away in one step first: half of a folder would pass for work that was done.
+    /// Renames the folder before deleting it, because a partly deleted folder would look like finished work.
     pub fn remove(self) -> io::Result<()> {
         let aside = self.0.with_extension("removed");
         if aside.exists() {
@@ -112,14 +117,13 @@ impl Folder {
         Ok(Lines { from: BufReader::new(File::open(self.0.join(name))?), line: String::new() })
     }
 
-    /// Writes a file of one value.
     pub fn write(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
         let mut draft = self.draft(name)?;
         draft.add(value)?;
         draft.finish()
     }
 
-    /// Reads a file of one value, if it is there.
+    /// Reads a file with a single value, or returns `None` if the file does not exist.
     pub fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
         match self.lines(name) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -141,7 +145,7 @@ impl Draft {
 
     fn unwritable(&self) -> String {
         format!(
-            "cannot write {}: make room there, or name another work_folder in [reconcile]",
+            "cannot write {}: free some disk space, or set another work_folder in [reconcile]",
             self.path.display()
         )
     }

@@ -1,22 +1,21 @@
-//! The keys that rows are sorted and paired by: the key as users see it, a tab, and a suffix that keeps unlike keys with the same
-//! text apart. The suffix is empty for an ordinary key and never contains a tab.
+//! Sort keys for pairing rows: the visible key, a tab, and a suffix that separates different keys with the
+//! same text. The suffix is empty for an ordinary key and never contains a tab.
 
 use std::fmt::Write as _;
 
 use consign_store::walk::Cell;
 
-/// An ordinary key.
 pub fn plain(text: String) -> String {
     text + "\t"
 }
 
-/// The key with this text that was made of these cells. Hexadecimal digits that stand for bytes do not match a text.
+/// Returns the sort key for `text`, which was built from `cells`. Hex-encoded bytes never match a text key.
 pub fn of(text: String, cells: &[Cell]) -> String {
     let is_binary = cells.iter().any(|cell| matches!(cell, Cell::Hex(_)));
     plain(text) + if is_binary { "binary" } else { "" }
 }
 
-/// A key that matches no other. `owner` must identify the row among both sides.
+/// Returns a key that matches no other. `owner` must identify the row across both sides.
 pub fn unmatched(text: String, owner: &impl std::fmt::Debug) -> String {
     let mut key = plain(text);
     // `Debug` escapes tabs.
@@ -24,17 +23,17 @@ pub fn unmatched(text: String, owner: &impl std::fmt::Debug) -> String {
     key
 }
 
-/// Whether a key is neither binary nor unmatched.
+/// Returns whether a key is neither binary nor unmatched.
 pub fn is_plain(key: &str) -> bool {
     key.ends_with('\t')
 }
 
-/// The key as users see it.
+/// Returns the visible part of a sort key.
 pub fn shown(key: &str) -> &str {
     key.rsplit_once('\t').map_or(key, |(text, _)| text)
 }
 
-/// Why these cells identify no row: one is NULL, or all are empty.
+/// Returns why the cells are not a usable key: one is NULL, or all are empty.
 pub fn flaw(cells: &[Cell]) -> Option<&'static str> {
     if cells.contains(&Cell::Null) {
         Some("NULL")
@@ -43,7 +42,6 @@ pub fn flaw(cells: &[Cell]) -> Option<&'static str> {
     }
 }
 
-/// The text of a cell in keys and messages.
 pub fn text(cell: &Cell) -> &str {
     cell.text().unwrap_or("NULL")
 }

@@ -1,14 +1,13 @@
-//! What comes of a check.
+//! The result of a check.
 
 use consign_store::reconcile::{Counts, DiscrepancyRecord, NAMED_MAX};
 use consign_store::walk::Position;
 use serde::{Deserialize, Serialize};
 
-/// A check that was run.
 #[derive(Clone, Debug)]
 pub struct Checked {
     pub name: String,
-    /// What it found, or why it came to no end.
+    /// The check's result, or the error that stopped it.
     pub outcome: Result<Outcome, String>,
 }
 
@@ -31,12 +30,12 @@ struct CountsOnDisk {
     unjudged: u64,
 }
 
-/// A key about which two sides disagree. Until the second look it is a suspect.
+/// A key on which the two sides disagree. Before the recheck, it is only a candidate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Discrepancy {
     pub kind: Kind,
     pub key: String,
-    /// Where the event is, for the check of a consumer.
+    /// The event's location. Only consumer checks set this.
     pub place: Option<Place>,
     pub detail: String,
     pub(super) origin: Origin,
@@ -44,40 +43,41 @@ pub struct Discrepancy {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// The left side has the key, the right one has not.
+    /// Only the left side has the key.
     Missing,
-    /// The other way round.
+    /// Only the right side has the key.
     Extra,
-    /// Both have it, with other values.
+    /// Both sides have the key, with different values.
     Different,
 }
 
-/// Where an event is that had no effect.
+/// The location of an event that was not applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Place {
     Parked,
     Dead,
     Conflict,
-    /// The consumer's database has nothing of it, and its queue may.
+    /// The event is not in the consumer's database, but may be in its queue.
     Queued,
     Nowhere,
 }
 
-/// What a key was read from.
+/// The record that a key was read from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) enum Origin {
-    /// Nobody will ask.
+    /// The origin is not needed.
     #[default]
-    Untold,
-    /// An event, and the number of its outbox among the places.
+    #[serde(rename = "Untold")]
+    Unknown,
+    /// The index of an outbox in `Places::senders`, and an event id.
     Event(usize, String),
-    /// A marker, and the event that it names.
+    /// The event id stored in a marker.
     Marker(String),
     Row(Position),
 }
 
 impl Outcome {
-    /// Counts a confirmed suspect, whose key is still the one for sorting.
+    /// Counts a confirmed discrepancy, and strips the sort suffix from its key.
     pub(super) fn add(&mut self, mut found: Discrepancy) {
         found.key.truncate(super::key::shown(&found.key).len());
         *match found.kind {
@@ -92,11 +92,10 @@ impl Outcome {
 }
 
 impl Discrepancy {
-    /// The event that it is about, where there is one.
     pub fn event_id(&self) -> Option<&str> {
         match &self.origin {
             Origin::Event(_, id) | Origin::Marker(id) => Some(id),
-            Origin::Untold | Origin::Row(_) => None,
+            Origin::Unknown | Origin::Row(_) => None,
         }
     }
 

@@ -1,5 +1,6 @@
-//! The check that each provider has: an effect that has been in doubt for longer than the grace lacks its answer, and one that was
-//! done twice is extra. The provider's own books are compared by a declared check on `consign_effect_result`.
+//! The built-in check of an HTTP provider. A call in doubt for longer than the grace period is missing, and a
+//! call executed twice is extra. To compare the provider's own records, declare a check on
+//! `consign_effect_result`.
 
 use consign_core::route::DestinationName;
 use consign_store::reconcile::NAMED_MAX;
@@ -8,7 +9,7 @@ use super::Reconciler;
 use super::outcome::{Discrepancy, Kind, Origin, Outcome};
 use crate::effects::Open;
 
-/// No consumer and no declared check has a colon in its name.
+/// Returns the check's name. The colon cannot occur in the name of a consumer or a declared check.
 pub fn name(destination: &DestinationName) -> String {
     format!("effects:{destination}")
 }
@@ -25,7 +26,7 @@ pub async fn check(run: &Reconciler<'_>, destination: &str) -> anyhow::Result<Ou
             kind: if one.kind == "doubled" { Kind::Extra } else { Kind::Missing },
             key: one.key,
             place: None,
-            detail: format!("the effect {}", one.text),
+            detail: format!("the HTTP call {}", one.text),
             origin: Origin::Event(number, one.event_id),
         }));
     }

@@ -1,5 +1,5 @@
-//! What can be mended without a decision: an event that is nowhere is sent again, and a row gets the event that it lacks. Effects,
-//! contents and sums are never touched.
+//! The two safe repairs: replaying a lost event, and appending the missing event of a business row. Repairs
+//! never change effects, contents or sums.
 
 use std::time::Duration;
 
@@ -16,12 +16,12 @@ use super::{Check, Reconciler, declared, effects};
 use crate::horizon;
 use crate::places::{Receiver, Sender};
 
-/// So many are made in one go.
+/// Maximum number of repairs per run.
 pub const REPAIRS_MAX: usize = 100;
-/// With more discrepancies than this, or than one key in so many, the check is more likely wrong than the data.
+/// Above this count of discrepancies, or one in this many keys, the check is more likely wrong than the data.
 const PLAUSIBLE: (u64, u64) = (1000, 100);
 
-/// Something that would mend a discrepancy.
+/// A planned repair of one discrepancy.
 pub struct Repair<'r> {
     pub check: &'r str,
     pub key: &'r str,
@@ -42,7 +42,7 @@ impl Repair<'_> {
     }
 }
 
-/// Why these repairs must not be made unasked.
+/// Returns why the plan needs `--force`, if a check has implausibly many discrepancies.
 pub fn refusal(all: &[Checked], plan: &[Repair<'_>]) -> Option<String> {
     let mut repaired = all.iter().filter(|checked| plan.iter().any(|repair| repair.check == checked.name));
     repaired.find_map(|Checked { name, outcome }| {
@@ -50,15 +50,16 @@ pub fn refusal(all: &[Checked], plan: &[Repair<'_>]) -> Option<String> {
         let (found, keys) = (counts.discrepancies(), left.max(right));
         (found > PLAUSIBLE.0 || found * PLAUSIBLE.1 > keys).then(|| {
             format!(
-                "{name} disagrees about {found} of {keys} keys, so the check may be wrong rather than the data: see whether \
-                 database, time zone and key are the right ones and no markers were purged, and give --force if so"
+                "{name} disagrees about {found} of {keys} keys, so the check may be wrong rather than the \
+                 data: verify the database, time zone and key and that no markers were purged, then give \
+                 --force"
             )
         })
     })
 }
 
 impl Reconciler<'_> {
-    /// Every repair that there is for what a run named.
+    /// Returns the possible repairs for the discrepancies that a run listed.
     pub fn plan<'r>(&'r self, all: &'r [Checked]) -> Vec<Repair<'r>> {
         let found = all.iter().flat_map(|checked| {
             checked
@@ -87,28 +88,30 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Makes repairs, each in a transaction with its line of the audit. For each: the event that is on its way now, or why none is.
+    /// Makes each repair in a transaction with its audit row, and returns the queued event's id or an error
+    /// for each.
     pub async fn repair(
         &self,
         store: &Store,
         plan: &[Repair<'_>],
         audit: &Audit,
     ) -> Vec<anyhow::Result<EventId>> {
-        // Before the first replay, whose own message would be taken for one that still waits.
-        let mut hindrances = Vec::new();
+        // Check the queues before the first replay, whose message would look like one that was already
+        // waiting.
+        let mut obstacles = Vec::new();
         for repair in plan {
-            hindrances.push(match repair.step {
+            obstacles.push(match repair.step {
                 Step::Replay { event_id, to, .. } => effects::may_be_queued(to, event_id).await,
                 Step::Append { .. } => None,
             });
         }
         let mut results: Vec<anyhow::Result<EventId>> = Vec::new();
-        for (repair, hindrance) in plan.iter().zip(hindrances) {
+        for (repair, obstacle) in plan.iter().zip(obstacles) {
             let note = audit.detail.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
             let audit = Audit { detail: Some(format!("repair of {}{note}", repair.check)), ..audit.clone() };
-            let result = match (&repair.step, hindrance) {
+            let result = match (&repair.step, obstacle) {
                 (_, Some(why)) => Err(anyhow::anyhow!(why)),
-                // One copy serves every consumer that lacks it.
+                // One replay reaches all consumers that missed the event.
                 (Step::Replay { event_id, .. }, None)
                     if results.iter().flatten().any(|sent| sent.as_str() == *event_id) =>
                 {
@@ -126,7 +129,7 @@ impl Reconciler<'_> {
         results
     }
 
-    /// A copy reaches every consumer, so the shortest horizon counts.
+    /// A replay reaches every consumer, so the shortest horizon applies.
     fn horizon(&self) -> Duration {
         let horizons = self.places.receivers.iter().map(|receiver| receiver.config.inbox.replay_horizon);
         horizons.fold(self.config.inbox.replay_horizon, Duration::min)

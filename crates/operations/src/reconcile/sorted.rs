@@ -1,4 +1,4 @@
-//! The keys of one side in the order of their bytes, however many they are: sorted pieces on disk, merged as they are read.
+//! External merge sort of one side's keys in byte order: sorted pieces on disk are merged as they are read.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -12,18 +12,19 @@ use tokio::task::coop::consume_budget;
 use super::folder::{Draft, Folder, Lines};
 use super::outcome::Origin;
 
-/// So many pieces are read side by side. Both sides of a check stay well below the 1,024 files that a process may open by default.
+/// Maximum number of open pieces per side, which keeps a check well below the default limit of 1,024 open
+/// files.
 pub const PIECES_MAX: u32 = 200;
 
-/// The version of the files in the work folder. A run does not continue from another one.
+/// Format version of the work folder. A run cannot resume from a different version.
 pub const FORMAT: u32 = 2;
 
-/// What one row says.
+/// The key and value of one row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub struct Entry {
     /// See [`super::key`].
     pub key: String,
-    /// The values that the key was made of, where its text does not determine them.
+    /// The values that the key was built from, if its text is ambiguous.
     pub parts: Vec<Cell>,
     /// `Err` says why the row cannot be compared.
     pub value: Result<Cell, String>,
@@ -31,33 +32,34 @@ pub struct Entry {
     pub origin: Origin,
 }
 
-/// What it means when the other side has nothing for an entry.
+/// How to treat an entry that has no counterpart on the other side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Weight {
-    /// Nothing, and it is not counted: an event that is not SENT. It may have had its effect all the same.
+    /// Ignore it and do not count it: the event is not SENT, although it may have been applied.
     Unsent,
-    /// Nothing: what belongs to it may be purged, or is nobody's here.
+    /// Ignore it: the counterpart may have been purged, or is outside this check.
     Excused,
-    /// Nobody can tell yet.
-    Doubtful,
-    /// A discrepancy.
+    /// Count it as skipped: the counterpart may still appear.
+    #[serde(rename = "Doubtful")]
+    Undecided,
+    /// Report it as a discrepancy.
     Due,
 }
 
 impl Entry {
-    /// About how much memory it takes, with what allocations and a growing list add.
+    /// Estimates the entry's memory use, including allocator and vector overhead.
     pub fn bytes(&self) -> usize {
         let value = self.value.as_ref().map_or_else(String::len, |cell| cell.text().map_or(0, str::len));
         2 * size_of::<Self>() + (1 + self.parts.len()) * self.key.len() + size_of_val(&*self.parts) + value
     }
 
-    /// As a list, which is half as long as an object with names.
+    /// Writes the entry as a JSON array, which is half as long as an object.
     fn write(&self, draft: &mut Draft) -> anyhow::Result<()> {
         draft.add(&(&self.key, &self.parts, &self.value, self.weight, &self.origin))
     }
 }
 
-/// Writes one piece.
+/// Sorts `entries` and writes them as one piece.
 pub fn write(folder: &Folder, piece: u32, mut entries: Vec<Entry>) -> anyhow::Result<()> {
     entries.sort_unstable();
     let mut draft = folder.draft(&piece.to_string())?;
@@ -65,7 +67,7 @@ pub fn write(folder: &Folder, piece: u32, mut entries: Vec<Entry>) -> anyhow::Re
     draft.finish()
 }
 
-/// Writes what several pieces hold as one.
+/// Merges several pieces into one.
 pub async fn join(folder: &Folder, pieces: Range<u32>, into: u32) -> anyhow::Result<()> {
     let (mut sorted, mut draft) = (Sorted::open(folder, pieces)?, folder.draft(&into.to_string())?);
     while let Some(entry) = sorted.next().await? {
@@ -74,7 +76,7 @@ pub async fn join(folder: &Folder, pieces: Range<u32>, into: u32) -> anyhow::Res
     draft.finish()
 }
 
-/// All entries of some pieces, in order.
+/// A reader that merges several pieces in key order.
 pub struct Sorted {
     pieces: Vec<Lines>,
     /// The next entry of each piece.
@@ -89,12 +91,12 @@ impl Sorted {
         Ok(sorted)
     }
 
-    /// The lower one of the keys that come next here and there.
+    /// Returns the smaller of the two readers' next keys.
     pub fn next_key(&self, other: &Self) -> Option<String> {
         self.key().into_iter().chain(other.key()).min().map(str::to_owned)
     }
 
-    /// The next entry, if it is of this key.
+    /// Returns the next entry if it has this key.
     pub async fn next_of(&mut self, key: &str) -> io::Result<Option<Entry>> {
         if self.key() == Some(key) { self.next().await } else { Ok(None) }
     }
@@ -104,7 +106,7 @@ impl Sorted {
     }
 
     async fn next(&mut self) -> io::Result<Option<Entry>> {
-        // A relay may share the thread, and Ctrl-C is to be heard.
+        // Yield, so that a relay on the same thread and the Ctrl-C handler can run.
         consume_budget().await;
         let Some(Reverse((entry, piece))) = self.heads.pop() else { return Ok(None) };
         self.advance(piece)?;

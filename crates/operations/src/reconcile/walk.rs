@@ -1,4 +1,4 @@
-//! Reading one side of a check, page by page and at a pace, into sorted pieces.
+//! Scans one side of a check in rate-limited pages, and writes sorted pieces.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,42 +17,43 @@ use super::folder::Folder;
 use super::sorted::{self, Entry, PIECES_MAX, Sorted, Weight};
 use crate::places::Sender;
 
-/// A page has so many rows at first, and grows while that stays quick: nobody knows how large rows are.
+/// Bounds of the page size. Row sizes are unknown, so pages start small and grow while queries stay fast.
 const ROWS: Range<u32> = 16..4096;
 const QUICK: Duration = Duration::from_millis(100);
-/// What is sorted in memory. The first pieces are small, so that a run that is killed early has kept something.
+/// Bounds of the size of a piece. The first pieces are small, so that a run killed early keeps some progress.
 const PIECE_BYTES: Range<usize> = 64 << 10..8 << 20;
-/// A database that is busy or away is asked again so often, after such a pause.
+/// Number of retries, and the delay between them, when a database is busy or unavailable.
 const RETRIES: (u32, Duration) = (3, Duration::from_secs(1));
 
-/// One table of a side, and what its rows mean.
-pub enum Stretch {
+/// One table of a side, with the function that converts its rows to entries.
+pub enum Segment {
     Events(Outbox, Arc<dyn Fn(OutboxRow) -> Option<Entry> + Send + Sync>),
     Rows(Box<TableWalk>, Box<dyn Fn(TypedRow) -> Option<Entry> + Send + Sync>),
 }
 
-/// The ages between which the lack of a counterpart proves something.
+/// The range of ages in which a missing counterpart is a discrepancy.
 #[derive(Clone, Copy, Debug)]
 pub struct Window {
     pub grace: Duration,
-    /// How long the other side keeps its rows, unless for ever.
+    /// The other side's retention, or `None` if it keeps rows forever.
     pub kept: Option<Duration>,
 }
 
 impl Window {
-    /// A row may be younger than its counterpart, which was long on its way; so only half of what is kept is relied on.
+    /// A row can be much newer than its counterpart after a long delay, so only half of the retention is
+    /// relied on.
     pub fn weigh(self, age: Option<Duration>) -> Weight {
         if self.kept.is_some_and(|kept| age.is_none_or(|age| age >= kept / 2)) {
             Weight::Excused
         } else if age.is_some_and(|age| age < self.grace) {
-            Weight::Doubtful
+            Weight::Undecided
         } else {
             Weight::Due
         }
     }
 }
 
-/// How long all of these outboxes keep sent events, unless for ever.
+/// Returns the shortest retention of these outboxes, or `None` if all keep sent events forever.
 pub fn events_kept(senders: &[(usize, &Sender)]) -> Option<Duration> {
     let kept = senders.iter().filter_map(|(_, sender)| match sender.outbox.on_sent {
         OnSent::Delete => Some(Duration::ZERO),
@@ -61,31 +62,31 @@ pub fn events_kept(senders: &[(usize, &Sender)]) -> Option<Duration> {
     kept.min()
 }
 
-/// How far a walk is: everything before is in its pieces.
+/// The checkpoint of a scan. All earlier rows are in its pieces.
 #[derive(Default, Serialize, Deserialize)]
 struct Bookmark {
-    stretch: usize,
+    segment: usize,
     behind: Position,
     rows: u64,
     pieces: Range<u32>,
 }
 
 impl Reconciler<'_> {
-    /// Reads what the folder lacks of a side, and gives all of it in order.
-    pub(super) async fn walk(&self, what: &str, side: &[Stretch], folder: Folder) -> anyhow::Result<Sorted> {
+    /// Scans a side from its checkpoint in `folder`, and returns all its entries in key order.
+    pub(super) async fn walk(&self, what: &str, side: &[Segment], folder: Folder) -> anyhow::Result<Sorted> {
         let mut mark: Bookmark = folder.read("bookmark")?.unwrap_or_default();
         let (mut entries, mut bytes) = (Vec::new(), 0);
         let (mut rows, mut piece_bytes) = (ROWS.start, PIECE_BYTES.start);
-        while let Some(stretch) = side.get(mark.stretch) {
-            let asked = Instant::now();
-            let page = stretch.patient_page(&mark.behind, &mut rows).await?;
+        while let Some(segment) = side.get(mark.segment) {
+            let started = Instant::now();
+            let page = segment.page_with_retries(&mark.behind, &mut rows).await?;
             let is_last = page.rows < rows;
-            rows = if asked.elapsed() < QUICK { rows * 2 } else { rows / 2 }.clamp(ROWS.start, ROWS.end);
+            rows = if started.elapsed() < QUICK { rows * 2 } else { rows / 2 }.clamp(ROWS.start, ROWS.end);
             bytes += page.kept.iter().map(Entry::bytes).sum::<usize>();
             entries.extend(page.kept);
             mark.rows += u64::from(page.rows);
-            (mark.stretch, mark.behind) =
-                if is_last { (mark.stretch + 1, Position::new()) } else { (mark.stretch, page.end) };
+            (mark.segment, mark.behind) =
+                if is_last { (mark.segment + 1, Position::new()) } else { (mark.segment, page.end) };
             if is_last || bytes >= piece_bytes {
                 let (to, piece, entries) = (folder.clone(), mark.pieces.end, std::mem::take(&mut entries));
                 spawn_blocking(move || sorted::write(&to, piece, entries)).await??;
@@ -94,22 +95,22 @@ impl Reconciler<'_> {
                 (bytes, piece_bytes) = (0, PIECE_BYTES.end.min(piece_bytes * 4));
                 consign_failpoint::pass("reconcile.mid_walk");
             }
-            (self.progress)(format!("{what}: {} rows read", mark.rows));
-            self.rest(asked, page.rows).await;
+            (self.progress)(format!("{what}: rows read: {}", mark.rows));
+            self.rest(started, page.rows).await;
         }
         consign_failpoint::pass("reconcile.after_walk");
         in_order(&folder, mark).await
     }
 
-    /// Waits until so many rows since `asked` are no more than the rate allows.
-    pub(super) async fn rest(&self, asked: Instant, rows: u32) {
+    /// Sleeps until reading `rows` since `started` is within the rate limit.
+    pub(super) async fn rest(&self, started: Instant, rows: u32) {
         if let Some(rate) = self.options.rows_per_second {
-            sleep_until(asked + Duration::from_secs(rows.into()) / rate.get()).await;
+            sleep_until(started + Duration::from_secs(rows.into()) / rate.get()).await;
         }
     }
 }
 
-/// Joins pieces until they can be read side by side.
+/// Merges pieces until all of them can be open at once.
 async fn in_order(folder: &Folder, mut mark: Bookmark) -> anyhow::Result<Sorted> {
     while mark.pieces.len() > PIECES_MAX as usize {
         let Range { start, end } = mark.pieces;
@@ -122,9 +123,9 @@ async fn in_order(folder: &Folder, mut mark: Bookmark) -> anyhow::Result<Sorted>
     Ok(Sorted::open(folder, mark.pieces)?)
 }
 
-impl Stretch {
-    /// A page that failed may have been too large, so `rows` shrinks.
-    async fn patient_page(&self, behind: &Position, rows: &mut u32) -> Result<Page<Entry>, StoreError> {
+impl Segment {
+    /// Reads a page with retries. Each retry reduces `rows`, because the page may have been too large.
+    async fn page_with_retries(&self, behind: &Position, rows: &mut u32) -> Result<Page<Entry>, StoreError> {
         for _ in 0..RETRIES.0 {
             match self.page(behind, *rows).await {
                 Err(StoreError::Unavailable(_) | StoreError::Contended(_)) => *rows = rows.div_ceil(8),
@@ -165,7 +166,7 @@ mod tests {
             parts: Vec::new(),
             value: Ok(Cell::Number(number.to_string())),
             weight: Weight::Due,
-            origin: Origin::Untold,
+            origin: Origin::Unknown,
         };
         let pieces = 0..PIECES_MAX + 5;
         for piece in pieces.clone() {
@@ -194,11 +195,11 @@ mod tests {
         let ages = [Some(9), Some(10), Some(50), None];
         assert_eq!(
             ages.map(|age| weigh(None, age)),
-            [Weight::Doubtful, Weight::Due, Weight::Due, Weight::Due]
+            [Weight::Undecided, Weight::Due, Weight::Due, Weight::Due]
         );
         assert_eq!(
             ages.map(|age| weigh(Some(100), age)),
-            [Weight::Doubtful, Weight::Due, Weight::Excused, Weight::Excused]
+            [Weight::Undecided, Weight::Due, Weight::Excused, Weight::Excused]
         );
     }
 }

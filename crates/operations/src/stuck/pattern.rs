@@ -1,4 +1,4 @@
-//! What is left of an error message without its ids and values. Errors with the same pattern form one group.
+//! Reduces an error message to a pattern without ids and values, so that similar errors can be grouped.
 
 /// A quoted text after one of these words names a part of the schema or the topology, and is kept.
 const NAMING: [&str; 8] =
@@ -6,7 +6,7 @@ const NAMING: [&str; 8] =
 /// A number of three digits after one of these words is an HTTP status.
 const ANSWERING: [&str; 3] = ["answered", "status", "http"];
 
-/// The pattern of `error`, which is about the event or message `id`.
+/// Returns the pattern of `error`, which concerns the event or message `id`.
 pub fn of(error: &str, id: Option<&str>) -> String {
     let (mut pattern, mut rest, mut previous) = (String::new(), error, "");
     let follows =
@@ -43,7 +43,7 @@ pub fn of(error: &str, id: Option<&str>) -> String {
     pattern
 }
 
-/// Up to the closing quote, or to the end of a text that was cut.
+/// Returns the length up to the closing quote, or the whole length if the text was truncated.
 fn quoted_length(text: &str, quote: char) -> usize {
     let mut characters = text.char_indices().skip(1);
     while let Some((at, character)) = characters.next() {

@@ -1,4 +1,4 @@
-//! What answers mean for an event. Pure: nobody is asked here.
+//! Turns query results into the lines of a trace. This module does no I/O.
 
 use consign_broker::embedded::Look;
 use consign_core::guard::Verdict;
@@ -8,10 +8,10 @@ use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRec
 
 use super::Contents;
 use super::report::{Evidence, Handoff, Lines, Reason};
-use crate::places::{Answer, QueueLook};
+use crate::places::{Answer, QueueInfo};
 use crate::reach::Reach;
 
-/// Whether copies of an event are out.
+/// Whether the event has reached the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Copies {
     Out,
@@ -19,57 +19,59 @@ pub enum Copies {
     None,
 }
 
-/// What is known of an event before its consumers are asked.
+/// The facts about an event that are known before its consumers are queried.
 #[derive(Clone, Copy, Debug)]
 pub struct Journey<'a> {
     pub event_id: &'a str,
     pub copies: Copies,
-    /// The event is as old as markers that are deleted.
+    /// The event is old enough for its markers to have been purged.
     pub is_old: bool,
     pub contents: Contents,
 }
 
-/// A consumer that may have got the event.
+/// A consumer that may have received the event.
 #[derive(Clone, Copy, Debug)]
 pub struct Addressee<'a> {
     pub name: &'a str,
     pub queue: &'a str,
     pub reach: Reach,
-    /// Its dead letters go to a queue instead of a table.
+    /// The consumer's dead letters go to a queue instead of a table.
     pub dead_letters_leave: bool,
-    /// What it reads out of the message, or why it cannot.
+    /// The parsed message, or the parse error.
     pub operation: &'a Result<Operation, String>,
 }
 
-/// How an event stands at a consumer.
+/// The state of an event at one consumer.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Standing<'a> {
+pub enum ConsumerState<'a> {
     Applied,
-    /// By another event, when the marker names one.
-    Repeat(Option<&'a str>),
+    /// Another event applied the same content. Holds that event's id, if the marker stores it.
+    Duplicate(Option<&'a str>),
     Conflict(Option<&'a TracedRecord>),
-    /// Compared by a version of the config that this one does not know.
+    /// The marker has a comparison version that this config does not know.
     OtherComparison(u32),
     Parked,
     Dead(&'a TracedRecord),
-    /// Something newer was applied to its aggregate.
+    /// A newer version of the aggregate was already applied.
     Stale,
     Nowhere,
 }
 
-/// The row itself.
+/// Reports the event's outbox row.
 pub fn intent(lines: &mut Lines<'_>, outbox: &str, traced: &TracedEvent) {
     let text = match &traced.event {
         Ok(event) => {
             let aggregate = event.aggregate.id.as_ref().map(|id| format!(" of aggregate {id}"));
-            format!("{}{}; its row is {}", event.event_type, aggregate.unwrap_or_default(), traced.status)
+            format!("{}{}; status {}", event.event_type, aggregate.unwrap_or_default(), traced.status)
         }
-        Err(reason) => format!("its row is {}, and no relay can publish it: {reason}", traced.status),
+        Err(reason) => {
+            format!("the status is {}, and no relay can publish the event: {reason}", traced.status)
+        }
     };
     lines.fact((Handoff::Intent, outbox), Evidence::Recorded, traced.created_at.as_ref(), text);
 }
 
-/// How far the event came with the broker; `attempts` are the newest first.
+/// Reports the event's publish attempts and status. `answer` lists the attempts newest first.
 pub fn broker(
     lines: &mut Lines<'_>,
     destination: &str,
@@ -78,15 +80,15 @@ pub fn broker(
 ) -> Copies {
     let known = answer.as_ref().ok().and_then(Option::as_deref).unwrap_or_default();
     let copies = attempts(lines, destination, known);
-    let is_told = if traced.status == "SENT" { copies == Copies::Out } else { !known.is_empty() };
-    // The last one may be under way.
+    let is_logged = if traced.status == "SENT" { copies == Copies::Out } else { !known.is_empty() };
+    // The last attempt may still be in flight.
     let ended = traced.attempts.saturating_sub(u32::from(traced.status == "SENDING"));
-    if !is_told && ended > 0 {
+    if !is_logged && ended > 0 {
         let (reason, why) = match answer {
-            Err(silence) => (silence.reason, silence.text.as_str()),
-            Ok(_) => (Reason::AttemptsGone, "attempts are not recorded, or are forgotten by now"),
+            Err(failure) => (failure.reason, failure.text.as_str()),
+            Ok(_) => (Reason::AttemptsGone, "attempts are not logged, or have been purged"),
         };
-        lines.gap("how its attempts ended", reason, why);
+        lines.gap("the results of the publish attempts", reason, why);
     }
     standing(lines, (Handoff::Broker, destination), traced, known, copies == Copies::Out);
     match traced.status.as_str() {
@@ -97,8 +99,8 @@ pub fn broker(
     }
 }
 
-/// What became of the attempts to publish an event, the newest first. Consecutive attempts that failed in the same way share
-/// one line, which has the time of the last one.
+/// Reports publish attempts, given newest first. Consecutive identical failures share one line, which has the
+/// time of the last.
 pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAttempt]) -> Copies {
     let here = (Handoff::Broker, destination);
     let mut copies = Copies::None;
@@ -111,16 +113,17 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
         let (relay, at) = (&attempt.relay, attempt.recorded_at.as_ref());
         let times = if run.len() > 1 { format!(" ({} times)", run.len()) } else { String::new() };
         if attempt.outcome == "confirmed" {
-            let after = attempt.took.map(|took| format!(" {} ms after its claim", took.as_millis()));
-            let text = format!("it was confirmed to {relay}{}", after.unwrap_or_default());
+            let after = attempt.took.map(|took| format!(" {} ms after the claim", took.as_millis()));
+            let text =
+                format!("the destination confirmed the publish by {relay}{}", after.unwrap_or_default());
             lines.fact(here, Evidence::Proved, at, text);
             copies = Copies::Out;
         } else if may_have_arrived(attempt) {
-            let why = without_marker(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
+            let why = without_unknown_tag(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
             let text = format!("{relay} has no confirmation{times}, so a copy may have arrived: {why}");
             lines.fact(here, Evidence::Inferred, at, text);
-            let what = format!("whether the copy of {relay} arrived");
-            lines.gap(what, Reason::Unaskable, "a broker cannot be asked for one copy");
+            let what = format!("whether the message from {relay} arrived");
+            lines.gap(what, Reason::NotQueryable, "a broker cannot be queried for a single message");
             copies = if copies == Copies::Out { copies } else { Copies::Perhaps };
         } else {
             let why = attempt.detail.as_deref().unwrap_or("no reason was given");
@@ -130,18 +133,19 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
     copies
 }
 
-/// A stored error without the word that marks an unknown outcome, which the line about the attempt spells out.
-fn without_marker(error: &str) -> String {
+/// Removes the `unknown: ` tag from a stored error, since the line already says that the outcome is unknown.
+fn without_unknown_tag(error: &str) -> String {
     error.replacen("unknown: ", "", 1)
 }
 
-/// A publish without an answer says so in its words; one whose lease ended, or whose settlement came too late, may have been made.
+/// Returns whether the outcome is unknown: the error says so, the lease expired, or the result was recorded
+/// too late.
 fn may_have_arrived(attempt: &TracedAttempt) -> bool {
     matches!(attempt.outcome.as_str(), "swept" | "fenced")
         || attempt.detail.as_ref().is_some_and(|detail| detail.contains("unknown: "))
 }
 
-/// What the row's status adds to its attempts.
+/// Reports the row's status, unless the attempts already imply it.
 fn standing(
     lines: &mut Lines<'_>,
     here: (Handoff, &str),
@@ -151,7 +155,7 @@ fn standing(
 ) {
     let last_logged = logged.first().and_then(|attempt| attempt.detail.as_ref());
     let error = traced.last_error.as_ref().filter(|error| Some(*error) != last_logged);
-    let because = error.map(|error| format!(": {}", without_marker(error))).unwrap_or_default();
+    let because = error.map(|error| format!(": {}", without_unknown_tag(error))).unwrap_or_default();
     // Failures that were not the event's fault are logged, but not counted.
     let tries = match (traced.attempts, logged.len()) {
         (0, _) => String::new(),
@@ -163,45 +167,47 @@ fn standing(
     let (evidence, at, text) = match traced.status.as_str() {
         "SENT" if confirmed => return,
         "SENT" => {
-            let text = "the row is SENT, which it becomes when a broker confirms it";
+            let text = "the status is SENT, which is only set after a confirmation";
             (Evidence::Recorded, traced.sent_at.as_ref(), text.into())
         }
-        "NEW" if confirmed => (Evidence::Missing, due, "it waits to be published again".into()),
+        "NEW" if confirmed => (Evidence::Missing, due, "the event is waiting to be published again".into()),
         "NEW" if is_untouched => (
             Evidence::Missing,
             due,
-            "no relay has taken it yet, as far as its row tells; it is due at that time".into(),
+            "no publish attempt is recorded yet; the event is due at the time shown".into(),
         ),
         "NEW" => {
             let comma = if tries.is_empty() { "" } else { "," };
-            let text = format!("it waits for its next attempt, due at that time{comma}{tries}{because}");
+            let text = format!("waiting for the next attempt, due at the time shown{comma}{tries}{because}");
             (Evidence::Missing, due, text)
         }
         "SENDING" => {
-            let text = "a relay has taken it, and nobody else does before that time";
+            let text = "a relay has claimed the event; its lease ends at the time shown";
             (Evidence::Missing, traced.locked_until.as_ref(), text.into())
         }
         "DEAD" => {
-            let text = format!("it was given up{tries}{because}; see `consign dead list`");
+            let text = format!("the event was marked DEAD{tries}{because}; see `consign dead list`");
             (Evidence::Missing, None, text)
         }
         "DISCARDED" => {
-            (Evidence::Recorded, None, "somebody discarded it; the table consign_audit says who".into())
+            (Evidence::Recorded, None, "an operator discarded the event; see the table consign_audit".into())
         }
-        other => (Evidence::Missing, None, format!("its status is {other:?}, which no relay takes")),
+        other => (Evidence::Missing, None, format!("the status is {other:?}, which relays ignore")),
     };
     lines.fact(here, evidence, at, text);
 }
 
-/// Whether the consumer's queue may tell more than its database does.
-pub fn is_worth_a_look(journey: Journey<'_>, to: Addressee<'_>, answer: &Answer<TracedDelivery>) -> bool {
+/// Returns whether to query the consumer's queue, because its database has no record of a sent event.
+pub fn should_query_queue(journey: Journey<'_>, to: Addressee<'_>, answer: &Answer<TracedDelivery>) -> bool {
     let operation = to.operation.as_ref().ok();
     journey.copies != Copies::None
         && to.reach == Reach::Gets
-        && answer.as_ref().is_ok_and(|found| stands(found, operation, journey.event_id) == Standing::Nowhere)
+        && answer
+            .as_ref()
+            .is_ok_and(|found| state_of(found, operation, journey.event_id) == ConsumerState::Nowhere)
 }
 
-/// What became of the event at a consumer.
+/// Reports the event's state at one consumer.
 pub fn effect(
     lines: &mut Lines<'_>,
     journey: Journey<'_>,
@@ -211,7 +217,7 @@ pub fn effect(
     let here = (Handoff::Effect, to.name);
     let found = match answer {
         Ok(found) => found,
-        Err(silence) => return lines.unknown(here, silence.reason, &silence.text),
+        Err(failure) => return lines.unknown(here, failure.reason, &failure.text),
     };
     let operation = to.operation.as_ref().ok();
     let key = operation.map(|operation| operation.key.as_str()).unwrap_or_default();
@@ -220,91 +226,108 @@ pub fn effect(
     let at = found.applied_at.as_ref();
     if found.marker.is_some() && !found.dated {
         let why = "the marker table has no column applied_at";
-        lines.gap(format!("when {} applied it", to.name), Reason::Undated, why);
+        lines.gap(format!("when {} applied the event", to.name), Reason::Undated, why);
     }
-    match stands(found, operation, journey.event_id) {
-        Standing::Applied => {
+    match state_of(found, operation, journey.event_id) {
+        ConsumerState::Applied => {
             lines.fact(here, Evidence::Proved, at, format!("{key} was applied by this event: {content}"));
         }
-        Standing::Repeat(first) => {
-            let first = first.unwrap_or("an event that the marker does not name");
-            let text = format!("a repeat of {first}, which applied {key} with the same content: {content}");
+        ConsumerState::Duplicate(first) => {
+            let first = first.unwrap_or("an unknown event");
+            let text =
+                format!("a duplicate of {first}, which applied {key} with the same content: {content}");
             lines.fact(here, Evidence::Proved, at, text);
         }
-        Standing::Conflict(record) => {
+        ConsumerState::Conflict(record) => {
             let first = found.marker.as_ref().and_then(|marker| marker.event_id.as_deref());
             let text = format!(
-                "a conflict: {key} was applied by {} with other content than {content}",
-                first.unwrap_or("an event that the marker does not name")
+                "a conflict: {key} was applied by {} with content that differs from {content}",
+                first.unwrap_or("an unknown event")
             );
             decided(lines, here, record, &text, "conflicts show");
         }
-        Standing::OtherComparison(version) => {
+        ConsumerState::OtherComparison(version) => {
             let why =
-                format!("the marker of {key} was compared by version {version}, which the config lacks");
+                format!("the marker of {key} has comparison version {version}, which is not in the config");
             lines.unknown(here, Reason::OtherComparison, &why);
         }
-        Standing::Parked => {
+        ConsumerState::Parked => {
             let parked = found.parked.clone().unwrap_or_default();
             let text = format!(
-                "it waits in the database for its next try, due at that time: {}; tries so far: {}",
+                "the message is stored for a retry at the time shown: {}; attempts so far: {}",
                 parked.detail, parked.attempts
             );
             lines.fact(here, Evidence::Missing, parked.due_at.as_ref(), text);
         }
-        Standing::Dead(record) => {
+        ConsumerState::Dead(record) => {
             let reason = record.reason.as_deref().unwrap_or_default();
-            decided(lines, here, Some(record), &format!("it was given up: {reason}"), "dead show delivery:");
+            decided(
+                lines,
+                here,
+                Some(record),
+                &format!("the message was dead-lettered: {reason}"),
+                "dead show delivery:",
+            );
         }
-        Standing::Stale => {
-            let text = "nothing is to be done: something newer was applied to its aggregate";
+        ConsumerState::Stale => {
+            let text = "skipped, because a newer version of the aggregate was already applied";
             lines.fact(here, Evidence::Recorded, None, text);
         }
-        Standing::Nowhere if journey.copies == Copies::None => {
-            lines.fact(here, Evidence::Missing, None, "nothing yet, since the event was not sent");
+        ConsumerState::Nowhere if journey.copies == Copies::None => {
+            lines.fact(here, Evidence::Missing, None, "not received, because the event has not been sent");
         }
-        Standing::Nowhere if matches!(to.reach, Reach::Untold | Reach::Shares) => {
-            let why =
-                format!("nothing is there, and the config does not say whether queue {} gets it", to.queue);
+        ConsumerState::Nowhere if matches!(to.reach, Reach::Unknown | Reach::Shares) => {
+            let why = format!(
+                "the consumer has no record of the event, and the config does not say whether queue {} \
+                     receives it",
+                to.queue
+            );
             lines.unknown(here, Reason::Unbound, &why);
         }
-        Standing::Nowhere if journey.is_old && operation.is_some() => {
-            let why = format!("no marker of {key}, and the event is as old as markers that are deleted");
+        ConsumerState::Nowhere if journey.is_old && operation.is_some() => {
+            let why =
+                format!("no marker of {key}, but the event is old enough for its marker to have been purged");
             lines.unknown(here, Reason::MarkerGone, &why);
         }
-        Standing::Nowhere => {
+        ConsumerState::Nowhere => {
             let text = match to.operation {
-                Ok(_) => format!("no marker of {key}; not parked, not dead, no conflict"),
-                Err(refusal) => format!("it cannot be applied, and is neither parked nor dead: {refusal}"),
+                Ok(_) => format!("no marker of {key}, and no pending retry, dead letter or conflict"),
+                Err(refusal) => format!(
+                    "the message cannot be applied, and has no pending retry or dead letter: {refusal}"
+                ),
             };
             lines.fact(here, Evidence::Missing, None, text);
         }
     }
 }
 
-/// What the consumer's database says about an event.
-pub fn stands<'a>(found: &'a TracedDelivery, operation: Option<&Operation>, event_id: &str) -> Standing<'a> {
+/// Determines an event's state from the records in the consumer's database.
+pub fn state_of<'a>(
+    found: &'a TracedDelivery,
+    operation: Option<&Operation>,
+    event_id: &str,
+) -> ConsumerState<'a> {
     if let (Some(marker), Some(operation)) = (&found.marker, operation) {
         let by = marker.event_id.as_deref();
         return match operation.same_as(marker) {
-            Ok(true) if by == Some(event_id) => Standing::Applied,
-            Ok(true) => Standing::Repeat(by),
-            Ok(false) => Standing::Conflict(found.conflict.as_ref()),
-            Err(unknown) => Standing::OtherComparison(unknown.0),
+            Ok(true) if by == Some(event_id) => ConsumerState::Applied,
+            Ok(true) => ConsumerState::Duplicate(by),
+            Ok(false) => ConsumerState::Conflict(found.conflict.as_ref()),
+            Err(unknown) => ConsumerState::OtherComparison(unknown.0),
         };
     }
     if found.parked.is_some() {
-        return Standing::Parked;
+        return ConsumerState::Parked;
     }
     if let Some(dead) = &found.dead {
-        return Standing::Dead(dead);
+        return ConsumerState::Dead(dead);
     }
     let guard = operation.and_then(|operation| operation.guard.as_ref());
     let verdict = guard.map(|guard| guard.judge(found.progress.as_ref()));
-    if verdict == Some(Verdict::Stale) { Standing::Stale } else { Standing::Nowhere }
+    if verdict == Some(Verdict::Stale) { ConsumerState::Stale } else { ConsumerState::Nowhere }
 }
 
-/// A record that waits for people, or that they have dealt with.
+/// Reports a conflict or dead letter, with its resolution or the command that shows it.
 fn decided(
     lines: &mut Lines<'_>,
     here: (Handoff, &str),
@@ -314,7 +337,12 @@ fn decided(
 ) {
     let at = record.and_then(|record| record.last_seen_at.as_ref());
     if let Some(resolution) = record.and_then(|record| record.resolution.as_ref()) {
-        return lines.fact(here, Evidence::Recorded, at, format!("{text}; somebody decided: {resolution}"));
+        return lines.fact(
+            here,
+            Evidence::Recorded,
+            at,
+            format!("{text}; resolved by an operator: {resolution}"),
+        );
     }
     let space = if command.ends_with(':') { "" } else { " " };
     let id = record.and_then(|record| record.id);
@@ -322,8 +350,8 @@ fn decided(
     lines.fact(here, Evidence::Missing, at, format!("{text}{see}"));
 }
 
-/// Where a message may be that left no trace at its consumer.
-pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<QueueLook>) {
+/// Reports what the queue shows about a message of which the consumer has no record.
+pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<QueueInfo>) {
     let place = format!("queue {}", to.queue);
     let here = (Handoff::Effect, place.as_str());
     let readers = |consumers: u32| match consumers {
@@ -332,59 +360,70 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
         consumers => format!("{consumers} consumers are connected"),
     };
     let is_there = match look {
-        Err(silence) => {
-            lines.unknown(here, silence.reason, &silence.text);
+        Err(failure) => {
+            lines.unknown(here, failure.reason, &failure.text);
             false
         }
-        Ok(QueueLook::Untold(why)) => {
-            lines.unknown(here, Reason::Unaskable, why);
+        Ok(QueueInfo::Unknown(why)) => {
+            lines.unknown(here, Reason::NotQueryable, why);
             false
         }
-        Ok(QueueLook::Stored { queue, offset, is_passed }) => {
-            let group = if *is_passed { "has passed it" } else { "has not come so far" };
-            let text = format!("its topic has it in queue {queue} at offset {offset}, and the group {group}");
+        Ok(QueueInfo::Stored { queue, offset, is_passed }) => {
+            let group = if *is_passed { "has passed it" } else { "has not reached it yet" };
+            let text = format!(
+                "the message is in the topic's queue {queue} at offset {offset}, and the group {group}"
+            );
             lines.fact(here, Evidence::Proved, None, text);
             !is_passed
         }
-        Ok(QueueLook::Hidden) => {
-            let text = "the broker has no such queue, or does not show it; see `consign topology check`";
+        Ok(QueueInfo::Hidden) => {
+            let text =
+                "the queue does not exist, or is not visible to this user; see `consign topology check`";
             lines.fact(here, Evidence::Missing, None, text);
             false
         }
-        Ok(QueueLook::Depth { messages: 0, consumers: 0 }) => {
+        Ok(QueueInfo::Depth { messages: 0, consumers: 0 }) => {
             lines.fact(here, Evidence::Missing, None, "the queue is empty, and no consumer is connected");
             false
         }
-        Ok(QueueLook::Depth { messages: 0, consumers }) => {
-            let text =
-                format!("no message waits, but one may be in a consumer's hands: {}", readers(*consumers));
+        Ok(QueueInfo::Depth { messages: 0, consumers }) => {
+            let text = format!(
+                "the queue is empty, but a consumer may hold the message unacknowledged: {}",
+                readers(*consumers)
+            );
             lines.fact(here, Evidence::Inferred, None, text);
             false
         }
-        Ok(QueueLook::Depth { messages, consumers }) => {
-            let text = format!("it may be among the {messages} that wait; {}", readers(*consumers));
+        Ok(QueueInfo::Depth { messages, consumers }) => {
+            let text = format!(
+                "the message may be among the {messages} waiting in the queue; {}",
+                readers(*consumers)
+            );
             lines.fact(here, Evidence::Inferred, None, text);
             false
         }
-        Ok(QueueLook::Searched(Look { copies: 1.., deliveries, .. })) => {
-            let text = format!("it is in the queue; deliveries so far: {deliveries}");
+        Ok(QueueInfo::Searched(Look { copies: 1.., deliveries, .. })) => {
+            let text = format!("the message is in the queue; deliveries so far: {deliveries}");
             lines.fact(here, Evidence::Proved, None, text);
             true
         }
-        Ok(QueueLook::Searched(Look { messages, more: true, .. })) => {
-            let text = format!("it is not among the newest {messages}, and may be among the older ones");
+        Ok(QueueInfo::Searched(Look { messages, more: true, .. })) => {
+            let text = format!(
+                "the message is not among the newest {messages} in the queue; older messages were not \
+                 searched"
+            );
             lines.fact(here, Evidence::Inferred, None, text);
             false
         }
-        Ok(QueueLook::Searched(Look { messages, .. })) => {
-            let text = format!("it is not in the queue, which holds {messages}");
+        Ok(QueueInfo::Searched(Look { messages, .. })) => {
+            let text = format!("the message is not in the queue, which holds {messages}");
             lines.fact(here, Evidence::Missing, None, text);
             false
         }
     };
     if to.dead_letters_leave && !is_there {
-        let why = "its dead letters go to a queue, which cannot be asked for one message";
-        lines.gap(format!("whether {} gave it up", to.name), Reason::DeadLetterQueue, why);
+        let why = "the consumer's dead letters go to a queue, which cannot be searched for a single message";
+        lines.gap(format!("whether {} dead-lettered the message", to.name), Reason::DeadLetterQueue, why);
     }
 }
 

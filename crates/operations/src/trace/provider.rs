@@ -1,4 +1,4 @@
-//! What became of an event at a provider. Pure.
+//! Reports the result of an event's HTTP call. This module does no I/O.
 
 use std::fmt::Write;
 
@@ -12,11 +12,11 @@ use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::effects::Open;
 use crate::places::Answer;
 
-/// Of a body, so many characters are shown.
+/// Maximum number of characters shown of a response body.
 const BODY_SHOWN: usize = 200;
 
-/// `status` is that of the event's row, unless the row was deleted.
-pub fn tell(
+/// Adds the lines about the call. `status` is the event's status, or `None` if its row was deleted.
+pub fn report(
     lines: &mut Lines<'_>,
     config: &Config,
     (id, destination): (&str, &str),
@@ -25,21 +25,19 @@ pub fn tell(
     contents: Contents,
 ) {
     let here = (Handoff::Effect, destination);
-    // That is said of brokers. What is not known of a provider follows here.
-    lines.withdraw(Reason::Unaskable);
+    // These gaps apply only to brokers. The gaps for a provider are added below.
+    lines.withdraw(Reason::NotQueryable);
     let records = match records {
         Ok(records) => records,
-        Err(silence) => return lines.unknown(here, silence.reason, &silence.text),
+        Err(failure) => return lines.unknown(here, failure.reason, &failure.text),
     };
     if let Some(result) = records.results.get(id) {
         let answer = &result.answer;
         let (evidence, how) = match (answer.verdict, answer.learnt_by) {
-            (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected it"),
-            (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider has answered"),
-            (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a look-up found it"),
-            (Verdict::Confirmed, LearntBy::Person) => {
-                (Evidence::Recorded, "somebody found out that it was done")
-            }
+            (Verdict::Rejected, _) => (Evidence::Recorded, "the provider rejected the call"),
+            (Verdict::Confirmed, LearntBy::Answer) => (Evidence::Proved, "the provider confirmed the call"),
+            (Verdict::Confirmed, LearntBy::Lookup) => (Evidence::Proved, "a lookup confirmed the call"),
+            (Verdict::Confirmed, LearntBy::Person) => (Evidence::Recorded, "an operator confirmed the call"),
         };
         let body = (!answer.body.is_empty())
             .then(|| shortened(contents.of(&String::from_utf8_lossy(&answer.body)), BODY_SHOWN));
@@ -59,13 +57,14 @@ pub fn tell(
         lines.fact(here, evidence, Some(&result.answered_at), text);
         if result.second_reference.is_some() {
             let evidence = if result.doubled { Evidence::Missing } else { Evidence::Recorded };
-            lines.fact(here, evidence, None, format!("it {}", Open::doubled(result).text));
+            lines.fact(here, evidence, None, format!("the call {}", Open::doubled(result).text));
         }
     }
     match records.doubt(id).and_then(|_| Open::doubtful(config, &records.doubts[id], status)) {
         Some(open) => {
-            let text = if lines.mention(&open.text) { "may have been done: see above" } else { &open.text };
-            lines.unknown(here, Reason::Doubtful, &format!("under the key {} it {text}", open.key));
+            let text =
+                if lines.mention(&open.text) { "may have been executed: see above" } else { &open.text };
+            lines.unknown(here, Reason::Doubtful, &format!("the call with the key {} {text}", open.key));
         }
         None if records.results.contains_key(id) => {}
         None => lines.fact(

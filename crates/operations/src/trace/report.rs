@@ -1,84 +1,84 @@
-//! What is known of an event, line by line, and what is not. Pure.
+//! The result of a trace, and its text and JSON forms.
 
 use std::fmt::Write as _;
 
 use crate::output::{Table, printable};
 use serde_json::{Value, json};
 
-/// The steps of an event's way.
+/// A step on an event's path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handoff {
     /// The row in the outbox.
     Intent,
     /// The message at the broker.
     Broker,
-    /// What a consumer did.
+    /// The consumer's change, or the HTTP call.
     Effect,
 }
 
-/// What a line rests on.
+/// How certain a line is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Evidence {
-    /// Somebody else confirmed it: a broker, or a committed marker.
+    /// Confirmed by a broker or a committed marker.
     Proved,
-    /// A table says so.
+    /// Stored in a table.
     Recorded,
-    /// It follows from something else.
+    /// Deduced from other facts.
     Inferred,
-    /// It was looked for exactly where it would be, and is not there.
+    /// Not found where it should be.
     Missing,
-    /// Nobody can tell.
+    /// Cannot be determined.
     Unknown,
 }
 
-/// Why something is not known.
+/// Why a fact cannot be determined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// The place cannot be reached, or lets nobody in.
-    Away,
-    /// The place did not answer in time.
-    GaveUp,
-    /// A table is missing, lacks a column or may not be read.
-    Unfit,
+    /// The database or broker is unreachable, or rejects the login.
+    Unavailable,
+    /// The query timed out.
+    TimedOut,
+    /// A table is missing, lacks a column, or is not readable by this account.
+    BadSchema,
     /// The event's row was deleted.
     RowGone,
-    /// How the event was sent was not recorded, or is forgotten.
+    /// The publish attempts were not logged, or have been purged.
     AttemptsGone,
-    /// The marker is as old as those that are deleted.
+    /// The marker may have been purged.
     MarkerGone,
-    /// The marker table has no dates.
+    /// The marker table has no timestamps.
     Undated,
-    /// The marker was compared in a way that the config does not know.
+    /// The marker has a comparison version that the config does not know.
     OtherComparison,
-    /// The config does not say which events the queue gets.
+    /// The config does not say which events the queue receives.
     Unbound,
     /// No consumer of the config reads the queue.
     Undeclared,
     /// The consumer's dead letters go to a queue.
     DeadLetterQueue,
-    /// The broker tells nothing about single messages.
-    Unaskable,
-    /// A request has left for a provider, and no answer is recorded.
+    /// The broker cannot be queried for a single message.
+    NotQueryable,
+    /// A request was sent to a provider, and no response is recorded.
     Doubtful,
-    /// Older rows were not looked at.
+    /// Older rows were not searched.
     NotSearched,
 }
 
-/// One line.
+/// One line of a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fact {
-    /// The event's id, or what was asked for when no event is known.
+    /// The event id, or the search text if no event was found.
     pub event: String,
     pub handoff: Handoff,
     /// An outbox, a destination, a consumer or a queue.
     pub place: String,
     pub evidence: Evidence,
-    /// When, by the clock of the place's database.
+    /// A timestamp by the clock of the database that stored it.
     pub at: Option<String>,
     pub text: String,
 }
 
-/// Something that is not known.
+/// A fact that could not be determined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
     pub event: String,
@@ -87,7 +87,7 @@ pub struct Gap {
     pub why: String,
 }
 
-/// Everything that came out, in the order of the handoffs.
+/// The facts and gaps of a trace, in the order of the steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
     pub facts: Vec<Fact>,
@@ -119,9 +119,9 @@ impl Evidence {
 impl Reason {
     pub const fn word(self) -> &'static str {
         match self {
-            Self::Away => "away",
-            Self::GaveUp => "gave_up",
-            Self::Unfit => "unfit",
+            Self::Unavailable => "away",
+            Self::TimedOut => "gave_up",
+            Self::BadSchema => "unfit",
             Self::RowGone => "row_gone",
             Self::AttemptsGone => "attempts_gone",
             Self::MarkerGone => "marker_gone",
@@ -130,49 +130,54 @@ impl Reason {
             Self::Unbound => "unbound",
             Self::Undeclared => "undeclared",
             Self::DeadLetterQueue => "dead_letter_queue",
-            Self::Unaskable => "unaskable",
+            Self::NotQueryable => "unaskable",
             Self::Doubtful => "doubtful",
             Self::NotSearched => "not_searched",
         }
     }
 
-    /// How to find out all the same, or next time.
-    pub const fn way_out(self) -> &'static str {
+    /// Returns advice on how to get the missing information, now or in future.
+    pub const fn advice(self) -> &'static str {
         match self {
-            Self::Away => "start it, or correct its address, its user or its password, and trace again",
-            Self::GaveUp => "trace again when it is less busy",
-            Self::Unfit => {
+            Self::Unavailable => {
+                "start the server, or correct its address, user or password, and trace again"
+            }
+            Self::TimedOut => "trace again when the server is less busy",
+            Self::BadSchema => {
                 "run `consign migrate`, map the names in the config, or let the account read the table"
             }
             Self::RowGone => {
-                "trace the business key, which leads to markers; retention_days and on_sent of [[outbox]] say how long rows stay"
+                "trace the business key to find the markers; retention_days and on_sent in [[outbox]] set \
+                 how long rows are kept"
             }
-            Self::AttemptsGone => "attempt_log and attempt_days of [relay] say what is kept",
+            Self::AttemptsGone => "attempt_log and attempt_days in [relay] set which attempts are kept",
             Self::MarkerGone => {
-                "look at the business tables; retention_days of [inbox] says how long markers stay"
+                "check the business tables; retention_days in [inbox] sets how long markers are kept"
             }
             Self::Undated => "run `consign migrate`, which adds applied_at for later markers",
             Self::OtherComparison => "add that version to the consumer's compare_history",
-            Self::Unbound => "add the queue's bindings to the config, or ask the broker for them",
+            Self::Unbound => "add the queue's bindings to the config, or look them up in the broker",
             Self::Undeclared => {
-                "name the config of the service that reads it in [database.NAME], or ask that service"
+                "add the config of the service that reads the queue under [database.NAME], or check in that \
+                 service"
             }
-            Self::DeadLetterQueue => "look into the queue of the dead letters",
-            Self::Unaskable => "a copy does no harm, since consumers know it by its id and its key",
-            Self::Doubtful => "ask the provider about that key",
+            Self::DeadLetterQueue => "check the dead-letter queue",
+            Self::NotQueryable => {
+                "a duplicate is harmless, because consumers recognize it by its id and business key"
+            }
+            Self::Doubtful => "look up that key at the provider",
             Self::NotSearched => "trace the event's id, or create an index on the column",
         }
     }
 }
 
 impl Report {
-    /// Whether every line says that its step is done.
+    /// Returns whether the report has lines and none of them is missing or unknown.
     pub fn is_done(&self) -> bool {
         let open = |fact: &Fact| matches!(fact.evidence, Evidence::Missing | Evidence::Unknown);
         !self.facts.is_empty() && !self.facts.iter().any(open)
     }
 
-    /// Adds what another one says.
     pub fn add(&mut self, other: Self) {
         self.facts.extend(other.facts);
         self.unknown.extend(other.unknown);
@@ -188,13 +193,13 @@ impl Report {
         let unknown = self.unknown.iter().map(|gap| {
             json!({
                 "event": gap.event, "what": gap.what, "reason": gap.reason.word(), "why": gap.why,
-                "how_to_find_out": gap.reason.way_out(),
+                "how_to_find_out": gap.reason.advice(),
             })
         });
         json!({ "facts": facts.collect::<Vec<_>>(), "unknown": unknown.collect::<Vec<_>>() })
     }
 
-    /// A table for each event, and below it what is not known of it.
+    /// Formats a table for each event, followed by the event's gaps.
     pub fn text(&self) -> String {
         let mut text = String::new();
         for facts in self.facts.chunk_by(|one, next| one.event == next.event) {
@@ -202,7 +207,7 @@ impl Report {
             if !text.is_empty() {
                 text.push('\n');
             }
-            let mut table = Table::new(["HANDOFF", "PLACE", "EVIDENCE", "AT", "WHAT"]);
+            let mut table = Table::new(["STEP", "PLACE", "EVIDENCE", "TIME", "DETAILS"]);
             for fact in facts {
                 let at = fact.at.as_deref().unwrap_or("-");
                 table.row([fact.handoff.word(), &fact.place, fact.evidence.word(), at, &fact.text]);
@@ -216,14 +221,14 @@ impl Report {
         text
     }
 
-    /// What is not known, why, and how to find out. A reason that a line of the table already gives is not repeated.
+    /// Formats a gap with its cause and advice. A cause that the table already shows is not repeated.
     pub fn sentence(&self, gap: &Gap) -> String {
         let is_given = self.facts.iter().any(|fact| fact.event == gap.event && fact.text == gap.why);
-        format!("{}: {}; {}", gap.what, if is_given { "see above" } else { &gap.why }, gap.reason.way_out())
+        format!("{}: {}; {}", gap.what, if is_given { "see above" } else { &gap.why }, gap.reason.advice())
     }
 }
 
-/// The lines about one event.
+/// Appends the lines about one event to a report.
 #[derive(Debug)]
 pub(crate) struct Lines<'r> {
     event: String,
@@ -252,18 +257,18 @@ impl<'r> Lines<'r> {
         });
     }
 
-    /// A step of which nobody can tell whether it is done.
+    /// Records a step whose result cannot be determined.
     pub fn unknown(&mut self, (handoff, place): (Handoff, &str), reason: Reason, why: &str) {
         self.fact((handoff, place), Evidence::Unknown, None, why);
         self.gap(format!("the {} at {place}", handoff.word()), reason, why);
     }
 
-    /// Takes back what was said to be unknown for this reason.
+    /// Removes this event's gaps that have `reason`.
     pub fn withdraw(&mut self, reason: Reason) {
         self.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
     }
 
-    /// Something beside the steps that nobody can tell.
+    /// Records a detail that cannot be determined, unless it is already recorded.
     pub fn gap(&mut self, what: impl Into<String>, reason: Reason, why: impl Into<String>) {
         let gap = Gap { event: self.event.clone(), what: what.into(), reason, why: why.into() };
         if !self.report.unknown.contains(&gap) {
@@ -271,7 +276,7 @@ impl<'r> Lines<'r> {
         }
     }
 
-    /// Whether a line about this event contains `text`.
+    /// Returns whether a line about this event contains `text`.
     pub fn mention(&self, text: &str) -> bool {
         self.report.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(text))
     }
@@ -296,7 +301,7 @@ mod tests {
 
         assert!([Evidence::Proved, Evidence::Recorded, Evidence::Inferred].into_iter().all(done));
         assert!(![Evidence::Missing, Evidence::Unknown].into_iter().any(done));
-        assert!(!Report::default().is_done(), "nobody knows anything");
+        assert!(!Report::default().is_done(), "an empty report is not done");
     }
 
     #[test]
@@ -304,7 +309,7 @@ mod tests {
         let mut report = Report::default();
         let forged = "e\nintent  proved\u{1b}[2J";
         let mut lines = Lines::of(forged, &mut report);
-        lines.unknown(HERE, Reason::Away, forged);
+        lines.unknown(HERE, Reason::Unavailable, forged);
 
         let text = report.text();
 

@@ -1,4 +1,4 @@
-//! `consign consume --check`: whether every declared consumer could run against the broker and the database there are.
+//! `consign consume --check`: verifies that each configured consumer can run against the broker and database.
 
 use std::collections::BTreeMap;
 
@@ -15,30 +15,29 @@ use consign_store::diagnostic::counted;
 use consign_store::mapping::{ComparisonColumn, Identifier};
 use serde_json::{Value, json};
 
-/// The code of a finding about messages that are too large for the database.
+/// Finding code for messages that are too large for the database.
 const MESSAGE_SIZE: &str = "message-larger-than-packet";
 
-/// The table that guards need.
+/// The table that ordering guards need.
 const PROGRESS: &str = "consign_progress";
 
-/// One line of the report: a consumer, one of its statements, or the tables that all of them share.
+/// One line of the report, about a consumer, one of its statements, or the shared tables.
 struct Line {
     subject: String,
     consumer: Option<String>,
-    /// The statement's number, from 1.
+    /// The statement's number, starting at 1.
     statement: Option<usize>,
-    /// What is in order when there is no finding.
+    /// The text to print if there are no findings.
     fine: String,
     findings: Vec<Finding>,
 }
 
-/// Prints a line per consumer and statement.
 pub async fn run(config: &Config, json: bool) -> anyhow::Result<Exit> {
     if config.consumers.is_empty() {
         anyhow::bail!("the config declares no consumer: add a [[consumer]]");
     }
     if config.setup.on_start {
-        // What `consume` would create must be there to be checked.
+        // `consume` would create these objects at startup, so create them before checking.
         setup::set_up(config).await?;
     }
     let lines = lines(config, &parts::open_store(config).await?.inbox(config)?).await?;
@@ -71,7 +70,7 @@ async fn lines(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<Line>> {
     }
     let findings: Vec<Finding> =
         shared.into_iter().filter(|finding| finding.severity != Severity::Fine).collect();
-    let fine = format!("{} and consign's own tables are there", config.inbox.table);
+    let fine = format!("{} and consign's own tables exist", config.inbox.table);
     lines.push(Line { subject: "tables".into(), consumer: None, statement: None, fine, findings });
     Ok(lines)
 }
@@ -93,39 +92,39 @@ async fn consumer_line(
     };
     let mut findings: Vec<Finding> = queue_findings(topology, &consumer.queue).collect();
     findings.extend(inbox.consumer_findings(&demand).await?);
-    findings.extend(forgotten_versions(declared));
+    findings.extend(missing_history(declared));
     let guard = if declared.guard().is_some() { ", guarded" } else { "" };
     Ok(Line {
         subject: declared.name().to_owned(),
         consumer: Some(declared.name().to_owned()),
         statement: None,
-        fine: format!("reads {:?} of {}{guard}", consumer.queue, consumer.source),
+        fine: format!("reads queue {:?} on {}{guard}", consumer.queue, consumer.source),
         findings,
     })
 }
 
-/// Earlier versions of the comparison that nobody can judge by any more.
-fn forgotten_versions(consumer: &DeclaredConsumer) -> Option<Finding> {
+/// Warns about earlier comparison versions that are missing from `compare_history`.
+fn missing_history(consumer: &DeclaredConsumer) -> Option<Finding> {
     let known = |version: &u32| consumer.earlier().iter().any(|earlier| earlier.version == *version);
-    let forgotten: Vec<String> = (1..consumer.comparison_version())
+    let missing: Vec<String> = (1..consumer.comparison_version())
         .filter(|version| !known(version))
         .map(|it| it.to_string())
         .collect();
-    (!forgotten.is_empty()).then(|| {
+    (!missing.is_empty()).then(|| {
         Finding::warning(
             "comparison-history",
             consumer.name(),
             format!(
-                "markers that were compared by version {} would stop the consumer",
-                forgotten.join(" or ")
+                "deduplication records written with comparison version {} would stop the consumer",
+                missing.join(" or ")
             ),
-            "add the version to compare_history, unless all its markers are purged",
+            "add the version to compare_history, unless all its deduplication records have been purged",
         )
     })
 }
 
-/// Messages that the broker takes, and the database not in one piece. No broker tells a client how large they may be, so that
-/// only a config that names it is compared.
+/// Warns if the broker accepts larger messages than fit in one database packet. Brokers do not report their
+/// size limit to clients, so the check needs `message_bytes_max` in the config.
 fn size_finding(config: &Config, source: &DestinationName, largest: u64) -> Option<Finding> {
     let taken = match config.destinations.get(source)? {
         DestinationConfig::RabbitMq(broker) => broker.message_bytes_max,
@@ -137,15 +136,16 @@ fn size_finding(config: &Config, source: &DestinationName, largest: u64) -> Opti
             MESSAGE_SIZE,
             source.as_str(),
             format!(
-                "it takes messages of {taken} bytes and the database {largest} at once: a larger one cannot wait in \
-                 consign_parked_delivery when it is refused, and its dead letter is kept in parts"
+                "the broker accepts messages of {taken} bytes, but the database only {largest} per packet: \
+                 a larger message that fails cannot be stored in consign_parked_delivery, and its dead \
+                 letter is stored in parts"
             ),
             "raise the database's max_allowed_packet, or lower message_bytes_max and the broker's own limit",
         )
     })
 }
 
-/// Those that say what is wrong with one queue, or that nobody knows.
+/// Selects the findings that concern `queue` or that prevented checking it.
 fn queue_findings(topology: &[Finding], queue: &str) -> impl Iterator<Item = Finding> {
     let quoted = format!("{queue:?}");
     let concerns = move |finding: &&Finding| {
@@ -171,7 +171,7 @@ async fn statement_lines(
                     "statement-row-count",
                     &subject,
                     format!(
-                        "expects {} rows, and the server counts a row that was there before twice",
+                        "expects {} rows, but the server counts an updated existing row twice",
                         statement.expect_rows
                     ),
                     "write expect_rows = \">=1\"",
@@ -180,14 +180,14 @@ async fn statement_lines(
             Ok(found) => Some(Finding::error(
                 "statement-parameters",
                 &subject,
-                format!("the server counts {found} parameters and consign {wanted}"),
+                format!("the parameter count differs: the server finds {found}, but consign binds {wanted}"),
                 "write every value as :name outside of quotes and comments",
             )),
             Err(StoreError::Schema(reason) | StoreError::Data(reason)) => Some(Finding::error(
                 "statement-refused",
                 &subject,
                 reason,
-                "correct its sql, or create what it names",
+                "correct the statement's sql, or create the tables and columns that it uses",
             )),
             Err(error) => return Err(error.into()),
         };

@@ -1,4 +1,4 @@
-//! `consign consume --dry-run`: what one message would do, in a transaction that is rolled back whatever happens.
+//! `consign consume --dry-run`: applies one message in a transaction that is always rolled back.
 
 use std::io::Read;
 use std::path::Path;
@@ -7,29 +7,28 @@ use anyhow::Context;
 use consign_config::parts;
 use consign_config::{Config, ConsumerConfig};
 use consign_core::delivery::Message;
+use consign_operations::dry_run::{Report, try_message};
 use consign_operations::output::{self, Exit};
-use consign_operations::rehearsal::{Report, rehearse};
 use consign_store::diagnostic::counted;
 use serde_json::{Value, json};
 
-/// The parts of the message that are not in the file.
+/// The message properties that the payload file does not contain.
 #[derive(Debug, clap::Args)]
 pub struct MessageArguments {
-    /// The consumer; needed when the config declares several.
+    /// The consumer to use. Required if the config declares several.
     #[arg(long, value_name = "NAME", requires = "dry_run")]
     consumer: Option<String>,
-    /// The message's type.
+    /// The message type.
     #[arg(long = "type", value_name = "TYPE", requires = "dry_run")]
     message_type: Option<String>,
-    /// The message's id, which is the event's id; none by default, as from producers that set none.
+    /// The message id, which is the event id [default: no id].
     #[arg(long, value_name = "ID", requires = "dry_run")]
     id: Option<String>,
-    /// A header, name=value; may be repeated.
+    /// A message header. May be repeated.
     #[arg(long = "header", value_name = "NAME=VALUE", requires = "dry_run", value_parser = header)]
     headers: Vec<(String, String)>,
 }
 
-/// Reads the message and shows what it would do.
 pub async fn run(
     config: &Config,
     file: &Path,
@@ -47,12 +46,12 @@ pub async fn run(
         ..Message::default()
     };
     let inbox = async { parts::open_store(config).await?.inbox(config) };
-    let report = rehearse(consumer, &message, inbox).await?;
+    let report = try_message(consumer, &message, inbox).await?;
     print(&report, json)?;
-    Ok(if report.outcome.goes_through() { Exit::Fine } else { Exit::Findings })
+    Ok(if report.outcome.succeeds() { Exit::Fine } else { Exit::Findings })
 }
 
-/// The consumer that is meant; `None` after saying which there are.
+/// Returns the selected consumer, or prints a usage error and returns `None`.
 fn chosen<'a>(config: &'a Config, name: Option<&str>) -> Option<&'a ConsumerConfig> {
     let names: Vec<&str> = config.consumers.iter().map(|consumer| consumer.consumer.name()).collect();
     let found = match name {
@@ -63,7 +62,7 @@ fn chosen<'a>(config: &'a Config, name: Option<&str>) -> Option<&'a ConsumerConf
         let list = names.join(", ");
         match name {
             Some(name) => {
-                eprintln!("error: no consumer is called {name:?}: use --consumer with one of {list}");
+                eprintln!("error: there is no consumer {name:?}: use --consumer with one of {list}");
             }
             None if names.is_empty() => {
                 eprintln!("error: the config declares no consumer: add a [[consumer]]");

@@ -1,4 +1,4 @@
-//! Requeue and discard of many: batch after batch at a pace, and what there is to say at the end.
+//! Requeues or discards dead letters in rate-limited batches, and prints a summary.
 
 use std::collections::HashSet;
 
@@ -9,19 +9,19 @@ use serde_json::{Map, Value};
 
 use crate::pace::Pace;
 
-/// Letters read at once while everything is requeued.
+/// Number of dead letters read per query.
 const PAGE: u32 = 500;
 
-/// What a run over many letters leaves to say.
+/// How a bulk operation ended.
 #[derive(Debug, PartialEq, Eq)]
 enum End {
     Finished,
     Stopped,
-    Returning,
-    Broken,
+    DeadAgain,
+    StoreUnavailable,
 }
 
-/// Decides about the letters of these names.
+/// Requeues or discards the dead letters with these ids.
 pub async fn decide(
     decider: &Decider<'_>,
     verb: Verb,
@@ -37,14 +37,14 @@ pub async fn decide(
             break;
         }
         if !decide_batch(decider, verb, batch, &mut decisions).await? {
-            end = End::Broken;
+            end = End::StoreUnavailable;
             break;
         }
     }
     finish(verb, decisions, &end)
 }
 
-/// Decides about at most `limit` of those that pass, page by page.
+/// Requeues or discards up to `limit` dead letters that match the filters.
 pub async fn decide_all(
     decider: &Decider<'_>,
     verb: Verb,
@@ -56,21 +56,21 @@ pub async fn decide_all(
     let mut decisions = Decisions::new(form);
     let mut progress = Progress::start();
     let mut seen: HashSet<LetterId> = HashSet::new();
-    let mut told = false;
+    let mut printed_notes = false;
     let end = 'pages: loop {
         let page = filters.letters(decider.store, decider.config, PAGE).await?;
-        if !std::mem::replace(&mut told, true) {
-            tell(&page.notes);
+        if !std::mem::replace(&mut printed_notes, true) {
+            print_notes(&page.notes);
         }
-        let room = usize::try_from(limit.saturating_sub(seen.len() as u64)).unwrap_or(usize::MAX);
+        let remaining = usize::try_from(limit.saturating_sub(seen.len() as u64)).unwrap_or(usize::MAX);
         let fresh: Vec<LetterId> =
-            page.letters.iter().map(Letter::id).filter(|id| !seen.contains(id)).take(room).collect();
-        if room == 0 {
+            page.letters.iter().map(Letter::id).filter(|id| !seen.contains(id)).take(remaining).collect();
+        if remaining == 0 {
             break End::Finished;
         }
         if fresh.is_empty() {
-            // What fills a whole page again after its requeue says that the cause is not mended.
-            break if page.more { End::Returning } else { End::Finished };
+            // If a full page is dead again after its requeue, the cause has not been fixed.
+            break if page.more { End::DeadAgain } else { End::Finished };
         }
         for batch in batches(&fresh, pace.batch()) {
             if !pace.next(batch.len()).await {
@@ -79,7 +79,7 @@ pub async fn decide_all(
             let usable = decide_batch(decider, verb, batch, &mut decisions).await?;
             seen.extend(batch.iter().cloned());
             if !usable {
-                break 'pages End::Broken;
+                break 'pages End::StoreUnavailable;
             }
             progress.tell(|| format!("{} {} so far", verb.done(), decisions.count()));
         }
@@ -87,7 +87,7 @@ pub async fn decide_all(
     finish(verb, decisions, &end)
 }
 
-/// Tells how many it would be.
+/// Prints how many dead letters would be changed.
 pub async fn plan(
     decider: &Decider<'_>,
     verb: Verb,
@@ -100,7 +100,7 @@ pub async fn plan(
     let count = listing.letters.len();
     let more = if listing.more && u64::from(most) < limit { "more than " } else { "" };
     let done = verb.done();
-    tell(&listing.notes);
+    print_notes(&listing.notes);
     eprintln!("{more}{count} would be {done}: nothing was done; leave out --dry-run, or add --yes to --all");
     if form == Form::Json {
         let ids: Vec<String> = listing.letters.iter().map(|letter| letter.id().to_string()).collect();
@@ -111,8 +111,8 @@ pub async fn plan(
     Ok(Exit::Fine)
 }
 
-/// Decides about letters of one table in one transaction. `false` when the store cannot be used, so that others
-/// would fail as well.
+/// Changes dead letters of one table in one transaction. Returns `false` if the database is unavailable,
+/// since later batches would fail too.
 async fn decide_batch(
     decider: &Decider<'_>,
     verb: Verb,
@@ -137,8 +137,7 @@ async fn decide_batch(
     Ok(true)
 }
 
-/// What the list cannot show.
-pub fn tell(notes: &[String]) {
+pub fn print_notes(notes: &[String]) {
     for note in notes {
         output::print_note(note);
     }
@@ -157,13 +156,14 @@ fn finish(verb: Verb, decisions: Decisions, end: &End) -> anyhow::Result<Exit> {
     let (done, count) = (verb.done(), decisions.count());
     match end {
         End::Finished => eprintln!("{done} {count}"),
-        End::Stopped => eprintln!("stopped: {done} {count}; the rest is untouched"),
-        End::Returning => {
+        End::Stopped => eprintln!("stopped: {done} {count}; the remaining dead letters are unchanged"),
+        End::DeadAgain => {
             eprintln!(
-                "stopped: {done} {count}, and a whole page of them is still or again dead: mend the cause"
+                "stopped: {done} {count}, but a full page of them is still or again dead: fix the cause \
+                 first"
             );
         }
-        End::Broken => eprintln!("stopped: {done} {count}; the store cannot be used"),
+        End::StoreUnavailable => eprintln!("stopped: {done} {count}; the database is unavailable"),
     }
     let finished = *end == End::Finished;
     let exit = decisions.end(done, Map::from_iter([("finished".to_owned(), Value::from(finished))]))?;

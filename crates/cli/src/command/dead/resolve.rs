@@ -1,4 +1,4 @@
-//! `consign dead resolve`: what people found out about a doubtful effect.
+//! `consign dead resolve`: records an operator's confirmation that an in-doubt HTTP call succeeded.
 
 use consign_config::{Config, parts};
 use consign_operations::dead::letter;
@@ -9,13 +9,13 @@ use crate::actor::ActorArguments;
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// The dead event, as the list calls it.
+    /// The dead event's id, as shown by `consign dead list`.
     #[arg(value_name = "ID")]
     id: String,
-    /// The provider's name for the effect.
+    /// The provider's reference for the completed call, such as a refund id.
     #[arg(long, value_name = "REFERENCE", value_parser = reference)]
     done: String,
-    /// The follow-up event [default: that of the look-up, or of the answers 2xx].
+    /// Type of the follow-up event [default: the type configured for the lookup or for 2xx responses].
     #[arg(long, value_name = "TYPE")]
     event: Option<String>,
     #[command(flatten)]
@@ -38,9 +38,13 @@ pub async fn run(
     let mut decisions = Decisions::new(Form::of(json));
     match effects::resolve(config, &outbox, &event_id, (&done, event), &actor.audit()).await {
         Ok(Some(event)) => {
-            decisions.done(id, "resolved", &format!("it is SENT, and {event} is on its way"))?;
+            decisions.done(
+                id,
+                "resolved",
+                &format!("the event is SENT, and its follow-up event {event} will be published"),
+            )?;
         }
-        Ok(None) => decisions.done(id, "resolved", "it is SENT")?,
+        Ok(None) => decisions.done(id, "resolved", "the event is SENT")?,
         Err(error) => decisions.failed(id, &error),
     }
     Ok(decisions.end("resolved", serde_json::Map::new())?)

@@ -1,4 +1,4 @@
-//! `consign purge --answers`: what an idempotent API keeps, in whichever language it is written.
+//! `consign purge --answers`: deletes expired records of an idempotent API written in any language.
 
 use consign::once::{Forgotten, Once};
 use consign_config::{Config, parts};
@@ -12,7 +12,7 @@ use crate::pace::Pace;
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit> {
     let Some(settings) = config.api else {
         output::print_error(
-            "how long requests are kept is not set: add [api] with answer_hours and token_days",
+            "no retention is configured for idempotent requests: add [api] with answer_hours and token_days",
         );
         return Ok(Exit::Usage);
     };

@@ -1,4 +1,4 @@
-//! Sent rows beyond their retention.
+//! `consign purge --sent`: deletes sent events that are older than their retention.
 
 use consign_store::retention::Retention;
 use std::time::Duration;
@@ -15,17 +15,15 @@ use super::DAY;
 use crate::pace::Pace;
 
 pub struct Purge {
-    /// The age, when it is given.
+    /// The value of `--older-than`.
     pub older_than: Option<Duration>,
-    /// The most rows of a step.
+    /// Maximum number of rows per batch.
     pub rows_max: u32,
-    /// Delete, rather than count.
+    /// If false, rows are only counted.
     pub delete: bool,
-    /// Print one JSON document.
     pub json: bool,
 }
 
-/// What was found and deleted.
 #[derive(Debug, Default)]
 struct Totals {
     examined: u64,
@@ -41,7 +39,7 @@ impl Totals {
     fn add(&mut self, step: &PurgeStep) {
         self.examined += step.examined;
         self.old += step.old;
-        // Dates of one database sort by time.
+        // Timestamps of one database sort chronologically as text.
         self.oldest = self.oldest.take().into_iter().chain(step.oldest.clone()).min();
         self.purged += step.purged;
         self.batches += u64::from(step.purged > 0);
@@ -49,7 +47,6 @@ impl Totals {
     }
 }
 
-/// Counts or deletes in every outbox.
 pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
     let ages = config.outboxes.iter().map(|outbox| Ok((outbox, retention(config, outbox, purge)?)));
     let ages: Vec<(&OutboxConfig, Duration)> = match ages.collect::<Result<_, String>>() {
@@ -68,15 +65,15 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
             break;
         }
     }
-    tell(&totals, &ages, purge)
+    print_totals(&totals, &ages, purge)
 }
 
-/// The age beyond which sent rows of an outbox go.
+/// Returns the age from which the outbox's sent rows are purged.
 fn retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Result<Duration, String> {
     let age = purge.older_than.or(outbox.retention).ok_or_else(|| {
         format!(
-            "how long outbox {:?} keeps sent rows is not set: set retention_days under its [[outbox]], or give --older-than, \
-             such as 7d",
+            "no retention is configured for the sent events of outbox {:?}: set retention_days under its \
+             [[outbox]], or give --older-than, such as 7d",
             outbox.name
         )
     })?;
@@ -93,7 +90,7 @@ fn retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Result<Du
     Ok(age)
 }
 
-/// Walks one outbox. `false` when somebody asked to stop.
+/// Purges or counts the rows of one outbox. Returns `false` if a signal interrupted the work.
 async fn walk(
     store: &Store,
     outbox: &OutboxConfig,
@@ -122,7 +119,7 @@ async fn walk(
                 }
                 after = step.last;
             }
-            // A row that somebody holds ends a step of one row.
+            // Retry with smaller batches. A locked row is an error only once the batch is a single row.
             Err(StoreError::Contended(_)) if size.rows() > 1 => size.shrink(),
             Err(error) => return Err(error.into()),
         }
@@ -133,7 +130,7 @@ async fn walk(
     }
 }
 
-fn tell(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> anyhow::Result<Exit> {
+fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> anyhow::Result<Exit> {
     let Totals { examined, old, oldest, purged, batches, slowest, finished } = totals;
     if purge.json {
         let seconds = ages.iter().map(|(outbox, age)| (outbox.name.clone(), age.as_secs().into()));
@@ -153,7 +150,7 @@ fn tell(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> a
         output::print(format!("{old} sent rows are old enough to go{oldest}\n"))?;
     }
     if !purge.delete && *old > 0 {
-        eprintln!("nothing was deleted: add --yes to do it");
+        eprintln!("nothing was deleted: add --yes to delete these rows");
     }
     if *finished {
         return Ok(Exit::Fine);

@@ -1,4 +1,4 @@
-//! What checks and repairs came to, as tables or as JSON.
+//! Prints the results of checks and repairs as tables or JSON.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use consign_store::Database;
 use consign_store::reconcile::Counts;
 use serde_json::{Value, json};
 
-/// A table shows so many discrepancies, or runs, of each check.
+/// Maximum number of discrepancies or runs shown per check.
 const SHOWN: u32 = 20;
 const COUNTS: [&str; 6] = ["left", "right", "missing", "extra", "different", "unjudged"];
 
-/// A repair, and what came of it unless it is only planned.
+/// A repair and its result, which is `None` if the repair is only planned.
 pub type Repaired<'r> = (Repair<'r>, Option<anyhow::Result<EventId>>);
 
 pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: Form) -> anyhow::Result<()> {
@@ -30,7 +30,7 @@ pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: F
                 continue;
             };
             let shown = &found[..found.len().min(SHOWN as usize)];
-            let more = if shown.len() < found.len() { "and more, which --json names\n" } else { "" };
+            let more = if shown.len() < found.len() { "and more; use --json to list them\n" } else { "" };
             output::print(format_args!(
                 "\n{name}\n{}{more}",
                 table(&["kind", "key", "event_id", "place", "detail"], shown)
@@ -47,8 +47,8 @@ pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: F
         match outcome {
             Err(failure) => output::print_error(format_args!("{name}: {failure}")),
             Ok(outcome) if outcome.counts.unjudged > 0 => output::print_note(format_args!(
-                "{name}: keys that are not judged: {}. They are younger than {} (see --grace), changed during the run, or the \
-                 config does not say whether the consumer gets their events",
+                "{name}: keys skipped: {}. They are newer than {} (see --grace), changed during the run, or \
+                 the config does not say whether the consumer receives their events",
                 outcome.counts.unjudged,
                 age::shown(grace)
             )),
@@ -58,12 +58,11 @@ pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: F
     Ok(())
 }
 
-/// Prints the last runs of each check.
 pub async fn history(database: &Database, checks: &[String], form: Form) -> anyhow::Result<()> {
     let mut runs = Vec::new();
     for name in checks {
         for run in database.runs(name, SHOWN).await? {
-            let mut line = counted(name, run.outcome.as_ref());
+            let mut line = counts_json(name, run.outcome.as_ref());
             line["finished_at_utc"] = run.finished_at.into();
             runs.push(line);
         }
@@ -77,8 +76,8 @@ pub async fn history(database: &Database, checks: &[String], form: Form) -> anyh
     Ok(())
 }
 
-/// A check that failed has no numbers, rather than zeros.
-fn counted(name: &str, outcome: Result<&Counts, &String>) -> Value {
+/// Returns a check's counts as JSON. The counts of a failed check are null, not zero.
+fn counts_json(name: &str, outcome: Result<&Counts, &String>) -> Value {
     let mut line = json!({ "name": name, "error": outcome.err() });
     let numbers = outcome.ok().map(|it| [it.left, it.right, it.missing, it.extra, it.different, it.unjudged]);
     for (place, key) in COUNTS.into_iter().enumerate() {
@@ -88,7 +87,7 @@ fn counted(name: &str, outcome: Result<&Counts, &String>) -> Value {
 }
 
 fn check(Checked { name, outcome }: &Checked) -> Value {
-    let mut line = counted(name, outcome.as_ref().map(|outcome| &outcome.counts));
+    let mut line = counts_json(name, outcome.as_ref().map(|outcome| &outcome.counts));
     let found = outcome.iter().flat_map(|outcome| &outcome.named).map(|found| {
         json!({
             "kind": found.kind.word(), "key": found.key, "event_id": found.event_id(),
@@ -111,7 +110,7 @@ fn repair((repair, result): &Repaired<'_>) -> Value {
     })
 }
 
-/// Some keys of objects as columns, so that a table says nothing else than the JSON.
+/// Builds a table from JSON objects, so that both output formats show the same values.
 fn table(keys: &[&str], lines: &[Value]) -> Table {
     let mut table = Table::new(keys.iter().map(|key| key.replace('_', " ").to_uppercase()));
     for line in lines {

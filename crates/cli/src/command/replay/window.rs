@@ -1,28 +1,27 @@
-//! Dates on the command line, and the key with which a stopped replay goes on.
+//! Parses the time range of a replay, and the key from which an interrupted replay resumes.
 
 use std::time::Duration;
 
 use consign_operations::age;
 
-/// A moment as it is written.
+/// The value of `--since` or `--until`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// So long ago, by the database's clock.
+    /// An age, measured by the database's clock.
     Ago(Duration),
-    /// A date as the database has it, `YYYY-MM-DD HH:MM:SS.ffffff`.
+    /// A timestamp in the database's format, `YYYY-MM-DD HH:MM:SS.ffffff`.
     Date(String),
 }
 
-/// From when to when events were sent; set once for a whole replay.
+/// The range of send times, which is fixed for a whole replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// The earliest date; `None` for any.
+    /// `None` means that there is no lower bound.
     pub from: Option<String>,
-    /// The latest date.
     pub until: String,
 }
 
-/// Where a stopped replay goes on: its window, and its position in the table.
+/// The value of `--after`: a replay's time range and its position in the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Key {
     pub window: Window,
@@ -30,7 +29,7 @@ pub struct Key {
 }
 
 impl Window {
-    /// The key of a position, as [`parse_key`] reads it: `FROM..UNTIL/POSITION`, without spaces in the dates.
+    /// Formats a key for [`parse_key`]: `FROM..UNTIL/POSITION`, without spaces in the timestamps.
     pub fn key(&self, position: &str) -> String {
         let from = self.from.as_deref().unwrap_or_default().replace(' ', "T");
         format!("{from}..{}/{position}", self.until.replace(' ', "T"))
@@ -38,8 +37,9 @@ impl Window {
 }
 
 pub fn parse_key(text: &str) -> Result<Key, String> {
-    const FORM: &str = "is no key of a replay: give the one that it told, FROM..UNTIL/POSITION";
-    // A position may hold anything, dates do not.
+    const FORM: &str =
+        "not a replay key: use the key that the interrupted replay printed, FROM..UNTIL/POSITION";
+    // Split at the first slash: a position may contain slashes, but timestamps do not.
     let (window, position) = text.split_once('/').filter(|(_, position)| !position.is_empty()).ok_or(FORM)?;
     let (from, until) = window.split_once("..").ok_or(FORM)?;
     let from = if from.is_empty() { None } else { Some(date(from).ok_or(FORM)?) };
@@ -47,7 +47,6 @@ pub fn parse_key(text: &str) -> Result<Key, String> {
     Ok(Key { window: Window { from, until }, position: position.to_owned() })
 }
 
-/// Reads an age or a date.
 pub fn parse_moment(text: &str) -> Result<Moment, String> {
     if let Ok(age) = age::parse(text) {
         return Ok(Moment::Ago(age));
@@ -59,7 +58,8 @@ pub fn parse_moment(text: &str) -> Result<Moment, String> {
     })
 }
 
-/// A date with or without a time, in full. Databases compare these texts, so each part has all its digits.
+/// Normalizes a date with an optional time. Databases compare timestamps as text, so all parts need their
+/// full width.
 fn date(text: &str) -> Option<String> {
     let (day, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
     let [year, month, date] = numbers(day, '-', [4, 2, 2])?;
@@ -75,7 +75,7 @@ fn date(text: &str) -> Option<String> {
     Some(format!("{day} {whole}.{fraction:0<6}"))
 }
 
-/// Three numbers of so many digits each.
+/// Parses three fixed-width numbers that are separated by `between`.
 fn numbers(text: &str, between: char, lengths: [usize; 3]) -> Option<[u32; 3]> {
     let mut parts = text.split(between);
     let mut numbers = [0; 3];
@@ -142,15 +142,15 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_read_as_it_was_told() {
+    fn a_printed_key_parses_to_the_same_key() {
         for (from, position) in [(None, "41"), (Some("2026-03-01 12:00:00.000001"), "order/7..8")] {
             let window =
                 Window { from: from.map(str::to_owned), until: "2026-03-02 00:00:00.000000".to_owned() };
 
-            let told = window.key(position);
+            let printed = window.key(position);
 
-            assert!(!told.contains(' '), "{told}");
-            assert_eq!(parse_key(&told), Ok(Key { window, position: position.to_owned() }));
+            assert!(!printed.contains(' '), "{printed}");
+            assert_eq!(parse_key(&printed), Ok(Key { window, position: position.to_owned() }));
         }
         for text in ["", "41", "../", "..2026-03-02/", "x..2026-03-02/1", "2026-03-02/1"] {
             assert!(parse_key(text).is_err(), "{text}");

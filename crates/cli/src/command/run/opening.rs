@@ -1,4 +1,4 @@
-//! The store as each role of the process needs it.
+//! Opens the databases that the process's role needs.
 
 use consign::opening::{is_away, patiently};
 use consign::partitions::RelayOutbox;
@@ -10,18 +10,15 @@ use consign_config::parts::{self, Reach, Store};
 use consign_config::{Config, setup};
 use consign_dashboard::Dashboard;
 
-/// A store with what a role works on.
 pub struct Opened {
     pub store: Store,
     pub outboxes: Vec<(String, RelayOutbox)>,
     pub inbox: Option<Inbox>,
 }
 
-/// Opens the store, sets it up when the config says so, and looks at its tables. A store that is away is waited for; `None`
-/// when `stop` came first.
-///
-/// # Errors
-/// Whatever time does not heal: tables that do not fit, an option that the driver refuses.
+/// Opens the store, runs the configured setup and inspects the tables. Waits while the database is
+/// unavailable, and returns `None` if `stop` fires first. Fails on permanent errors, such as an incompatible
+/// table.
 pub async fn open(
     config: &Config,
     role: Role,
@@ -31,7 +28,7 @@ pub async fn open(
     let is_away = |error: &anyhow::Error| {
         let is_away = is_away(&**error);
         if is_away {
-            dashboard.stores_are_away();
+            dashboard.mark_stores_unavailable();
         }
         is_away
     };
@@ -42,7 +39,7 @@ async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
     if config.setup.on_start {
         setup::set_up(config).await?;
     }
-    // A relay of several databases needs one of them; the rest needs that of [store].
+    // A relay for several outboxes can start with any one database. Other roles need the one in `[store]`.
     let only_relays = !role.consumes() && config.transaction.is_none();
     let reach = if only_relays && config.outboxes.len() > 1 { Reach::Nothing } else { Reach::Home };
     let store = parts::open_store_to(config, reach).await?;

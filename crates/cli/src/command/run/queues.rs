@@ -1,4 +1,4 @@
-//! What each consumer reads: a queue of its own, or its part of one that holds events of several types.
+//! Connects each consumer to its own queue, or to its share of a queue with several event types.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,7 @@ use tokio::task::JoinSet;
 use consign_config::parts::{Broker, running};
 use consign_config::{Config, ConsumerConfig, strays};
 
-/// Opens the source of every consumer. Consumers that choose by event type read their queue together, by a task in
-/// `sharing`.
+/// Opens every consumer's source. Consumers that filter by event type share one reader task in `sharing`.
 pub async fn open<'a>(
     config: &'a Config,
     broker: &Broker,

@@ -1,4 +1,4 @@
-//! Answering for transaction messages, for as long as relays run.
+//! Answers RocketMQ's transaction checks while the relays run.
 
 use std::sync::Arc;
 
@@ -12,27 +12,26 @@ use tokio::task::JoinHandle;
 use consign_config::parts::rocketmq;
 use consign_config::{Config, DestinationConfig, TransactionConfig};
 
-/// A service at work.
-pub struct Answering {
+/// The running transaction checker.
+pub struct Checker {
     running: JoinHandle<ServiceTotals>,
     halves: Arc<RocketMqHalves>,
 }
 
-/// Starts the service of `[transaction]`; `None` when the config has no such section.
-///
-/// # Errors
-/// The config makes no client.
+/// Starts the transaction checker, or returns `None` if the config has no `[transaction]` section.
 pub async fn start<M: MarkerStore + 'static>(
     config: &Config,
     markers: impl FnOnce(&TransactionConfig) -> M,
     shutdown: Shutdown,
-) -> anyhow::Result<Option<Answering>> {
+) -> anyhow::Result<Option<Checker>> {
     let Some(transaction) = &config.transaction else { return Ok(None) };
     let name = &transaction.destination;
     let Some(DestinationConfig::RocketMq(cluster)) = config.destinations.get(name) else {
         anyhow::bail!("transaction.destination {name} is not of type rocketmq");
     };
-    let halves = rocketmq::halves(cluster, transaction).await.context("transaction messages")?;
+    let halves = rocketmq::halves(cluster, transaction)
+        .await
+        .context("cannot create the RocketMQ client for transaction messages")?;
     let ledger = rocketmq::admin(cluster)?.map(RocketMqLedger::new);
     let halves = Arc::new(halves);
     let service = TransactionService {
@@ -46,23 +45,22 @@ pub async fn start<M: MarkerStore + 'static>(
             ..ServiceSettings::default()
         },
     };
-    tracing::info!(topics = ?transaction.topics, store = transaction.store.as_str(), "answering for transactions");
-    Ok(Some(Answering { running: tokio::spawn(service.run(shutdown)), halves }))
+    tracing::info!(topics = ?transaction.topics, store = transaction.store.as_str(), "answering transaction checks");
+    Ok(Some(Checker { running: tokio::spawn(service.run(shutdown)), halves }))
 }
 
-/// Runs `work`, and the service beside it, until both have ended.
+/// Runs `work` and the transaction checker until both have ended.
 ///
-/// # Errors
-/// The work failed; or the service broke an invariant, and then at once: a process that looks healthy while nobody answers
-/// the broker loses messages after some minutes. What it had in hand heals by its leases.
+/// Fails immediately if the checker panics: a process that looks healthy but answers no checks would lose
+/// messages after a few minutes. Unfinished work is recovered when its leases expire.
 pub async fn beside<T>(
-    answering: Option<Answering>,
+    checker: Option<Checker>,
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
-    let Some(Answering { running, halves }) = answering else { return work.await };
+    let Some(Checker { running, halves }) = checker else { return work.await };
     let (ended, totals) = together(work, running).await?;
     halves.close().await;
-    tracing::info!(?totals, "no more answers for transactions");
+    tracing::info!(?totals, "stopped answering transaction checks");
     Ok(ended)
 }
 
@@ -70,7 +68,7 @@ async fn together<T, S>(
     work: impl Future<Output = anyhow::Result<T>>,
     service: JoinHandle<S>,
 ) -> anyhow::Result<(T, S)> {
-    let service = async { service.await.context("answering for transactions broke an invariant") };
+    let service = async { service.await.context("the transaction checker panicked") };
     tokio::try_join!(work, service)
 }
 
@@ -78,7 +76,7 @@ async fn together<T, S>(
 mod tests {
     use super::*;
 
-    /// A relay goes on for ever, and its log looks as always.
+    /// Otherwise the relay would keep running, and its log would show no problem.
     #[tokio::test]
     async fn a_service_that_panics_ends_the_work_beside_it() {
         let service = tokio::spawn(async { panic!("a query broke an invariant") });
@@ -86,7 +84,7 @@ mod tests {
         let ended = together(std::future::pending::<anyhow::Result<()>>(), service).await;
 
         let error = ended.map(|((), ())| ()).unwrap_err();
-        assert!(error.to_string().contains("answering for transactions broke an invariant"), "{error}");
+        assert!(error.to_string().contains("the transaction checker panicked"), "{error}");
     }
 
     #[tokio::test]

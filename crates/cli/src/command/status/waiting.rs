@@ -10,10 +10,9 @@ use consign_operations::stuck::{self, Cause, Groups, SAMPLED_MAX};
 use consign_store::diagnostic::counted;
 use serde_json::{Value, json};
 
-/// How long a destination has to accept a connection.
+/// Timeout for connecting to a destination.
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
-/// The groups of one outbox.
 pub async fn events(
     config: &Config,
     store: &Store,
@@ -27,7 +26,7 @@ pub async fn events(
         let name = DestinationName::new(group.target.as_deref().unwrap_or_default());
         let why = match tokio::time::timeout(CONNECT_WITHIN, topology::unreachable(config, &name)).await {
             Ok(Some(error)) => format!("the destination is unreachable from here: {error}"),
-            Ok(None) => "no relay is running, or the relays are behind".into(),
+            Ok(None) => "no relay is running, or the relays have a backlog".into(),
             Err(_) => format!("the destination did not answer within {} s", CONNECT_WITHIN.as_secs()),
         };
         group.error = format!("{}; {why}", group.error);
@@ -39,13 +38,12 @@ pub async fn events(
     Ok(documents)
 }
 
-/// The groups of all consumers.
 pub async fn messages(config: &Config, store: &Store, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
     let found = stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await;
     Ok(documents(&noted(found, "inbox", notes)?, "consumer"))
 }
 
-/// Adds a note for whatever the displayed groups leave out.
+/// Adds notes about errors and rows that the displayed groups omit.
 fn noted(
     found: Result<Groups, StoreError>,
     subject: &str,

@@ -52,7 +52,7 @@ async fn what_is_found_about_a_config_is_gone_when_it_was_written_as_the_fix_say
             "correct [store] url",
             &store,
         ),
-        (&CHECK, "statement-refused", "SET points =", "SET pointz =", "correct its sql", "SET points ="),
+        (&CHECK, "statement-refused", "SET points =", "SET pointz =", "statement's sql", "SET points ="),
         (
             &CHECK,
             "comparison-history",

@@ -126,8 +126,8 @@ async fn a_number_that_the_server_gives_up_on_is_named_and_the_others_are_told()
     let document = json(&status);
     assert_eq!((&document["outbox"][0]["new"], &document["inbox"]["conflicts"]), (&1.into(), &0.into()));
     assert_eq!(document["inbox"]["markers"], serde_json::Value::Null, "{document}");
-    assert!(document["notes"][0].as_str().unwrap().contains("gave up on markers"), "{document}");
-    assert!(plain.stdout.contains("note: inbox: the server gave up on markers"), "{}", plain.stdout);
+    assert!(document["notes"][0].as_str().unwrap().contains("timed out for markers"), "{document}");
+    assert!(plain.stdout.contains("note: inbox: the query timed out for markers"), "{}", plain.stdout);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -84,8 +84,8 @@ async fn check_finds_what_would_stop_a_consumer_and_says_how_to_mend_it() {
         ("comparison-column-type", "rounds", "DECIMAL"),
         ("comparison-history", "version 1 would stop the consumer", "compare_history"),
         ("inbox-table-missing", "there is no such table", "consign migrate"),
-        ("statement-refused", "pointz", "correct its sql"),
-        ("statement-refused", "nowhere", "correct its sql"),
+        ("statement-refused", "pointz", "statement's sql"),
+        ("statement-refused", "nowhere", "statement's sql"),
     ] {
         let findings = found(&document, code);
         let fits = |finding: &&Value| {

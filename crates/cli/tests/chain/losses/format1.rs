@@ -113,17 +113,17 @@ fn earlier_events_are_traced(site: &Site) {
     });
     let compared = run(&["reconcile"], &config);
     let places =
-        ["conflicts show 1", "dead show delivery:1", "waits for its next try", "wait in queue points"];
+        ["conflicts show 1", "dead show delivery:1", "waiting for a retry", "waiting in queue points"];
     let is_whole = compared.code == 3 && places.iter().all(|place| compared.stdout.contains(place));
     assert!(is_whole, "{}{}", compared.stdout, compared.stderr);
     for (event, code, words) in [
         ("sent", 0, "order:1:paid was applied by this event"),
         ("conflict", 3, "`consign conflicts show 1`"),
-        ("parked", 3, "it waits in the database"),
+        ("parked", 3, "is stored for a retry"),
         ("unreadable", 3, "`consign dead show delivery:1`"),
-        ("queued", 3, "it is in the queue"),
+        ("queued", 3, "message is in the queue"),
         ("dead", 3, "headers: an array instead of an object"),
-        ("waiting", 3, "no relay has taken it yet"),
+        ("waiting", 3, "no publish attempt is recorded"),
     ] {
         let traced = site.call(&["trace", event]);
         assert_eq!(traced.code, code, "{event}: {}{}", traced.stdout, traced.stderr);

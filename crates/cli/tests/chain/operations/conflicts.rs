@@ -69,7 +69,7 @@ async fn a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_conte
     assert_eq!((audit[0].0.as_str(), audit[0].2.as_str()), ("mei", "typing error"));
     let again = site.call(&["conflicts", "resolve", &id, "--keep"]);
     assert_eq!(again.code, 1);
-    assert!(again.stderr.contains("was kept at"), "{}", again.stderr);
+    assert!(again.stderr.contains("already kept at"), "{}", again.stderr);
     assert_eq!(site.audit().await.len(), 1, "what was decided before is no new decision");
 
     site.pay("e-3", 1, 7, 999).await;
@@ -88,7 +88,7 @@ async fn a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the
         site.call(&["conflicts", "resolve", &id, "--reprocess", "--actor", "mei", "--note", "both count"]);
 
     assert_eq!(ended.code, 0, "{}", ended.stderr);
-    assert!(ended.stdout.contains("the effect of the first one stays"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("the first operation is not undone"), "{}", ended.stdout);
     site.until("SELECT points FROM points_account WHERE user_id = 7", 1099).await;
     site.until("SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     assert_eq!(site.texts("SELECT event_id FROM consumed_operation").await, ["e-2"]);

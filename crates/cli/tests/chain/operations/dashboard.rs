@@ -199,13 +199,13 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
     client.until("/", "points-award · dead deliveries: 3").await;
     assert!(tried().await.contains("rolled back: statement 1 matched 0 rows"));
     site.run("INSERT INTO points_account VALUES (55, 0)").await;
-    assert!(tried().await.contains("rolled back: it would be applied"));
+    assert!(tried().await.contains("rolled back: the message would be applied"));
     assert_eq!(client.post("/dead", "action=discard&id=delivery:1").await.status(), 400, "it needs a note");
     // No consumer runs, so the first one does not come through.
     let task = press(&client, "requeue").await;
     site.until(OPEN, 2).await;
     client.post(&task, "").await;
-    client.until(&task, "the rest is untouched").await;
+    client.until(&task, "remaining dead letters are unchanged").await;
     assert_eq!((site.number(OPEN).await, site.points(55).await), (2, 0));
 
     let _consumer = Child::start("consume", &site.config, &[]);
@@ -227,7 +227,7 @@ async fn a_requeue_ends_with_the_step_in_which_one_dies_again_and_takes_nothing_
     assert_eq!(site.audit().await, []);
     site.run("UPDATE outbox_event SET created_at = {now}").await;
 
-    client.until(&press(&client, "requeue").await, "e-11</a> died again").await;
+    client.until(&press(&client, "requeue").await, "e-11</a> failed again").await;
 
     assert_eq!(site.audit().await.len(), 11, "one, then ten");
 }
@@ -302,22 +302,22 @@ async fn pages_read_few_rows_of_many_and_no_client_holds_them_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_says_since_when_the_database_is_away() {
-    const AWAY: &str = "store has been away since ";
+    const AWAY: &str = "store has been unavailable since ";
     let world = World::migrated().await;
     let (database, url) = proxied(&world.store_url()).await;
     let config = world.prepare(world.config().raw(LISTEN).set("store.url", &format!("{url:?}")));
     let program = Child::start("run", &config, &[]);
     let client = Client::of(&program).await;
-    client.until("/", "All quiet").await;
+    client.until("/", "Nothing needs attention").await;
 
     database.refuse();
     database.cut(Cut::Reset);
 
-    assert!(!client.until("/", AWAY).await.contains("All quiet"));
+    assert!(!client.until("/", AWAY).await.contains("Nothing needs attention"));
     for path in PAGES {
         assert!(client.get(path).await.body.contains(AWAY), "{path}");
     }
     assert_eq!((client.get("/healthz").await.status(), client.get("/dead").await.status()), (200, 503));
     database.heal();
-    assert!(!client.until("/dead", "Nothing dead").await.contains(AWAY));
+    assert!(!client.until("/dead", "No dead letters").await.contains(AWAY));
 }

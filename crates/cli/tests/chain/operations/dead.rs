@@ -370,7 +370,7 @@ async fn what_is_older_than_its_markers_is_requeued_only_when_somebody_insists(s
         }
     }
     let plan = site.call(&["dead", "requeue", "--all"]);
-    assert!(plan.code == 0 && plan.stderr.contains("it would be refused"), "{}", plan.stderr);
+    assert!(plan.code == 0 && plan.stderr.contains("would be rejected"), "{}", plan.stderr);
     assert_eq!(site.number(dead).await, 2);
 
     site.json(&["dead", "requeue", "outbox:e-2"]);
@@ -397,7 +397,7 @@ async fn who_decides_hears_that_an_event_may_have_been_sent(site: Site) {
     let requeued = site.call(&["dead", "requeue", "outbox:e-1", "outbox:e-3"]);
     let discarded = site.call(&["dead", "discard", "outbox:e-2"]);
 
-    let told = |line: Option<&str>| line.unwrap().contains("may have reached its consumers");
+    let told = |line: Option<&str>| line.unwrap().contains("may already have reached its consumers");
     let mut lines = requeued.stdout.lines();
     assert_eq!((told(lines.next()), told(lines.next())), (true, false), "{}", requeued.stdout);
     assert!(told(discarded.stdout.lines().next()), "{}", discarded.stdout);

@@ -207,7 +207,7 @@ async fn an_effect_that_was_done_twice_is_found_and_shown_everywhere(site: Site)
     }
     let client = Client::of(&relay).await;
     client.until("/effects", "ch_2 and ch_1").await;
-    client.until("/", "keyed · effects that were done twice: 1").await;
+    client.until("/", "keyed · HTTP calls executed twice: 1").await;
     assert!(site.call(&["doctor", "--json"]).stdout.contains("effect-doubled"));
     site.json(&["effects", "resolve", "e-1"]);
     assert!(!site.call(&["doctor", "--json"]).stdout.contains("effect-doubled"));
@@ -230,7 +230,7 @@ async fn a_reused_id_is_dead_lettered_and_sent_on_request(site: Site) {
     site.event("e-1", "blind", &json!({ "order": 2, "quirks": [] }).to_string()).await;
 
     assert_eq!(dead(&site).await, ["e-1"]);
-    assert!(!answered(&["e-1"], &site.config, 0).stdout.contains("the provider has answered"));
+    assert!(!answered(&["e-1"], &site.config, 0).stdout.contains("the provider confirmed"));
     assert!(
         site.json_of_failure(&["dead", "resolve", "e-1", "--done", "x"]).to_string().contains("never sent")
     );

@@ -269,7 +269,7 @@ async fn a_run_that_is_killed_in_any_phase_is_continued_to_the_same_end() {
     }
     killed_at(&site, "reconcile.mid_walk", 1).await;
     let other = site.call(&["reconcile", "--continue", "--grace", "1s"]);
-    assert!(other.code == 1 && other.stderr.contains("leave out --continue"), "{}", other.stderr);
+    assert!(other.code == 1 && other.stderr.contains("remove --continue"), "{}", other.stderr);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -139,12 +139,12 @@ async fn keys_that_identify_no_single_row_are_reported(site: Site) {
         [
             "missing  in a, the key of the row id = 3 is empty",
             "extra  in b, the key of the row id = 3 is empty",
-            "extra CASE it is in b, and not in a",
-            "extra NULL it is in b, and not in a",
+            "extra CASE the key is in b, but not in a",
+            "extra NULL the key is in b, but not in a",
             "missing NULL in a, the key of the row id = 1 is NULL",
             "missing NULL in a, the key of the row id = 2 is NULL",
             "extra NULL in b, the key of the row id = 1 is NULL",
-            "missing case it is in a, and not in b",
+            "missing case the key is in a, but not in b",
             "different twice in a, the key is not unique (2 rows)",
         ]
     );
@@ -251,11 +251,11 @@ async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(site: Si
     assert_eq!(
         lines(&checks[0]["discrepancies"], &["kind", "key", "detail"]),
         [
-            "missing NULL in the events OrderPaid, business_key of the event e-4 is not UTF-8",
-            "different e-2 10 in the events OrderPaid, 11 in consumed_operation",
-            "missing e-3 it is in the events OrderPaid, and not in consumed_operation",
-            "extra e-4 it is in consumed_operation, and not in the events OrderPaid",
-            "missing e-5 in the events OrderPaid, event_type of the event e-5 is not UTF-8",
+            "missing NULL in the OrderPaid events, business_key of the event e-4 is not UTF-8",
+            "different e-2 10 in the OrderPaid events, 11 in consumed_operation",
+            "missing e-3 the key is in the OrderPaid events, but not in consumed_operation",
+            "extra e-4 the key is in consumed_operation, but not in the OrderPaid events",
+            "missing e-5 in the OrderPaid events, event_type of the event e-5 is not UTF-8",
         ]
     );
     let found = &checks[1]["discrepancies"];

@@ -137,7 +137,7 @@ async fn events_older_than_the_replay_horizon_are_refused_unless_forced(site: Si
     let refused = site.call(&["replay", "--type", "OrderCreated"]);
 
     assert_eq!((refused.code, refused.stdout.as_str()), (2, ""), "{}", refused.stderr);
-    for word in ["is 90.0 days old", "replay_horizon_days is 7", "--force", "kept for ever"] {
+    for word in ["is 90.0 days old", "replay_horizon_days is 7", "--force", "purged manually"] {
         assert!(refused.stderr.contains(word), "{word}: {}", refused.stderr);
     }
     let plan = site.json(&["replay", "--type", "OrderCreated", "--dry-run"]);
@@ -177,7 +177,7 @@ async fn an_unmigrated_table_dates_events_by_when_they_were_written(site: Site) 
 
     let plan = site.call(&["replay", "--type", "OrderCreated", "--since", "1h", "--dry-run"]);
     assert_eq!(plan.code, 0, "{}", plan.stderr);
-    assert!(plan.stderr.contains("dated by created_at"), "{}", plan.stderr);
+    assert!(plan.stderr.contains("selected by created_at"), "{}", plan.stderr);
     assert!(plan.stdout.starts_with("2 events would be replayed"), "{}", plan.stdout);
     let one = site.json(&["replay", "--aggregate", "9007199254740993"]);
     assert_eq!(one["replayed"], 1, "no key passes through a float: {one}");

@@ -98,7 +98,7 @@ async fn an_event_is_followed_from_its_row_to_its_effect(site: Site) {
     assert_eq!(after.text("points-award"), "order:42:paid was applied by this event: user_id=7, amount=100");
     assert_eq!(by_key.document, after.document);
     assert_eq!(plain.code, 0);
-    for word in ["HANDOFF", "order:42:paid was applied by this event", "not known: "] {
+    for word in ["STEP", "order:42:paid was applied by this event", "not known: "] {
         assert!(plain.stdout.contains(word), "{word}: {}", plain.stdout);
     }
     drain(everything).await;
@@ -119,7 +119,7 @@ async fn a_repeat_and_a_conflict_name_the_event_that_was_applied(site: Site) {
     let kept = trace(&site, &["e-3"]);
 
     assert_eq!(repeat.code, 0);
-    assert!(repeat.text("points-award").starts_with("a repeat of e-1"), "{}", repeat.document);
+    assert!(repeat.text("points-award").starts_with("a duplicate of e-1"), "{}", repeat.document);
     assert_eq!(conflict.code, 3);
     let text = conflict.text("points-award");
     assert!(text.contains("applied by e-1") && text.contains("conflicts show 1"), "{text}");
@@ -145,7 +145,7 @@ async fn what_was_given_up_or_waits_is_told_with_its_reason(site: Site) {
     let unreadable = trace(&site, &["e-2"]);
 
     for (traced, words) in
-        [(&parked, "waits in the database"), (&dead, "dead show delivery:1"), (&unreadable, "/orderId")]
+        [(&parked, "stored for a retry"), (&dead, "dead show delivery:1"), (&unreadable, "/orderId")]
     {
         assert_eq!((traced.code, traced.facts()[2].as_str()), (3, "effect missing"), "{words}");
         let text = traced.text("points-award");
@@ -166,7 +166,7 @@ async fn an_event_without_an_effect_is_looked_for_in_its_queue(site: Site) {
     assert_eq!(traced.facts()[2], "effect missing", "{}", traced.document);
     // A file shows its messages, and a broker only how many there are.
     let (facts, text) = (traced.facts(), traced.text("points"));
-    let (proved, inferred) = ("it is in the queue", "it may be among the 1 that wait; no consumer");
+    let (proved, inferred) = ("message is in the queue", "among the 1 waiting in the queue; no consumer");
     assert!(
         facts[3] == "effect proved" && text.contains(proved)
             || facts[3] == "effect inferred" && text.contains(inferred),
@@ -314,7 +314,7 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     assert_eq!(waiting.code, 3);
     let letters = waiting.reasons().iter().filter(|reason| **reason == "dead_letter_queue").count();
     assert_eq!(letters, 2, "{}", waiting.document);
-    assert!(waiting.text("-sms").contains("may be among the 1 that wait"), "{}", waiting.document);
+    assert!(waiting.text("-sms").contains("may be among the 1 waiting"), "{}", waiting.document);
     assert_eq!(done.code, 0, "{}", done.document);
     assert_eq!(done.facts()[1..], ["broker recorded", "effect proved", "effect proved"]);
     assert_eq!(done.reasons(), ["attempts_gone", OTHERS, "undated", "undated"]);

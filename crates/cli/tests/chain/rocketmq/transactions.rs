@@ -56,7 +56,7 @@ async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
 /// A relay that has come up: the broker does not ask for long.
 async fn answering_relay(site: &Site) -> Child {
     let relay = Child::start("relay", &site.config, &[]);
-    let answers = async || relay.log().contains("answering for transactions");
+    let answers = async || relay.log().contains("answering transaction checks");
     site.world.eventually(DEADLINE, "the relay answers for transactions", answers).await;
     relay
 }
@@ -144,7 +144,7 @@ async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
 async fn end(site: Site, mut relay: Child) {
     relay.terminate();
     assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
-    assert!(relay.log().contains("no more answers for transactions"), "{}", relay.log());
+    assert!(relay.log().contains("stopped answering transaction checks"), "{}", relay.log());
     site.clean().await;
 }
 

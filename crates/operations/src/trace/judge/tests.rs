@@ -6,7 +6,7 @@ use consign_core::operation::{Comparison, StoredMarker};
 use consign_store::trace::TracedParked;
 
 use super::*;
-use crate::places::Silence;
+use crate::places::QueryError;
 use crate::trace::report::Report;
 
 const HERE: &str = "points-award";
@@ -47,42 +47,42 @@ fn attempt(outcome: &str, detail: Option<&str>) -> TracedAttempt {
     }
 }
 
-/// The evidence of each line and the reason of each gap.
-fn told(judge: impl FnOnce(&mut Lines<'_>)) -> (Vec<Evidence>, Vec<Reason>, Report) {
+/// Runs `judge`, and returns the evidence of each line, the reason of each gap, and the report.
+fn judged(judge: impl FnOnce(&mut Lines<'_>)) -> (Vec<Evidence>, Vec<Reason>, Report) {
     let mut report = Report::default();
     judge(&mut Lines::of("e-1", &mut report));
     let evidence = report.facts.iter().map(|fact| fact.evidence).collect();
     (evidence, report.unknown.iter().map(|gap| gap.reason).collect(), report)
 }
 
-/// Status, attempts and their log; evidence, reasons and copies.
+/// Input: status, attempt count and attempt log. Expected: evidence, gap reasons and copies.
 type Case<'a> = (&'a str, u32, Answer<Option<Vec<TracedAttempt>>>, &'a [Evidence], &'a [Reason], Copies);
 
 #[test]
-fn the_broker_has_what_it_confirmed_and_perhaps_what_nobody_heard_of() {
+fn a_confirmed_publish_is_proved_and_an_unconfirmed_one_may_have_arrived() {
     use Evidence::{Inferred, Missing, Proved, Recorded};
-    let silence = Err(Silence { reason: Reason::GaveUp, text: "no answer".into() });
+    let failure = Err(QueryError { reason: Reason::TimedOut, text: "no answer".into() });
     let log = |attempts: &[(&str, Option<&str>)]| {
         Ok(Some(attempts.iter().map(|(outcome, detail)| attempt(outcome, *detail)).collect()))
     };
-    let doubt = ("retry", Some("unknown: no confirm in time"));
+    let in_doubt = ("retry", Some("unknown: no confirm in time"));
     let cases: [Case<'_>; 15] = [
         ("SENT", 1, log(&[("confirmed", None)]), &[Proved], &[], Copies::Out),
-        // The newest comes first.
+        // The log lists the newest attempt first.
         (
             "SENT",
             2,
-            log(&[("confirmed", None), doubt]),
+            log(&[("confirmed", None), in_doubt]),
             &[Inferred, Proved],
-            &[Reason::Unaskable],
+            &[Reason::NotQueryable],
             Copies::Out,
         ),
         ("SENT", 1, log(&[]), &[Recorded], &[Reason::AttemptsGone], Copies::Out),
         ("SENT", 1, Ok(None), &[Recorded], &[Reason::AttemptsGone], Copies::Out),
-        ("SENT", 1, silence, &[Recorded], &[Reason::GaveUp], Copies::Out),
+        ("SENT", 1, failure, &[Recorded], &[Reason::TimedOut], Copies::Out),
         ("NEW", 0, log(&[]), &[Missing], &[], Copies::None),
         ("NEW", 1, log(&[("retry", Some("refused"))]), &[Recorded, Missing], &[], Copies::None),
-        ("NEW", 1, log(&[("swept", None)]), &[Inferred, Missing], &[Reason::Unaskable], Copies::Perhaps),
+        ("NEW", 1, log(&[("swept", None)]), &[Inferred, Missing], &[Reason::NotQueryable], Copies::Perhaps),
         ("NEW", 3, Ok(None), &[Missing], &[Reason::AttemptsGone], Copies::Perhaps),
         ("NEW", 0, log(&[("confirmed", None)]), &[Proved, Missing], &[], Copies::Out),
         ("SENDING", 1, Ok(None), &[Missing], &[], Copies::Perhaps),
@@ -96,7 +96,7 @@ fn the_broker_has_what_it_confirmed_and_perhaps_what_nobody_heard_of() {
         let case = format!("{status}, {answer:?}");
         let mut found = None;
         let (lines, gaps, _) =
-            told(|lines| found = Some(broker(lines, "main", &row(status, attempts), &answer)));
+            judged(|lines| found = Some(broker(lines, "main", &row(status, attempts), &answer)));
         assert_eq!((&lines[..], &gaps[..], found), (evidence, reasons, Some(copies)), "{case}");
     }
 }
@@ -121,15 +121,15 @@ fn addressee(operation: &Result<Operation, String>) -> Addressee<'_> {
 const SENT: Journey<'_> =
     Journey { event_id: "e-1", copies: Copies::Out, is_old: false, contents: Contents::Shown };
 
-/// The one line about a consumer whose database has this.
+/// Returns the single line that is reported for a consumer with these records.
 fn line(found: TracedDelivery, operation: &Result<Operation, String>) -> (Evidence, String) {
-    let (_, _, report) = told(|lines| effect(lines, SENT, addressee(operation), &Ok(found)));
+    let (_, _, report) = judged(|lines| effect(lines, SENT, addressee(operation), &Ok(found)));
     let [fact] = &report.facts[..] else { panic!("{report:?}") };
     (fact.evidence, fact.text.clone())
 }
 
 #[test]
-fn a_marker_tells_the_event_itself_from_a_repeat_and_from_a_conflict() {
+fn a_marker_distinguishes_applied_duplicate_and_conflicting_events() {
     let with = |marker| TracedDelivery { marker: Some(marker), dated: true, ..TracedDelivery::default() };
     let record = |resolution: Option<&str>| TracedRecord {
         id: Some(3),
@@ -141,11 +141,11 @@ fn a_marker_tells_the_event_itself_from_a_repeat_and_from_a_conflict() {
 
     for (found, evidence, words) in [
         (with(marker(Some("e-1"), "a")), Evidence::Proved, "applied by this event"),
-        (with(marker(Some("e-0"), "a")), Evidence::Proved, "a repeat of e-0"),
-        (with(marker(None, "a")), Evidence::Proved, "a repeat of an event that the marker does not name"),
+        (with(marker(Some("e-0"), "a")), Evidence::Proved, "a duplicate of e-0"),
+        (with(marker(None, "a")), Evidence::Proved, "a duplicate of an unknown event"),
         (with(marker(Some("e-0"), "b")), Evidence::Missing, "a conflict: order:42 was applied by e-0"),
         (refused(None), Evidence::Missing, "`consign conflicts show 3`"),
-        (refused(Some("kept")), Evidence::Recorded, "somebody decided: kept"),
+        (refused(Some("kept")), Evidence::Recorded, "resolved by an operator: kept"),
     ] {
         let (found, text) = line(found, &Ok(operation()));
         assert!(found == evidence && text.contains(words), "{words}: {found:?} {text}");
@@ -153,7 +153,7 @@ fn a_marker_tells_the_event_itself_from_a_repeat_and_from_a_conflict() {
 }
 
 #[test]
-fn without_a_marker_the_message_is_parked_dead_passed_by_or_nowhere() {
+fn without_a_marker_the_message_is_parked_dead_stale_or_missing() {
     let dead = |resolution: Option<&str>| TracedRecord {
         id: Some(7),
         reason: Some("no such account".into()),
@@ -174,7 +174,7 @@ fn without_a_marker_the_message_is_parked_dead_passed_by_or_nowhere() {
             TracedDelivery { parked: Some(parked), ..at(1) },
             unreadable(),
             Evidence::Missing,
-            "waits in the database",
+            "is stored for a retry",
         ),
         (
             TracedDelivery { dead: Some(dead(None)), ..at(1) },
@@ -188,7 +188,7 @@ fn without_a_marker_the_message_is_parked_dead_passed_by_or_nowhere() {
             Evidence::Recorded,
             "discarded",
         ),
-        (at(5), Ok(guarded.clone()), Evidence::Recorded, "something newer"),
+        (at(5), Ok(guarded.clone()), Evidence::Recorded, "a newer version"),
         (at(2), Ok(guarded), Evidence::Missing, "no marker of order:42"),
         (TracedDelivery::default(), unreadable(), Evidence::Missing, "/orderId is a string"),
     ] {
@@ -198,15 +198,15 @@ fn without_a_marker_the_message_is_parked_dead_passed_by_or_nowhere() {
 }
 
 #[test]
-fn what_a_consumer_has_is_unknown_for_a_reason() {
+fn an_unknown_consumer_state_has_a_reason() {
     let (nothing, ok) = (TracedDelivery::default, Ok(operation()));
     let to = addressee(&ok);
     let other = StoredMarker { comparison_version: Some(9), ..StoredMarker::default() };
     let undated = TracedDelivery { marker: Some(marker(Some("e-1"), "a")), ..nothing() };
-    let away = Silence { reason: Reason::Away, text: "refused".into() };
+    let unavailable = QueryError { reason: Reason::Unavailable, text: "refused".into() };
 
     for (journey, to, answer, reason) in [
-        (SENT, to, Err(away), Reason::Away),
+        (SENT, to, Err(unavailable), Reason::Unavailable),
         (
             SENT,
             to,
@@ -214,27 +214,27 @@ fn what_a_consumer_has_is_unknown_for_a_reason() {
             Reason::OtherComparison,
         ),
         (SENT, to, Ok(undated), Reason::Undated),
-        (SENT, Addressee { reach: Reach::Untold, ..to }, Ok(nothing()), Reason::Unbound),
+        (SENT, Addressee { reach: Reach::Unknown, ..to }, Ok(nothing()), Reason::Unbound),
         (Journey { is_old: true, ..SENT }, to, Ok(nothing()), Reason::MarkerGone),
     ] {
-        let (evidence, reasons, _) = told(|lines| effect(lines, journey, to, &answer));
+        let (evidence, reasons, _) = judged(|lines| effect(lines, journey, to, &answer));
         assert_eq!(reasons, [reason]);
-        // That an effect has no date does not make it less of an effect.
+        // A marker without a timestamp still proves the effect.
         let wanted = if reason == Reason::Undated { Evidence::Proved } else { Evidence::Unknown };
         assert_eq!(evidence, [wanted], "{reason:?}");
-        assert_eq!(is_worth_a_look(journey, to, &answer), reason == Reason::MarkerGone, "{reason:?}");
+        assert_eq!(should_query_queue(journey, to, &answer), reason == Reason::MarkerGone, "{reason:?}");
     }
-    assert!(is_worth_a_look(SENT, to, &Ok(nothing())));
-    assert!(!is_worth_a_look(Journey { copies: Copies::None, ..SENT }, to, &Ok(nothing())));
+    assert!(should_query_queue(SENT, to, &Ok(nothing())));
+    assert!(!should_query_queue(Journey { copies: Copies::None, ..SENT }, to, &Ok(nothing())));
 }
 
 #[test]
-fn a_queue_proves_what_it_shows_and_else_leaves_it_open() {
-    let depth = |messages, consumers| Ok(QueueLook::Depth { messages, consumers });
+fn queue_evidence_depends_on_what_the_broker_can_report() {
+    let depth = |messages, consumers| Ok(QueueInfo::Depth { messages, consumers });
     let look =
-        |messages, more, copies| Ok(QueueLook::Searched(Look { messages, more, copies, deliveries: copies }));
-    let stored = |is_passed| Ok(QueueLook::Stored { queue: 3, offset: 812, is_passed });
-    let away = Err(Silence { reason: Reason::Away, text: "refused".into() });
+        |messages, more, copies| Ok(QueueInfo::Searched(Look { messages, more, copies, deliveries: copies }));
+    let stored = |is_passed| Ok(QueueInfo::Stored { queue: 3, offset: 812, is_passed });
+    let unavailable = Err(QueryError { reason: Reason::Unavailable, text: "refused".into() });
     let ok = Ok(operation());
     let to = Addressee { dead_letters_leave: true, ..addressee(&ok) };
 
@@ -242,21 +242,31 @@ fn a_queue_proves_what_it_shows_and_else_leaves_it_open() {
         (
             depth(1204, 0),
             Evidence::Inferred,
-            "among the 1204 that wait; no consumer",
+            "among the 1204 waiting in the queue; no consumer",
             &[Reason::DeadLetterQueue][..],
         ),
-        (depth(0, 2), Evidence::Inferred, "in a consumer's hands: 2 consumers", &[Reason::DeadLetterQueue]),
+        (
+            depth(0, 2),
+            Evidence::Inferred,
+            "may hold the message unacknowledged: 2 consumers",
+            &[Reason::DeadLetterQueue],
+        ),
         (depth(0, 0), Evidence::Missing, "the queue is empty", &[Reason::DeadLetterQueue]),
-        (stored(false), Evidence::Proved, "in queue 3 at offset 812, and the group has not come", &[]),
+        (stored(false), Evidence::Proved, "queue 3 at offset 812, and the group has not reached", &[]),
         (stored(true), Evidence::Proved, "the group has passed it", &[Reason::DeadLetterQueue]),
-        (Ok(QueueLook::Hidden), Evidence::Missing, "topology check", &[Reason::DeadLetterQueue]),
-        (look(5, false, 1), Evidence::Proved, "it is in the queue", &[]),
+        (Ok(QueueInfo::Hidden), Evidence::Missing, "topology check", &[Reason::DeadLetterQueue]),
+        (look(5, false, 1), Evidence::Proved, "the message is in the queue", &[]),
         (look(5, false, 0), Evidence::Missing, "which holds 5", &[Reason::DeadLetterQueue]),
         (look(9, true, 0), Evidence::Inferred, "newest 9", &[Reason::DeadLetterQueue]),
-        (Ok(QueueLook::Untold("no")), Evidence::Unknown, "no", &[Reason::Unaskable, Reason::DeadLetterQueue]),
-        (away, Evidence::Unknown, "refused", &[Reason::Away, Reason::DeadLetterQueue]),
+        (
+            Ok(QueueInfo::Unknown("no")),
+            Evidence::Unknown,
+            "no",
+            &[Reason::NotQueryable, Reason::DeadLetterQueue],
+        ),
+        (unavailable, Evidence::Unknown, "refused", &[Reason::Unavailable, Reason::DeadLetterQueue]),
     ] {
-        let (found, gaps, report) = told(|lines| whereabouts(lines, to, &answer));
+        let (found, gaps, report) = judged(|lines| whereabouts(lines, to, &answer));
         assert_eq!((&found[..], &gaps[..]), (&[evidence][..], reasons), "{words}");
         assert!(report.facts[0].text.contains(words), "{words}: {report:?}");
     }
@@ -267,7 +277,7 @@ fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
     const ERROR: &str = "unknown: the provider answered 500";
     let event = TracedEvent { last_error: Some(ERROR.into()), ..row("NEW", 0) };
     let texts = |log| {
-        let (_, gaps, report) = told(|lines| _ = broker(lines, "main", &event, &Ok(Some(log))));
+        let (_, gaps, report) = judged(|lines| _ = broker(lines, "main", &event, &Ok(Some(log))));
         (report.facts.into_iter().map(|fact| fact.text).collect::<Vec<_>>(), gaps.len())
     };
 
@@ -276,7 +286,7 @@ fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
 
     let attempts =
         "relay-1 has no confirmation (6 times), so a copy may have arrived: the provider answered 500";
-    assert_eq!(logged, [attempts, "it waits for its next attempt, due at that time"]);
+    assert_eq!(logged, [attempts, "waiting for the next attempt, due at the time shown"]);
     assert_eq!(gaps, 1);
-    assert_eq!(unlogged, ["it waits for its next attempt, due at that time: the provider answered 500"]);
+    assert_eq!(unlogged, ["waiting for the next attempt, due at the time shown: the provider answered 500"]);
 }
