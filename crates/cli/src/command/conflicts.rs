@@ -5,6 +5,7 @@ use consign_config::parts;
 use consign_config::{Config, ConfigArguments};
 use consign_operations::output::{self, Decisions, Exit, Form, Payload, Table};
 use consign_store::Inbox;
+use consign_store::diagnostic::counted;
 use consign_store::record::{ConflictFilter, ConflictRecord};
 use serde_json::{Map, Value, json};
 
@@ -289,7 +290,7 @@ fn page(conflict: &ConflictRecord) -> String {
     for (name, text) in &conflict.headers {
         common.row([&format!("header {name}"), text]);
     }
-    let bytes = |bytes: Option<u64>| bytes.map_or_else(|| "-".into(), |bytes| format!("{bytes} bytes"));
+    let bytes = |bytes: Option<u64>| bytes.map_or_else(|| "-".into(), |bytes| counted(bytes, "byte"));
     let mut sides = Table::new(["", "RECEIVED", "APPLIED"]);
     sides
         .row(["event id", &or_none(&conflict.event_id), &or_none(&conflict.existing_event_id)])

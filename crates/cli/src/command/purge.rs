@@ -129,7 +129,8 @@ async fn plan(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Resu
     } else {
         let oldest = oldest_applied_at.map_or_else(String::new, |at| format!(", the oldest applied at {at}"));
         output::print(format!(
-            "{old} of {examined} markers are older than {}{oldest}\n",
+            "found {old} of {} older than {}{oldest}\n",
+            counted(examined, "marker"),
             age::shown(purge.retention)
         ))?;
     }
@@ -180,7 +181,8 @@ async fn purge(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Res
 fn warn_undated(undated: u64) {
     if undated > 0 {
         eprintln!(
-            "{undated} markers have no applied_at and are never purged: they are from before the column"
+            "skipped {} without applied_at: markers from before that column existed are never purged",
+            counted(undated, "marker")
         );
     }
 }
@@ -198,7 +200,7 @@ impl Progress {
 
     fn print(&self, report: &PurgeReport) {
         if report.pages > 0 && report.pages.is_multiple_of(self.every) {
-            eprintln!("purged {} markers so far, looked at {}", report.purged, report.examined);
+            eprintln!("purged {} so far, examined {}", counted(report.purged, "marker"), report.examined);
         }
     }
 }

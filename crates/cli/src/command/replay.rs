@@ -272,7 +272,7 @@ impl Replay {
             if self.pace.is_stopped() {
                 return Ok(None);
             }
-            progress.tell(|| format!("counting: {} events so far", plan.events));
+            progress.tell(|| format!("counting: {} so far", counted(plan.events, "event")));
             after = page.last;
         }
     }
@@ -343,7 +343,7 @@ impl Replay {
             output::print(format!("replayed {} of {}\n", done.replayed, counted(plan.events, "event")))?;
         }
         if done.passed_over > 0 {
-            eprintln!("{} were no longer SENT when their turn came: they were passed over", done.passed_over);
+            eprintln!("skipped {} whose status was no longer SENT", counted(done.passed_over, "event"));
         }
         if done.finished {
             return Ok(Exit::Fine);

@@ -7,6 +7,7 @@ use anyhow::{Context, bail};
 use consign_config::parts::Store;
 use consign_config::reconcile::{DeclaredCheck, Source};
 use consign_core::event::EventId;
+use consign_store::diagnostic::counted;
 use consign_store::reconcile::Counts;
 use consign_store::record::Audit;
 use consign_store::walk::{LackingEvent, Position};
@@ -49,8 +50,9 @@ pub fn refusal(all: &[Checked], plan: &[Repair<'_>]) -> Option<String> {
         let counts @ Counts { left, right, .. } = outcome.as_ref().ok()?.counts;
         let (found, keys) = (counts.discrepancies(), left.max(right));
         (found > PLAUSIBLE.0 || found * PLAUSIBLE.1 > keys).then(|| {
+            let keys = counted(keys, "key");
             format!(
-                "{name} disagrees about {found} of {keys} keys, so the check may be wrong rather than the \
+                "{name} disagrees about {found} of {keys}, so the check may be wrong rather than the \
                  data: verify the database, time zone and key and that no markers were purged, then give \
                  --force"
             )

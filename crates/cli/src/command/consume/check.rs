@@ -171,7 +171,7 @@ async fn statement_lines(
                     "statement-row-count",
                     &subject,
                     format!(
-                        "expects {} rows, but the server counts an updated existing row twice",
+                        "expect_rows is {}, but the server counts an updated existing row twice",
                         statement.expect_rows
                     ),
                     "write expect_rows = \">=1\"",
@@ -195,7 +195,7 @@ async fn statement_lines(
             subject,
             consumer: Some(consumer.name().to_owned()),
             statement: Some(index + 1),
-            fine: format!("takes {wanted} values; rows expected: {}", statement.expect_rows),
+            fine: format!("binds {}; rows expected: {}", counted(wanted, "value"), statement.expect_rows),
             findings: finding.into_iter().collect(),
         });
     }

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use consign_core::ports::StoreError;
 use consign_operations::dead::{COUNTED_MAX, Decider, Filters, Letter, LetterId, Verb, batches};
 use consign_operations::output::{self, Decisions, Exit, Form, Progress};
+use consign_store::diagnostic::counted;
 use serde_json::{Map, Value};
 
 use crate::pace::Pace;
@@ -97,11 +98,11 @@ pub async fn plan(
 ) -> anyhow::Result<Exit> {
     let most = u32::try_from(limit).unwrap_or(u32::MAX).min(COUNTED_MAX);
     let listing = filters.letters(decider.store, decider.config, most).await?;
-    let count = listing.letters.len();
+    let count = counted(listing.letters.len(), "dead letter");
     let more = if listing.more && u64::from(most) < limit { "more than " } else { "" };
     let done = verb.done();
     print_notes(&listing.notes);
-    eprintln!("{more}{count} would be {done}: nothing was done; leave out --dry-run, or add --yes to --all");
+    eprintln!("{more}{count} would be {done}: nothing was changed; remove --dry-run, or add --yes to --all");
     if form == Form::Json {
         let ids: Vec<String> = listing.letters.iter().map(|letter| letter.id().to_string()).collect();
         output::print_json(&serde_json::json!({
@@ -153,13 +154,13 @@ fn is_unavailable(error: &anyhow::Error) -> bool {
 }
 
 fn finish(verb: Verb, decisions: Decisions, end: &End) -> anyhow::Result<Exit> {
-    let (done, count) = (verb.done(), decisions.count());
+    let (done, count) = (verb.done(), counted(decisions.count(), "dead letter"));
     match end {
         End::Finished => eprintln!("{done} {count}"),
         End::Stopped => eprintln!("stopped: {done} {count}; the remaining dead letters are unchanged"),
         End::DeadAgain => {
             eprintln!(
-                "stopped: {done} {count}, but a full page of them is still or again dead: fix the cause \
+                "stopped: {done} {count}, but a full page is still or again dead: fix the cause \
                  first"
             );
         }

@@ -8,6 +8,7 @@ use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
+use consign_store::diagnostic::counted;
 use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 use serde_json::json;
 
@@ -126,7 +127,9 @@ async fn walk(
         if pace.is_stopped() {
             return Ok(false);
         }
-        progress.tell(|| format!("purged {} sent rows so far, looked at {}", totals.purged, totals.examined));
+        progress.tell(|| {
+            format!("purged {} so far, examined {}", counted(totals.purged, "sent row"), totals.examined)
+        });
     }
 }
 
@@ -142,12 +145,14 @@ fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Pur
         }))?;
     } else if purge.delete {
         output::print(format!(
-            "purged {purged} sent rows in {batches} batches, the slowest in {} ms\n",
+            "purged {} in {}, the slowest in {} ms\n",
+            counted(purged, "sent row"),
+            counted(batches, "batch"),
             slowest.as_millis()
         ))?;
     } else {
         let oldest = oldest.as_ref().map_or_else(String::new, |at| format!(", the oldest sent at {at}"));
-        output::print(format!("{old} sent rows are old enough to go{oldest}\n"))?;
+        output::print(format!("{} would be purged{oldest}\n", counted(old, "sent row")))?;
     }
     if !purge.delete && *old > 0 {
         eprintln!("nothing was deleted: add --yes to delete these rows");
@@ -155,6 +160,9 @@ fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Pur
     if *finished {
         return Ok(Exit::Fine);
     }
-    eprintln!("stopped after {purged} sent rows, between two batches; start it again for the rest");
+    eprintln!(
+        "stopped after {}, between two batches; run the command again to continue",
+        counted(purged, "sent row")
+    );
     Ok(Exit::Failed)
 }
