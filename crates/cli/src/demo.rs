@@ -95,6 +95,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if arguments.keep || arguments.dir.is_some() {
         eprintln!("demo: databases and logs are in {}", world.folder().display());
     }
+    if !arguments.json {
+        output::print("\nNext: follow docs/tutorial.md to run consign on your own database.\n")?;
+    }
     Ok(Exit::Fine)
 }
 

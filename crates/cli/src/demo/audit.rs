@@ -105,7 +105,7 @@ impl Audit {
         output::print(format!("Step 3: applied by the consumers\n{consumed}\n"))?;
 
         output::print(format!(
-            "{} relay kills, {} consumer kills, {:.1} s, accounts with a wrong balance {}\nlost {}, doubled {}\n",
+            "killed relays {} times and consumers {} times in {:.1} s; wrong balances: {}\nlost {}, doubled {}\n",
             kills.0,
             kills.1,
             elapsed.as_secs_f64(),
