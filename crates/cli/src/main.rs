@@ -2,13 +2,14 @@
 //!
 //! - `command`: one file per subcommand. `demo`: the crash demo. `lab` and `bench` have their own crates.
 //! - `signals`: graceful shutdown. `reload`: SIGHUP. `supervisor`: systemd. `retention`: background purges.
-//! - `logging`: log output. `actor`: flags for the audit log. `pace`: rate limits for bulk commands.
+//! - `help`: `--help`. `logging`: logs. `actor`: flags for the audit log. `pace`: rate limits for bulk commands.
 
 mod actor;
 mod command;
 mod demo;
 #[cfg(test)]
 mod fuzz;
+mod help;
 mod logging;
 mod pace;
 mod reload;
@@ -18,20 +19,22 @@ mod supervisor;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use consign_config::ConfigError;
 use consign_operations::output::{self, Exit};
 
-/// Reliable messaging between a database and a broker: outbox, relay, inbox.
+/// Transactional outbox and idempotent consumer for MySQL, MariaDB and SQLite.
 ///
-/// At-least-once delivery with at-most-once effects. SENT means that the broker took the message and proved it.
+/// Publishes events from your database to RabbitMQ, RocketMQ or a webhook at least once, and deduplicates
+/// them at the consumer.
 #[derive(Debug, Parser)]
 #[command(
     name = "consign",
     version,
     after_help = "Examples:\n  consign demo\n  consign migrate --config consign.toml --print\n  \
                   consign run --config consign.toml\n  consign status --json\n\n\
-                  Exit codes: 0 fine, 1 failed, 2 usage or config, 3 findings.\n\
+                  Run `consign help COMMAND` for the options of a command.\n\
+                  Exit codes: 0 success, 1 failure, 2 invalid usage or config, 3 problems found.\n\
                   Logs go to stderr; CONSIGN_LOG sets the level (error, warn, info, debug)."
 )]
 struct Cli {
@@ -94,7 +97,8 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let cli = match Cli::try_parse() {
+    let matches = help::grouped(Cli::command()).try_get_matches();
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
             // clap also returns `--help` and `--version` as errors.

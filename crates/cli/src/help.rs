@@ -1,0 +1,69 @@
+//! Groups the subcommands in `consign --help` by task, which clap cannot do by itself.
+
+use std::fmt::Write;
+
+use clap::Command;
+
+/// The subcommands under each heading. Those that are missing from this build are skipped.
+const GROUPS: [(&str, &[&str]); 4] = [
+    ("Run", &["run", "relay", "consume", "dashboard", "migrate", "topology", "purge"]),
+    ("Inspect", &["status", "doctor", "health", "trace"]),
+    ("Repair", &["dead", "conflicts", "effects", "reconcile", "replay"]),
+    ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),
+];
+
+/// Replaces the flat list of subcommands with groups. A subcommand without a group is listed under "Other".
+pub fn grouped(cli: Command) -> Command {
+    let (header, literal) = (*cli.get_styles().get_header(), *cli.get_styles().get_literal());
+    let mut commands: Vec<&Command> =
+        cli.get_subcommands().filter(|command| !command.is_hide_set()).collect();
+    commands.sort_by_key(|command| position(command));
+    let width = commands.iter().map(|command| command.get_name().len()).max().unwrap_or(0);
+    let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
+    for group in commands.chunk_by(|one, next| position(one).0 == position(next).0) {
+        let heading = GROUPS.get(position(group[0]).0).map_or("Other", |(heading, _)| heading);
+        let _ = writeln!(template, "\n{header}{heading}:{header:#}");
+        for command in group {
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let _ = writeln!(template, "  {literal}{:width$}{literal:#}  {about}", command.get_name());
+        }
+    }
+    let _ = write!(template, "\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+    cli.help_template(template)
+}
+
+/// Returns the index of the command's group, and its index within that group.
+fn position(command: &Command) -> (usize, usize) {
+    let found = GROUPS.iter().enumerate().find_map(|(group, (_, names))| {
+        Some((group, names.iter().position(|name| *name == command.get_name())?))
+    });
+    found.unwrap_or((GROUPS.len(), 0))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+    use crate::Cli;
+
+    #[test]
+    fn every_visible_command_is_listed_once_in_one_of_the_four_groups() {
+        let help = grouped(Cli::command()).render_long_help().to_string();
+
+        assert!(help.starts_with("Transactional outbox and idempotent consumer"), "{help}");
+        let headings: Vec<&str> = help.lines().filter_map(|line| line.strip_suffix(':')).collect();
+        assert_eq!(headings, ["Run", "Inspect", "Repair", "Test and measure", "Options", "Examples"]);
+        for command in Cli::command().get_subcommands() {
+            let listed = help.matches(&format!("\n  {} ", command.get_name())).count();
+            assert_eq!(listed, usize::from(!command.is_hide_set()), "{}: {help}", command.get_name());
+        }
+    }
+
+    #[test]
+    fn a_command_without_a_group_is_still_listed() {
+        let help = grouped(Cli::command().subcommand(Command::new("new"))).render_help().to_string();
+
+        assert!(help.contains("Other:\n  new"), "{help}");
+    }
+}
