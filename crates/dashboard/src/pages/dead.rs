@@ -8,7 +8,7 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
-use super::parts::{Level, actions, command, date, event_link, letter_link, table, text};
+use super::parts::{Level, actions, command, date, event_link, letter_link, prose, table, text};
 use super::visit::{Answer, Failure, Visit};
 use super::{frame, payload, task};
 
@@ -44,7 +44,7 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
             )))
         }
         @for letters in groups { (group(visit, &letters)) }
-        @for note in notes { p.quiet { (text(note.as_str())) } }
+        @for note in notes { p.quiet { (prose(note.as_str())) } }
         (command(visit, &["dead", "list"]))
     };
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))

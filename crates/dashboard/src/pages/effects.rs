@@ -4,7 +4,7 @@ use consign_operations::effects;
 use maud::html;
 
 use super::frame;
-use super::parts::{Level, ROWS, command, date, event_link, table, tabs, text};
+use super::parts::{Level, ROWS, command, date, event_link, prose, table, tabs, text};
 use super::visit::{Answer, Visit};
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
@@ -23,7 +23,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             text(&*open.destination),
             level.mark(state),
             text(&*open.key),
-            text(&*open.text),
+            prose(&open.text),
         ]
     });
     let result_rows = results.iter().map(|result| {

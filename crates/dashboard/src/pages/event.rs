@@ -11,7 +11,7 @@ use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
 use maud::{Markup, html};
 
-use super::parts::{Level, actions, command, date, event_link, table, text};
+use super::parts::{Level, actions, command, date, event_link, prose, table, text};
 use super::visit::{Answer, Failure, Visit};
 use super::{dead, frame, payload};
 use crate::lock;
@@ -99,7 +99,7 @@ fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
-                    (text(report.sentence(gap).as_str()))
+                    (prose(report.sentence(gap).as_str()))
                 }
             }
         }
@@ -124,7 +124,7 @@ fn line(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
         text(fact.place.as_str()),
         level.mark(visit.say(fact.evidence.word(), evidence)),
         date(fact.at.as_deref()),
-        text(fact.text.as_str()),
+        prose(fact.text.as_str()),
     ]
 }
 

@@ -4,7 +4,7 @@ use consign::metrics::catalog::{DISCREPANCIES, EFFECTS_OPEN, EVENTS, INBOX_OPEN}
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-use super::parts::{Level, clock, duration, grouped, text};
+use super::parts::{Level, clock, duration, grouped, prose, text};
 use super::visit::{Failure, Visit};
 use crate::access::AuthMethod;
 use crate::reply::Reply;
@@ -26,7 +26,7 @@ pub fn page(visit: &Visit<'_>, title: &str, content: &Markup) -> Reply {
 }
 
 pub fn failure(visit: &Visit<'_>, failure: &Failure) -> Reply {
-    let content = Level::Bad.notice(text(failure.text.as_str()));
+    let content = Level::Bad.notice(prose(failure.text.as_str()));
     Reply::new(
         failure.status,
         "text/html",

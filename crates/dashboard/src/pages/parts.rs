@@ -41,6 +41,15 @@ pub fn text<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
     html! { (stored.into().map_or_else(|| "–".into(), printable)) }
 }
 
+/// Renders a message like [`text`], with each pair of backticks as inline code.
+pub fn prose(message: &str) -> Markup {
+    let parts: Vec<&str> = message.split('`').collect();
+    if parts.len().is_multiple_of(2) {
+        return text(message);
+    }
+    html! { @for (index, part) in parts.into_iter().enumerate() { @if index % 2 == 1 { code { (text(part)) } } @else { (text(part)) } } }
+}
+
 /// Renders a database timestamp without its fraction of a second.
 pub fn date<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
     let stored = stored.into();
@@ -143,6 +152,12 @@ mod tests {
             [0.0, 0.031, 119.0, 900.0, 259_200.0].map(duration),
             ["0 s", "31 ms", "119 s", "15 min", "3 d"]
         );
+    }
+
+    #[test]
+    fn paired_backticks_become_code_and_markup_stays_escaped() {
+        assert_eq!(prose("run `a <b>` <i>").into_string(), "run <code>a &lt;b&gt;</code> &lt;i&gt;");
+        assert_eq!(prose("a ` b").into_string(), "a ` b");
     }
 
     #[test]
