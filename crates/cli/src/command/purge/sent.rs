@@ -1,4 +1,4 @@
-//! Sent rows beyond their retention.
+//! `consign purge --sent`: deletes sent events that are older than their retention.
 
 use consign_store::retention::Retention;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use consign_config::{Config, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::age;
 use consign_operations::output::{self, Exit, Progress};
+use consign_store::diagnostic::counted;
 use consign_store::retention::{PurgeStep, SentPosition, StepSize};
 use serde_json::json;
 
@@ -15,17 +16,15 @@ use super::DAY;
 use crate::pace::Pace;
 
 pub struct Purge {
-    /// The age, when it is given.
+    /// The value of `--older-than`.
     pub older_than: Option<Duration>,
-    /// The most rows of a step.
+    /// Maximum number of rows per batch.
     pub rows_max: u32,
-    /// Delete, rather than count.
+    /// If false, rows are only counted.
     pub delete: bool,
-    /// Print one JSON document.
     pub json: bool,
 }
 
-/// What was found and deleted.
 #[derive(Debug, Default)]
 struct Totals {
     examined: u64,
@@ -41,7 +40,7 @@ impl Totals {
     fn add(&mut self, step: &PurgeStep) {
         self.examined += step.examined;
         self.old += step.old;
-        // Dates of one database sort by time.
+        // Timestamps of one database sort chronologically as text.
         self.oldest = self.oldest.take().into_iter().chain(step.oldest.clone()).min();
         self.purged += step.purged;
         self.batches += u64::from(step.purged > 0);
@@ -49,7 +48,6 @@ impl Totals {
     }
 }
 
-/// Counts or deletes in every outbox.
 pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
     let ages = config.outboxes.iter().map(|outbox| Ok((outbox, retention(config, outbox, purge)?)));
     let ages: Vec<(&OutboxConfig, Duration)> = match ages.collect::<Result<_, String>>() {
@@ -68,15 +66,15 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
             break;
         }
     }
-    tell(&totals, &ages, purge)
+    print_totals(&totals, &ages, purge)
 }
 
-/// The age beyond which sent rows of an outbox go.
+/// Returns the age from which the outbox's sent rows are purged.
 fn retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Result<Duration, String> {
     let age = purge.older_than.or(outbox.retention).ok_or_else(|| {
         format!(
-            "how long outbox {:?} keeps sent rows is not set: set retention_days under its [[outbox]], or give --older-than, \
-             such as 7d",
+            "no retention is configured for the sent events of outbox {:?}: set retention_days under its \
+             [[outbox]], or give --older-than, such as 7d",
             outbox.name
         )
     })?;
@@ -93,7 +91,7 @@ fn retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Result<Du
     Ok(age)
 }
 
-/// Walks one outbox. `false` when somebody asked to stop.
+/// Purges or counts the rows of one outbox. Returns `false` if a signal interrupted the work.
 async fn walk(
     store: &Store,
     outbox: &OutboxConfig,
@@ -122,18 +120,20 @@ async fn walk(
                 }
                 after = step.last;
             }
-            // A row that somebody holds ends a step of one row.
+            // Retry with smaller batches. A locked row is an error only once the batch is a single row.
             Err(StoreError::Contended(_)) if size.rows() > 1 => size.shrink(),
             Err(error) => return Err(error.into()),
         }
         if pace.is_stopped() {
             return Ok(false);
         }
-        progress.tell(|| format!("purged {} sent rows so far, looked at {}", totals.purged, totals.examined));
+        progress.tell(|| {
+            format!("purged {} so far, examined {}", counted(totals.purged, "sent row"), totals.examined)
+        });
     }
 }
 
-fn tell(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> anyhow::Result<Exit> {
+fn print_totals(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> anyhow::Result<Exit> {
     let Totals { examined, old, oldest, purged, batches, slowest, finished } = totals;
     if purge.json {
         let seconds = ages.iter().map(|(outbox, age)| (outbox.name.clone(), age.as_secs().into()));
@@ -145,19 +145,24 @@ fn tell(totals: &Totals, ages: &[(&OutboxConfig, Duration)], purge: &Purge) -> a
         }))?;
     } else if purge.delete {
         output::print(format!(
-            "purged {purged} sent rows in {batches} batches, the slowest in {} ms\n",
+            "purged {} in {}, the slowest in {} ms\n",
+            counted(purged, "sent row"),
+            counted(batches, "batch"),
             slowest.as_millis()
         ))?;
     } else {
         let oldest = oldest.as_ref().map_or_else(String::new, |at| format!(", the oldest sent at {at}"));
-        output::print(format!("{old} sent rows are old enough to go{oldest}\n"))?;
+        output::print(format!("{} would be purged{oldest}\n", counted(old, "sent row")))?;
     }
     if !purge.delete && *old > 0 {
-        eprintln!("nothing was deleted: add --yes to do it");
+        eprintln!("nothing was deleted: add --yes to delete these rows");
     }
     if *finished {
         return Ok(Exit::Fine);
     }
-    eprintln!("stopped after {purged} sent rows, between two batches; start it again for the rest");
+    eprintln!(
+        "stopped after {}, between two batches; run the command again to continue",
+        counted(purged, "sent row")
+    );
     Ok(Exit::Failed)
 }
