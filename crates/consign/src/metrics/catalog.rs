@@ -79,7 +79,8 @@ mod tests {
     #[test]
     fn every_alert_names_its_own_heading_of_the_page() {
         let page = include_str!("../../../../docs/operations/monitoring.md");
-        let headings: Vec<&str> = page.lines().filter_map(|line| line.strip_prefix("## ")).collect();
+        let (_, runbooks) = page.split_once("\n## Alert runbooks\n").expect("the page has the section");
+        let headings: Vec<&str> = runbooks.lines().filter_map(|line| line.strip_prefix("### ")).collect();
         let rules = include_str!("../../../../monitoring/alerts.yml").split("- alert: ").skip(1);
         let alerts: Vec<&str> = rules
             .map(|rule| {
