@@ -338,7 +338,7 @@ fn doctor(site: &Site) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_doctor_says_about_transactions_is_gone_when_it_was_followed() {
     const PAGE: &str = include_str!("../../../../../docs/guides/rocketmq.md");
-    let (_, rest) = PAGE.split_once("-- The effect is there.\n").expect("the page says what to do");
+    let (_, rest) = PAGE.split_once("-- The consumers have applied the message.\n").expect("the page says what to do");
     let (decide, _) = rest.split_once("```").expect("the statement ends");
     let site = answering().await;
     site.world.run("DROP TABLE consign_transaction").await;
