@@ -13,7 +13,6 @@ pub struct ActorArguments {
 }
 
 impl ActorArguments {
-    /// Returns the audit entry for every action of this command.
     pub fn audit(&self) -> Audit {
         let from = |variable: &str| std::env::var(variable).ok();
         Audit { actor: actor(self.actor.clone(), from), detail: self.note.clone() }

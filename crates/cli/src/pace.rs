@@ -22,13 +22,11 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// Returns how long `items` take at this rate.
     pub fn duration_of(self, items: u64) -> Duration {
         let nanos = self.per.as_nanos().saturating_mul(items.into()) / u128::from(self.number.get());
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// Returns the batch size for this rate.
     fn batch(self) -> usize {
         let items = BATCH_DURATION.as_nanos() * u128::from(self.number.get()) / self.per.as_nanos();
         usize::try_from(items).unwrap_or(BATCH_MAX).clamp(1, BATCH_MAX)

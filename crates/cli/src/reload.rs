@@ -12,8 +12,7 @@ use consign_config::parts::Providers;
 use consign_config::{Config, ConfigArguments, Difference, Written};
 use consign_dashboard::Dashboard;
 
-/// Holds the last accepted config. Notifies on every SIGHUP, even a rejected one, as tables may have been
-/// migrated.
+/// Holds the last accepted config. Also notifies on a rejected reload, as tables may have been migrated.
 pub type Reloads = watch::Receiver<Option<Config>>;
 
 /// Passes the credentials of each reloaded config to the HTTP providers.
@@ -25,7 +24,6 @@ pub async fn rotate(providers: Providers, mut reloads: Reloads) {
     }
 }
 
-/// Passes each reloaded config to the dashboard.
 pub async fn reconfigure(dashboard: Arc<Dashboard>, mut reloads: Reloads) {
     while reloads.changed().await.is_ok() {
         if let Some(config) = &*reloads.borrow_and_update() {

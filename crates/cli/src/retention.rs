@@ -7,7 +7,6 @@ use tokio::task::JoinSet;
 
 use consign_config::{Config, OutboxConfig};
 
-/// Spawns one purge task per outbox.
 pub fn start<S: Retention + 'static>(config: &Config, outboxes: Vec<S>, shutdown: &Shutdown) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     for (index, (outbox, store)) in config.outboxes.iter().zip(outboxes).enumerate() {

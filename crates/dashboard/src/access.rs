@@ -196,8 +196,7 @@ impl Gate {
     }
 }
 
-/// Signs a session with the token. Every process that has the token accepts the session, until the token
-/// changes.
+/// Signs a session with the token. Every process with that token accepts it, until the token changes.
 pub fn session(token: &Token, until: Duration) -> String {
     let mut code = Hmac::<Sha256>::new_from_slice(token.secret.expose().as_bytes())
         .expect("HMAC takes keys of any length");
@@ -211,14 +210,12 @@ pub fn cookies<'h>(headers: &'h HeaderMap, name: &'h str) -> impl Iterator<Item 
     all.filter_map(move |cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
-/// Returns a header only if it occurs once. A second value may be a forged one that the proxy failed to
-/// remove.
+/// Returns a header only if it occurs once. A second value may be a forgery that the proxy did not remove.
 fn only<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     let mut all = headers.get_all(name).into_iter();
     str::from_utf8(all.next().filter(|_| all.next().is_none())?.as_bytes()).ok()
 }
 
-/// Strips the port from a host.
 fn name(host: &str) -> &str {
     host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name)
 }

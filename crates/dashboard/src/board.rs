@@ -70,7 +70,6 @@ impl Board {
         std::iter::once(own).chain(lock(&self.others).iter().flatten().flatten().cloned()).collect()
     }
 
-    /// Returns the error that prevented reading the other processes.
     pub fn exchange_error(&self) -> Option<String> {
         lock(&self.others).as_ref()?.as_ref().err().cloned()
     }
@@ -110,8 +109,7 @@ impl Board {
 }
 
 impl Figures {
-    /// Returns the first label and the value of each series whose labels start with `labels`. `*` matches any
-    /// label.
+    /// Returns the first label and value of each series that starts with `labels`, where `*` matches any.
     pub fn each<'f>(&'f self, metric: Metric, labels: &'f [&str]) -> impl Iterator<Item = (&'f str, f64)> {
         let named = self.0.range(format!("{} ", metric.name)..format!("{}!", metric.name));
         named.filter_map(move |(series, number)| {
@@ -209,7 +207,6 @@ async fn others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
     Ok(others.filter_map(|(_, facts)| serde_json::from_str(&facts).ok()).collect())
 }
 
-/// Removes this process's report from the table.
 pub async fn leave(dashboard: &Dashboard) -> anyhow::Result<()> {
     if matches!(*lock(&dashboard.board.others), Some(Ok(_))) {
         dashboard.store().await?.home.hold(&dashboard.id, &dashboard.id, "", Duration::ZERO).await?;

@@ -105,8 +105,7 @@ impl Task {
         Ok(End::Finished)
     }
 
-    /// Takes the next `size` ids that are still dead. Otherwise a discard could hit an event that was just
-    /// requeued.
+    /// Takes the next `size` ids that are still dead, so that a discard skips events requeued meanwhile.
     async fn still_dead(
         &self,
         decider: &Decider<'_>,

@@ -29,7 +29,6 @@ pub struct Health {
 }
 
 impl Health {
-    /// Creates the state of a process that is still starting.
     pub fn new(shutdown: Shutdown) -> Self {
         let problems = BTreeMap::from([(Self::PROCESS.to_owned(), "starting")]);
         Self {
@@ -52,15 +51,13 @@ impl Health {
         };
     }
 
-    /// Makes the process unready while messages wait and this consumer makes no progress. Returns the shared
-    /// observer.
+    /// Makes the process unready while messages wait and this consumer makes no progress.
     pub fn watch(&self, consumer: &str, observer: MeasuredConsumer) -> Arc<MeasuredConsumer> {
         let observer = Arc::new(observer);
         lock(&self.consumers).insert(format!("consumer {consumer}"), Arc::clone(&observer));
         observer
     }
 
-    /// Returns whether startup has finished.
     pub fn has_started(&self) -> bool {
         !lock(&self.problems).contains_key(Self::PROCESS)
     }
@@ -81,7 +78,6 @@ impl Health {
         }
     }
 
-    /// Describes each task whose heartbeat has stopped.
     pub fn stuck(&self) -> Vec<String> {
         let heartbeats = lock(&self.heartbeats);
         let silent_for = heartbeats.iter().map(|(name, last)| (name, last.elapsed()));
@@ -91,7 +87,6 @@ impl Health {
             .collect()
     }
 
-    /// Describes each part that is not ready.
     pub fn unready(&self) -> Vec<String> {
         let mut unready: Vec<String> =
             lock(&self.problems).iter().map(|(part, why)| format!("{part}: {why}")).collect();

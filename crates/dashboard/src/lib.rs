@@ -108,7 +108,6 @@ impl Dashboard {
         otlp::start(self, tasks).await
     }
 
-    /// Stores the config after a reload.
     pub fn reloaded(&self, config: &Config) {
         *lock(&self.latest) = Arc::new(config.clone());
     }
@@ -122,8 +121,7 @@ impl Dashboard {
         self.collector.get().is_some() || self.config.dashboard.is_some()
     }
 
-    /// Starts the tasks that coordinate with other processes through the database: sharing metrics and
-    /// reconciling.
+    /// Starts the tasks that coordinate with other processes: sharing metrics and reconciling.
     pub fn join_others(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
         if self.config.dashboard.is_some() {
             tasks.spawn(board::exchange(Arc::clone(self)));
@@ -133,14 +131,12 @@ impl Dashboard {
         }
     }
 
-    /// Deregisters this process and flushes telemetry. If that fails, the registration expires shortly
-    /// afterwards.
+    /// Deregisters this process and flushes telemetry. If that fails, the registration soon expires.
     pub async fn leave(&self) {
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, board::leave(self)).await;
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, otlp::flush(self)).await;
     }
 
-    /// Marks all databases as unavailable.
     pub fn mark_stores_unavailable(&self) {
         self.stores.keys().for_each(|store| self.set_available(store, false));
     }
@@ -150,7 +146,6 @@ impl Dashboard {
         self.stores.values().all(|up| up.get().is_some())
     }
 
-    /// Records whether a database or broker is available.
     fn set_available(&self, place: &str, answered: bool) {
         self.stores.get(place).iter().for_each(|up| up.set(Some(f64::from(answered))));
         self.health.report(place, (!answered).then_some("is unavailable"));

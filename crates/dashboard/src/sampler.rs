@@ -1,5 +1,4 @@
-//! Polls databases and brokers for the metrics that a process cannot count itself. All scrapes share the
-//! results.
+//! Polls databases and brokers for metrics that a process cannot count itself. Scrapes share the results.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,7 +90,6 @@ impl From<StoreError> for QueryError {
     }
 }
 
-/// Spawns one polling task per database.
 pub fn poll_stores(
     config: &Config,
     outboxes: &[(String, RelayOutbox)],
@@ -165,8 +163,7 @@ pub fn poll_brokers(
     Ok(())
 }
 
-/// Returns the names that open deliveries may have: those of consumers, and of shared queues for unhandled
-/// messages.
+/// Returns the consumer names, plus the names under which shared queues store unhandled messages.
 fn consumers(config: &Config) -> Vec<String> {
     let names = config.consumers.iter().map(|consumer| consumer.consumer.name().to_owned());
     let choosing = config.consumers.iter().filter(|consumer| !consumer.events.is_empty());
@@ -210,8 +207,7 @@ impl Poll {
         Self { query, gauges, due: Instant::now(), pace: Pace::default() }
     }
 
-    /// Runs the query, updates the gauges and schedules the next poll. Returns `false` if the server is
-    /// unavailable.
+    /// Updates the gauges and schedules the next poll. Returns `false` if the server is unavailable.
     async fn run(&mut self, health: &Health) -> bool {
         let started = Instant::now();
         let answer = self.query.numbers().await;

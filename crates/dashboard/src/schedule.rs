@@ -129,8 +129,7 @@ async fn run_with_lease(
     ended
 }
 
-/// Renews the lease until another process holds it. Errors are ignored, because concurrent runs only waste
-/// time.
+/// Renews the lease until another process holds it. Ignores errors, as concurrent runs only waste time.
 async fn renew_lease(dashboard: &Dashboard, home: &Database) {
     loop {
         sleep(POLL_INTERVAL).await;

@@ -1,5 +1,4 @@
-//! The HTTP/1.1 server. Requests are limited in size, time and number. Probes and scrapes never wait for
-//! pages.
+//! The HTTP/1.1 server, with limits on request size, time and count. Probes and scrapes never wait for pages.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-/// A hundred years. A longer age is almost certainly a typo, and databases cannot subtract it from a
-/// timestamp.
+/// A hundred years. A longer age is a typo, and databases cannot subtract it from a timestamp.
 const AGE_MAX: Duration = Duration::from_hours(36_500 * 24);
 
 /// Parses a whole number with a unit, up to a hundred years.

@@ -43,8 +43,7 @@ pub fn missing(id: &LetterId) -> String {
     }
 }
 
-/// Returns why a requeue needs `--force`: as in a replay, the marker of a selected message may have been
-/// purged.
+/// Returns why a requeue needs `--force`: the marker of a selected message may have been purged.
 pub async fn too_old(
     store: &Store,
     config: &Config,

@@ -130,8 +130,7 @@ pub async fn withheld(
     Ok(ids.iter().filter_map(|id| Some((id.clone(), why(id)?))).collect())
 }
 
-/// Records that a dead event's call succeeded with the provider's `reference`. Returns the follow-up event
-/// type.
+/// Records that a dead event's call succeeded as `reference`, and returns the follow-up event type.
 pub async fn resolve(
     config: &Config,
     outbox: &Outbox,

@@ -131,7 +131,6 @@ pub fn write_json(out: &mut impl Write, value: &impl Serialize) -> io::Result<()
     out.flush()
 }
 
-/// Prints one JSON document on stdout.
 pub fn print_json(value: &impl Serialize) -> io::Result<()> {
     write_json(&mut io::stdout().lock(), value)
 }
@@ -154,8 +153,7 @@ fn is_number(cell: &str) -> bool {
             && digits.bytes().all(|byte| byte.is_ascii_digit() || b".,".contains(&byte))
 }
 
-/// Matches control characters, and the zero-width and bidirectional marks that make different keys look the
-/// same.
+/// Matches control characters, and invisible marks that make different keys look the same.
 fn is_hidden(character: char) -> bool {
     character.is_control()
         || matches!(

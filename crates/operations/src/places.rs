@@ -215,14 +215,12 @@ async fn stored(cluster: &RocketMqConfig, group: &str, event_id: &str) -> anyhow
     ))
 }
 
-/// Runs a query with the default timeout.
 pub(crate) async fn query<T, E: Into<anyhow::Error>>(
     future: impl Future<Output = Result<T, E>>,
 ) -> Answer<T> {
     query_within(TIMEOUT, future).await
 }
 
-/// Runs a query with the timeout `timeout`.
 pub async fn query_within<T, E: Into<anyhow::Error>>(
     timeout: Duration,
     future: impl Future<Output = Result<T, E>>,

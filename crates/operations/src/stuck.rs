@@ -93,7 +93,6 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// Returns the number of members with this cause and target.
     pub fn count(&self, cause: Cause, target: Option<&str>) -> u64 {
         let groups =
             self.groups.iter().filter(|group| group.cause == cause && group.target.as_deref() == target);

@@ -47,7 +47,6 @@ pub enum Contents {
 }
 
 impl Contents {
-    /// Returns `text`, or a mask if values are hidden.
     pub const fn of(self, text: &str) -> &str {
         match self {
             Self::Shown => text,
@@ -71,7 +70,6 @@ impl Tracer<'_> {
         report
     }
 
-    /// Traces the newest events of an aggregate.
     pub async fn aggregate(self, aggregate: &str) -> Report {
         let mut report = Report::default();
         search::by_aggregate(self, &mut report, aggregate).await;

@@ -26,8 +26,7 @@ pub struct Arguments {
     /// Check queues, tables and statements against the config, without consuming.
     #[arg(long, group = "inspect")]
     check: bool,
-    /// Show what the JSON payload in FILE would do (- reads stdin). All changes to transactional tables are
-    /// rolled back.
+    /// Show what the JSON payload in FILE (- for stdin) would do. Transactional tables are rolled back.
     #[arg(long, group = "inspect", value_name = "FILE")]
     dry_run: Option<PathBuf>,
     /// Print one JSON document.

@@ -205,7 +205,6 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// Formats a dead letter for `show`.
 fn page(letter: &Letter, facts: Map<String, Value>) -> String {
     let mut table = Table::new(["DEAD LETTER", &letter.id().to_string()]);
     for (name, fact) in facts.into_iter().filter(|(name, _)| name != "id") {
@@ -240,7 +239,6 @@ impl Selection {
         self.filters.usage_error()
     }
 
-    /// Returns whether the command only counts the selection.
     const fn only_counts(&self) -> bool {
         self.dry_run || self.all && !self.yes
     }

@@ -193,7 +193,6 @@ struct Progress {
 }
 
 impl Progress {
-    /// Prints more often on a terminal than into a log.
     fn new() -> Self {
         Self { every: if std::io::stderr().is_terminal() { 10 } else { 100 } }
     }

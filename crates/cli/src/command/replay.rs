@@ -356,7 +356,7 @@ impl Replay {
 fn print_resume_key(done: &Done) {
     match &done.key {
         Some(key) => {
-            eprintln!("stopped after {}; resume with --after {key}", counted(done.replayed, "event"))
+            eprintln!("stopped after {}; resume with --after {key}", counted(done.replayed, "event"));
         }
         None => eprintln!("stopped before the first batch: nothing was changed"),
     }

@@ -76,7 +76,6 @@ impl Role {
     }
 }
 
-/// Runs until the graceful shutdown is complete.
 pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.config.load()?);
     check_role(&config, role)?;
@@ -122,7 +121,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
         None
     };
     let serving = serve(&config, clock, &broker, outboxes, inbox, controls, &dashboard);
-    let exit = transactions::beside(checker, Box::pin(serving)).await?;
+    let exit = transactions::run_alongside(checker, Box::pin(serving)).await?;
     retention::end(purging).await?;
     dashboard.leave().await;
     Ok(exit)
@@ -184,7 +183,7 @@ async fn serve(
     for (name, store) in outboxes {
         let wakeup = wakeups[&name].clone();
         let (destinations, store) = (broker.destinations_of(store.table()), Arc::new(store));
-        keepers.spawn(look_again(Arc::clone(&store), tables.clone(), shutdown.clone()));
+        keepers.spawn(refresh_schema(Arc::clone(&store), tables.clone(), shutdown.clone()));
         keepers.spawn(keep(
             name.clone(),
             Arc::clone(&store),
@@ -234,9 +233,7 @@ async fn serve(
                 let part = format!("consumer {name}");
                 let work = running::consumer(runtime, source, shutdown);
                 let end = dashboard.health.with_heartbeat(part.clone(), work).await;
-                dashboard
-                    .health
-                    .report(&part, end.halted.as_ref().map(|_| "was stopped by its on_conflict policy"));
+                dashboard.health.report(&part, end.halted.as_ref().map(|_| "was stopped by on_conflict"));
                 (name, end)
             });
         }
@@ -272,7 +269,7 @@ async fn serve(
 }
 
 /// Makes the outbox read its table schema again after each SIGHUP.
-async fn look_again(store: Arc<RelayOutbox>, mut tables: Reloads, mut stop: Shutdown) {
+async fn refresh_schema(store: Arc<RelayOutbox>, mut tables: Reloads, mut stop: Shutdown) {
     loop {
         tokio::select! {
             Ok(()) = tables.changed() => store.look_again(),

@@ -91,7 +91,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         effects.extend(effect_documents(config, store, outbox, &mut notes).await?);
         stuck.extend(status.stuck.iter().map(|stuck| route_document(name, stuck)));
         waiting_events.extend(waiting::events(config, store, outbox, &mut notes).await?);
-        notes.extend(gave_up(&format!("outbox {name:?}"), &status.gave_up));
+        notes.extend(timeout_note(&format!("outbox {name:?}"), &status.gave_up));
         match store.order_status(config, outbox).await {
             Ok(None) => {}
             Ok(Some(order)) => {
@@ -105,13 +105,13 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
                 orders.push(order_document(name, &order));
             }
             Err(error) if is_contended(&error) => {
-                notes.extend(gave_up(&format!("outbox {name:?}"), &["order"]));
+                notes.extend(timeout_note(&format!("outbox {name:?}"), &["order"]));
             }
             Err(error) => return Err(error),
         }
     }
     let inbox = store.inbox(config)?.status().await?;
-    notes.extend(gave_up("inbox", &inbox.gave_up));
+    notes.extend(timeout_note("inbox", &inbox.gave_up));
     notes.extend(inbox.held.iter().map(held_note));
     // Messages that are older than a marker purge are stored as dead deliveries.
     let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
@@ -161,7 +161,6 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     }))
 }
 
-/// Describes a route whose events are failing.
 fn route_document(outbox: &str, stuck: &Stuck) -> Value {
     let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
@@ -206,7 +205,7 @@ fn leader_note(config: &Config, outbox: &str, owner: Option<&str>) -> Option<Str
 }
 
 /// Returns a note that names the counts whose queries timed out.
-fn gave_up(subject: &str, numbers: &[&str]) -> Option<String> {
+fn timeout_note(subject: &str, numbers: &[&str]) -> Option<String> {
     (!numbers.is_empty()).then(|| format!("{subject}: the query timed out for {}", numbers.join(", ")))
 }
 

@@ -27,7 +27,7 @@ pub async fn run(Arguments { port, ledger }: Arguments) -> anyhow::Result<Exit> 
     let stub = Stub::start(port, &ledger)
         .await
         .with_context(|| format!("--port {port} or --ledger {} cannot be used", ledger.display()))?;
-    eprintln!("the provider answers at http://{}", stub.address);
+    eprintln!("the stub provider is listening at http://{}", stub.address);
     let mut charges = stub.charges();
     loop {
         tokio::select! {

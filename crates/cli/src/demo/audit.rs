@@ -81,7 +81,6 @@ impl Audit {
         })
     }
 
-    /// Prints one table for each step from producer to consumer.
     pub fn print(&self, kills: (u32, u32), elapsed: Duration) -> std::io::Result<()> {
         let mut committed = Table::new(["orders", "events", "sent", "dead"]);
         committed.row([self.orders, self.events, self.sent, self.dead].map(|number| number.to_string()));

@@ -143,8 +143,7 @@ impl Purchases {
         Ok(())
     }
 
-    /// If a conflict is due, appends an altered event for a random order, provided that the order was
-    /// applied.
+    /// If a conflict is due, appends an altered event for a random order that was already applied.
     async fn try_conflict(&mut self, service: &OrderService) -> anyhow::Result<bool> {
         if self.conflicts_owed == 0 || self.orders.is_empty() {
             return Ok(false);

@@ -117,7 +117,6 @@ CREATE TABLE sms_message (order_id INTEGER NOT NULL, user_id INTEGER NOT NULL);
 CREATE INDEX sms_message_order ON sms_message (order_id);";
 
 impl World {
-    /// Creates the directory, configs and databases.
     pub async fn create(folder: Option<&Path>, keep: bool) -> anyhow::Result<Self> {
         let (folder, temporary) = if let Some(folder) = folder {
             std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;

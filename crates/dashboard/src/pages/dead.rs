@@ -86,7 +86,6 @@ fn group(visit: &Visit<'_>, letters: &[&Letter]) -> Markup {
     }
 }
 
-/// Renders the actions for a single dead letter.
 pub fn form(visit: &Visit<'_>, id: &LetterId) -> Markup {
     html! {
         form method="post" action=(visit.link("dead", &[])) { input type="hidden" name="id" value=(in_form(id)); (buttons(visit, id, 1)) }
@@ -144,7 +143,7 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
         .map(|id| LetterId::parse_for(visit.config, &percent_decode_str(id).decode_utf8_lossy()))
         .collect::<Result<_, _>>()?;
     match (visit.field("action"), ids.as_slice()) {
-        (Some("try"), [first, ..]) => listed(visit, &tried(visit, first).await?).await,
+        (Some("try"), [first, ..]) => listed(visit, &dry_run(visit, first).await?).await,
         (Some("requeue"), [_]) => task::start(visit, Verb::Requeue, ids, visit.audit()),
         (Some("requeue"), [_, ..]) => task::start(visit, Verb::Requeue, ids, visit.audit_with_note()?),
         (Some("discard"), [_, ..]) => task::start(visit, Verb::Discard, ids, visit.audit_with_note()?),
@@ -157,7 +156,7 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
 }
 
 /// Dry-runs a dead delivery and renders the result.
-async fn tried(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
+async fn dry_run(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
     let (store, config) = (visit.store(None).await?, visit.config);
     let letter = find(store, config, id).await?.ok_or_else(|| visit.not_found())?;
     let consumer = config.consumers.iter().find(|consumer| consumer.consumer.name() == owner(&letter));
@@ -172,6 +171,6 @@ async fn tried(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
             outcome => outcome,
         };
     let level = if outcome.succeeds() { Level::Good } else { Level::Bad };
-    let undone = visit.say(" was tried and rolled back: ", " 已试运行并回滚：");
+    let undone = visit.say(" was dry-run and rolled back: ", " 已试运行并回滚：");
     Ok(level.notice(html! { (letter_link(visit, id)) (undone) (text(outcome.explanation().as_str())) }))
 }

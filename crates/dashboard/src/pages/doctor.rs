@@ -1,4 +1,4 @@
-//! The findings of `consign doctor`. The checks query every server, so they run in the background, at most
+//! The findings of `consign doctor`. Checks query every server, so they run in the background, at most
 //! once a minute.
 
 use std::sync::{Arc, Mutex};

@@ -17,8 +17,7 @@ use super::{dead, frame, payload};
 use crate::lock;
 use crate::reply::Reply;
 
-/// Rows searched per status. Lower than for `consign trace`, because a page runs two searches and must stay
-/// fast.
+/// Rows searched per status. Lower than for `consign trace`, because a page runs two searches.
 const DEPTH: u32 = 4000;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {

@@ -1,5 +1,4 @@
-//! Lists the events of one status with keyset pagination. The first page of NEW events also groups stuck
-//! events.
+//! Lists the events of one status with keyset pagination, and groups stuck events above the NEW ones.
 
 use consign_operations::output::shortened;
 use consign_store::mapping::STATUSES;
@@ -81,8 +80,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     Ok(frame::page(visit, visit.say("Events", "事件"), &content))
 }
 
-/// Renders the groups from the sampler's last poll, which are empty if this process does not sample the
-/// outbox.
+/// Renders the groups from the sampler's last poll, if this process samples the outbox.
 fn stuck_events(visit: &Visit<'_>, outbox: &str) -> Markup {
     let found = lock(&visit.site.dashboard.stuck).get(outbox).cloned().unwrap_or_default();
     let rows = found.shown().iter().map(|group| {

@@ -1,5 +1,4 @@
-//! The state of processes, destinations and queues and, in ordered mode, of partitions and blocked
-//! aggregates.
+//! The state of processes, destinations, queues, partitions and blocked aggregates.
 
 use consign::metrics::catalog::{ACCEPTING, FAILING_EVENTS, INBOX_OPEN, QUEUE_CONSUMERS, QUEUE_MESSAGES};
 use consign_config::OutboxConfig;

@@ -30,7 +30,7 @@ pub fn failure(visit: &Visit<'_>, failure: &Failure) -> Reply {
     Reply::new(
         failure.status,
         "text/html",
-        document(visit, visit.say("That did not work", "Request failed"), &content),
+        document(visit, visit.say("Request failed", "未能完成"), &content),
     )
 }
 

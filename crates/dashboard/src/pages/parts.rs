@@ -1,5 +1,4 @@
-//! Shared page components. Values from databases and requests are always inserted as text, which maud
-//! escapes.
+//! Shared page components. Values from databases and requests are inserted as text, which maud escapes.
 
 use std::time::Duration;
 
@@ -30,7 +29,6 @@ impl Level {
         html! { span.mood.(class) { span aria-hidden="true" { (sign) } span { (content) } } }
     }
 
-    /// Renders the content as a highlighted paragraph.
     pub fn notice(self, content: impl maud::Render) -> Markup {
         html! { p.notice { (self.mark(content)) } }
     }
@@ -131,8 +129,7 @@ pub fn actions(visit: &Visit<'_>, buttons: &[(&str, &str)]) -> Markup {
     html! {
         @if visit.may_act() {
             div.actions {
-                // Enter submits with a form's first button. This disabled one keeps a key press from changing
-                // data.
+                // Enter presses a form's first button. This disabled one keeps Enter from changing data.
                 button disabled hidden {}
                 label { (visit.say("Note", "备注")) input name="note" maxlength="250" autocomplete="off"; }
                 @for (action, label) in buttons { button name="action" value=(action) { (label) } }

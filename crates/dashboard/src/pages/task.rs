@@ -45,7 +45,6 @@ pub async fn stop(visit: &Visit<'_>) -> Answer {
     Ok(Reply::see_other(&link(visit, &task)))
 }
 
-/// Renders links to the running tasks.
 pub fn running(visit: &Visit<'_>) -> Markup {
     html! {
         @for task in lock(&visit.site.tasks).iter().filter(|task| lock(&task.end).is_none()) {

@@ -87,8 +87,7 @@ impl<'v> Visit<'v> {
         self.fields.extend(form_urlencoded::parse(form).into_owned());
     }
 
-    /// Picks the text for the user's language. Taking both as arguments ensures that no translation is
-    /// missing.
+    /// Picks the text for the user's language. Both are required, so no translation can be missing.
     pub fn say<T>(&self, english: T, chinese: T) -> T {
         if self.language == "zh" { chinese } else { english }
     }
@@ -104,7 +103,6 @@ impl<'v> Visit<'v> {
         self.fields(name).next()
     }
 
-    /// Parses the id in the path.
     pub fn numbered<T: FromStr>(&self) -> Result<T, Failure> {
         self.subject.as_ref().and_then(|subject| subject.parse().ok()).ok_or_else(|| self.not_found())
     }
@@ -119,8 +117,7 @@ impl<'v> Visit<'v> {
             .ok_or_else(|| self.not_found())
     }
 
-    /// Builds a link. Stored text belongs in `fields`, where browsers and proxies do not interpret `..` or
-    /// `/`.
+    /// Builds a link. Stored text belongs in `fields`, where `..` and `/` have no special meaning.
     pub fn link(&self, path: &str, fields: &[(&str, &str)]) -> String {
         let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         // Browsers treat two leading slashes or backslashes as the start of another host.
@@ -195,7 +192,6 @@ impl<'v> Visit<'v> {
         }
     }
 
-    /// Like `audit`, but fails if the note is empty.
     pub fn audit_with_note(&self) -> Result<Audit, Failure> {
         Some(self.audit()).filter(|audit| audit.detail.is_some()).ok_or_else(|| {
             self.failure(
@@ -207,8 +203,7 @@ impl<'v> Visit<'v> {
         })
     }
 
-    /// Returns the store. Fails immediately if the database of `outbox`, or of `[store]`, is known to be
-    /// unavailable.
+    /// Returns the store, or fails fast if the database of `outbox` or `[store]` is known to be down.
     pub async fn store(&self, outbox: Option<&OutboxConfig>) -> Result<&'v Store, Failure> {
         let dashboard = &self.site.dashboard;
         if lock(&dashboard.outages).contains_key(&outbox.map_or_else(|| HOME.to_owned(), store_of)) {

@@ -52,7 +52,6 @@ impl Verb {
         }
     }
 
-    /// Returns the event statuses to which this action applies.
     const fn statuses(self) -> &'static [&'static str] {
         match self {
             Self::Requeue | Self::Renew => &["DEAD"],
@@ -174,8 +173,7 @@ impl Decider<'_> {
     }
 }
 
-/// Splits ids into batches of one table each. Each delivery is its own batch, as its message is copied back
-/// too.
+/// Splits ids into batches of one table each. A delivery is requeued alone, together with its message.
 pub fn batches(ids: &[LetterId], size: usize) -> impl Iterator<Item = &[LetterId]> {
     let together = |one: &LetterId, other: &LetterId| match (one, other) {
         (LetterId::Event { outbox: one, .. }, LetterId::Event { outbox: other, .. }) => one == other,

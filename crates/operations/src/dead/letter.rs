@@ -124,8 +124,7 @@ impl Letter {
         }
     }
 
-    /// Returns when a delivery last failed or when an event was written, which is the closest stored
-    /// timestamp.
+    /// Returns when a delivery last failed, or when an event was written.
     pub fn at(&self) -> &str {
         match self {
             Self::Event { event, .. } => event.created_at.as_deref().unwrap_or_default(),

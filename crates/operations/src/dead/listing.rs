@@ -56,7 +56,6 @@ pub struct Listing {
 }
 
 impl Filters {
-    /// Returns whether any filter is set.
     pub const fn any(&self) -> bool {
         self.side.is_some()
             || self.letter_type.is_some()
@@ -93,8 +92,7 @@ impl Filters {
         }
     }
 
-    /// Lists up to `limit` matches. A side without tables yields a note, or an error if it was selected
-    /// explicitly.
+    /// Lists up to `limit` matches. A side without tables yields a note, or an error if it was selected.
     pub async fn letters(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Listing> {
         let mut listing = Listing::default();
         let mut failed = None;

@@ -151,8 +151,7 @@ async fn segments(
     Ok(segments)
 }
 
-/// Reads an event field. An absent field is NULL. Returns `None` for a pointer into a payload that is not
-/// JSON.
+/// Reads an event field, which is NULL if absent. Returns `None` for a pointer into a non-JSON payload.
 fn field(event: &Event, name: &str) -> Option<Cell> {
     let text = match (name, &event.payload) {
         ("event_id", _) => Some(event.id.as_str().to_owned()),
@@ -203,8 +202,7 @@ async fn compare(
     folder: &Folder,
 ) -> anyhow::Result<Outcome> {
     let (mut outcome, mut candidates) = (Outcome::default(), folder.draft("suspects")?);
-    // Keys from templates of different shapes, such as "{shop}/{id}" and "{reference}", can only be compared
-    // as text.
+    // Templates of different shapes, such as "{shop}/{id}" and "{reference}", are compared as text only.
     let shape = |side: &Side| side.key.fill(std::iter::repeat("{}"));
     let same_shape = shape(&check.left) == shape(&check.right);
     while let Some(key) = lefts.next_key(&rights) {
@@ -297,8 +295,7 @@ async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<T
         tally.origin = origin;
     }
     if matches!(side.measure, Measure::Sum(_)) {
-        // The sum of no rows is 0. The sum of only NULLs is NULL, as in SQL, since they do not prove a
-        // balance of 0.
+        // No rows sum to 0. Only NULLs sum to NULL, as in SQL, since they do not prove a balance of 0.
         let sum = sum.or_else(|| (tally.rows == 0).then(BigDecimal::default));
         tally.value = Some(sum.map_or(Cell::Null, |sum| Cell::Number(sum.normalized().to_plain_string())));
     } else if tally.rows > 1 && tally.flaw.is_none() {

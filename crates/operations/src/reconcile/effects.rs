@@ -28,8 +28,7 @@ const BATCH: u32 = 256;
 
 pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -> anyhow::Result<Outcome> {
     let name = &receiver.name;
-    // Markers without an event are expected for transaction messages, and for an outbox in an unreadable
-    // config.
+    // Markers may lack an event if it was a transaction message, or is in an unreadable config's outbox.
     let is_fed = run.config.reconcile.fed_by_others.contains(name)
         || run.config.transaction.is_some()
         || run.places.neighbours.values().any(Result::is_err);
@@ -62,7 +61,6 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     Ok(outcome)
 }
 
-/// Returns the query for these columns of a consumer's markers.
 fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
     let table = &receiver.config.inbox;
     let only = (table.actual("consumer_name").to_owned(), receiver.consumer.consumer.name().to_owned());
@@ -241,7 +239,7 @@ async fn recheck(
             }
         }
         (run.progress)(format!("{}: candidates rechecked: {seen}", receiver.name));
-        run.rest(asked, BATCH).await;
+        run.throttle(asked, BATCH).await;
     }
 }
 

@@ -23,12 +23,10 @@ pub fn unmatched(text: String, owner: &impl std::fmt::Debug) -> String {
     key
 }
 
-/// Returns whether a key is neither binary nor unmatched.
 pub fn is_plain(key: &str) -> bool {
     key.ends_with('\t')
 }
 
-/// Returns the visible part of a sort key.
 pub fn shown(key: &str) -> &str {
     key.rsplit_once('\t').map_or(key, |(text, _)| text)
 }

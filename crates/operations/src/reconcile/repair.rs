@@ -90,16 +90,14 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Makes each repair in a transaction with its audit row, and returns the queued event's id or an error
-    /// for each.
+    /// Makes each repair in one transaction with its audit row. Returns an event id or an error for each.
     pub async fn repair(
         &self,
         store: &Store,
         plan: &[Repair<'_>],
         audit: &Audit,
     ) -> Vec<anyhow::Result<EventId>> {
-        // Check the queues before the first replay, whose message would look like one that was already
-        // waiting.
+        // Check the queues first, because a replayed message would look like one that was already waiting.
         let mut obstacles = Vec::new();
         for repair in plan {
             obstacles.push(match repair.step {

@@ -12,8 +12,7 @@ use tokio::task::coop::consume_budget;
 use super::folder::{Draft, Folder, Lines};
 use super::outcome::Origin;
 
-/// Maximum number of open pieces per side, which keeps a check well below the default limit of 1,024 open
-/// files.
+/// Maximum number of open pieces per side, well below the default limit of 1,024 open files.
 pub const PIECES_MAX: u32 = 200;
 
 /// Format version of the work folder. A run cannot resume from a different version.
@@ -59,7 +58,6 @@ impl Entry {
     }
 }
 
-/// Sorts `entries` and writes them as one piece.
 pub fn write(folder: &Folder, piece: u32, mut entries: Vec<Entry>) -> anyhow::Result<()> {
     entries.sort_unstable();
     let mut draft = folder.draft(&piece.to_string())?;
@@ -96,7 +94,6 @@ impl Sorted {
         self.key().into_iter().chain(other.key()).min().map(str::to_owned)
     }
 
-    /// Returns the next entry if it has this key.
     pub async fn next_of(&mut self, key: &str) -> io::Result<Option<Entry>> {
         if self.key() == Some(key) { self.next().await } else { Ok(None) }
     }

@@ -40,8 +40,7 @@ pub struct Window {
 }
 
 impl Window {
-    /// A row can be much newer than its counterpart after a long delay, so only half of the retention is
-    /// relied on.
+    /// Relies on only half of the retention, because a delayed row can be much newer than its counterpart.
     pub fn weigh(self, age: Option<Duration>) -> Weight {
         if self.kept.is_some_and(|kept| age.is_none_or(|age| age >= kept / 2)) {
             Weight::Excused
@@ -96,14 +95,14 @@ impl Reconciler<'_> {
                 consign_failpoint::pass("reconcile.mid_walk");
             }
             (self.progress)(format!("{what}: rows read: {}", mark.rows));
-            self.rest(started, page.rows).await;
+            self.throttle(started, page.rows).await;
         }
         consign_failpoint::pass("reconcile.after_walk");
         in_order(&folder, mark).await
     }
 
     /// Sleeps until reading `rows` since `started` is within the rate limit.
-    pub(super) async fn rest(&self, started: Instant, rows: u32) {
+    pub(super) async fn throttle(&self, started: Instant, rows: u32) {
         if let Some(rate) = self.options.rows_per_second {
             sleep_until(started + Duration::from_secs(rows.into()) / rate.get()).await;
         }
@@ -186,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_neither_young_nor_near_a_purge_is_due() {
+    fn recent_rows_and_rows_near_a_purge_are_not_discrepancies() {
         let weigh = |kept: Option<u64>, age: Option<u64>| {
             Window { grace: Duration::from_secs(10), kept: kept.map(Duration::from_secs) }
                 .weigh(age.map(Duration::from_secs))

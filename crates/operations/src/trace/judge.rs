@@ -90,7 +90,7 @@ pub fn broker(
         };
         lines.gap("the results of the publish attempts", reason, why);
     }
-    standing(lines, (Handoff::Broker, destination), traced, known, copies == Copies::Out);
+    status_line(lines, (Handoff::Broker, destination), traced, known, copies == Copies::Out);
     match traced.status.as_str() {
         "SENT" => Copies::Out,
         "SENDING" if copies == Copies::None => Copies::Perhaps,
@@ -120,7 +120,7 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
             copies = Copies::Out;
         } else if may_have_arrived(attempt) {
             let why = without_unknown_tag(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
-            let text = format!("{relay} has no confirmation{times}, so a copy may have arrived: {why}");
+            let text = format!("{relay} has no confirmation{times}, so the message may have arrived: {why}");
             lines.fact(here, Evidence::Inferred, at, text);
             let what = format!("whether the message from {relay} arrived");
             lines.gap(what, Reason::NotQueryable, "a broker cannot be queried for a single message");
@@ -138,15 +138,14 @@ fn without_unknown_tag(error: &str) -> String {
     error.replacen("unknown: ", "", 1)
 }
 
-/// Returns whether the outcome is unknown: the error says so, the lease expired, or the result was recorded
-/// too late.
+/// Returns whether the outcome is unknown: the error says so, the lease expired, or the relay was fenced.
 fn may_have_arrived(attempt: &TracedAttempt) -> bool {
     matches!(attempt.outcome.as_str(), "swept" | "fenced")
         || attempt.detail.as_ref().is_some_and(|detail| detail.contains("unknown: "))
 }
 
 /// Reports the row's status, unless the attempts already imply it.
-fn standing(
+fn status_line(
     lines: &mut Lines<'_>,
     here: (Handoff, &str),
     traced: &TracedEvent,

@@ -64,7 +64,7 @@ pub fn report(
         Some(open) => {
             let text =
                 if lines.mention(&open.text) { "may have been executed: see above" } else { &open.text };
-            lines.unknown(here, Reason::Doubtful, &format!("the call with the key {} {text}", open.key));
+            lines.unknown(here, Reason::InDoubt, &format!("the call with the key {} {text}", open.key));
         }
         None if records.results.contains_key(id) => {}
         None => lines.fact(

@@ -59,7 +59,7 @@ pub enum Reason {
     /// The broker cannot be queried for a single message.
     NotQueryable,
     /// A request was sent to a provider, and no response is recorded.
-    Doubtful,
+    InDoubt,
     /// Older rows were not searched.
     NotSearched,
 }
@@ -131,7 +131,7 @@ impl Reason {
             Self::Undeclared => "undeclared",
             Self::DeadLetterQueue => "dead_letter_queue",
             Self::NotQueryable => "unaskable",
-            Self::Doubtful => "doubtful",
+            Self::InDoubt => "doubtful",
             Self::NotSearched => "not_searched",
         }
     }
@@ -165,7 +165,7 @@ impl Reason {
             Self::NotQueryable => {
                 "a duplicate is harmless, because consumers recognize it by its id and business key"
             }
-            Self::Doubtful => "look up that key at the provider",
+            Self::InDoubt => "look up that key at the provider",
             Self::NotSearched => "trace the event's id, or create an index on the column",
         }
     }
@@ -263,7 +263,6 @@ impl<'r> Lines<'r> {
         self.gap(format!("the {} at {place}", handoff.word()), reason, why);
     }
 
-    /// Removes this event's gaps that have `reason`.
     pub fn withdraw(&mut self, reason: Reason) {
         self.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
     }
@@ -276,7 +275,6 @@ impl<'r> Lines<'r> {
         }
     }
 
-    /// Returns whether a line about this event contains `text`.
     pub fn mention(&self, text: &str) -> bool {
         self.report.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(text))
     }

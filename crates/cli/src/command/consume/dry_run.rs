@@ -105,7 +105,7 @@ fn print(report: &Report<'_>, json: bool) -> anyhow::Result<()> {
             operation.comparison_version
         ))?;
         if let Some(guard) = &operation.guard {
-            output::print(format!("guards      {}\n", output::printable(&guard.aggregate)))?;
+            output::print(format!("aggregate   {}\n", output::printable(&guard.aggregate)))?;
         }
     }
     for (index, ran) in report.ran.iter().enumerate() {

@@ -22,7 +22,6 @@ enum End {
     StoreUnavailable,
 }
 
-/// Requeues or discards the dead letters with these ids.
 pub async fn decide(
     decider: &Decider<'_>,
     verb: Verb,

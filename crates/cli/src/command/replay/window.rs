@@ -58,8 +58,7 @@ pub fn parse_moment(text: &str) -> Result<Moment, String> {
     })
 }
 
-/// Normalizes a date with an optional time. Databases compare timestamps as text, so all parts need their
-/// full width.
+/// Pads a date and optional time to full width, because databases compare timestamps as text.
 fn date(text: &str) -> Option<String> {
     let (day, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
     let [year, month, date] = numbers(day, '-', [4, 2, 2])?;

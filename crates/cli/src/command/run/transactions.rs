@@ -53,7 +53,7 @@ pub async fn start<M: MarkerStore + 'static>(
 ///
 /// Fails immediately if the checker panics: a process that looks healthy but answers no checks would lose
 /// messages after a few minutes. Unfinished work is recovered when its leases expire.
-pub async fn beside<T>(
+pub async fn run_alongside<T>(
     checker: Option<Checker>,
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
@@ -78,7 +78,7 @@ mod tests {
 
     /// Otherwise the relay would keep running, and its log would show no problem.
     #[tokio::test]
-    async fn a_service_that_panics_ends_the_work_beside_it() {
+    async fn a_panic_in_the_checker_ends_the_other_work() {
         let service = tokio::spawn(async { panic!("a query broke an invariant") });
 
         let ended = together(std::future::pending::<anyhow::Result<()>>(), service).await;
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn both_are_waited_for_when_they_end_as_asked() {
+    async fn a_normal_shutdown_waits_for_the_work_and_the_checker() {
         let service = tokio::spawn(async { 7 });
 
         let ended = together(async { Ok("drained") }, service).await;

@@ -51,7 +51,7 @@ fn noted(
 ) -> Result<Groups, StoreError> {
     let found = match found {
         Err(StoreError::Contended(_)) => {
-            notes.extend(super::gave_up(subject, &["the last errors"]));
+            notes.extend(super::timeout_note(subject, &["the last errors"]));
             return Ok(Groups::default());
         }
         found => found?,

@@ -133,7 +133,7 @@ async fn every_route_asks_who_comes_and_from_where() {
     }
     site.until("SELECT COUNT(DISTINCT action) FROM consign_audit WHERE actor = 'mei'", 5).await;
     assert_eq!(operator.on_a_page().post("/conflict/1", "action=reprocess&note=late").await.status(), 409);
-    operator.until("/reconcile", "agrees").await;
+    operator.until("/reconcile", "consistent").await;
     assert!(!program.log().contains("the-token-of"));
 }
 

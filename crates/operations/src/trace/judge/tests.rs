@@ -285,7 +285,7 @@ fn repeated_failures_are_reported_once_and_no_line_contradicts_another() {
     let (unlogged, _) = texts(Vec::new());
 
     let attempts =
-        "relay-1 has no confirmation (6 times), so a copy may have arrived: the provider answered 500";
+        "relay-1 has no confirmation (6 times), so the message may have arrived: the provider answered 500";
     assert_eq!(logged, [attempts, "waiting for the next attempt, due at the time shown"]);
     assert_eq!(gaps, 1);
     assert_eq!(unlogged, ["waiting for the next attempt, due at the time shown: the provider answered 500"]);
