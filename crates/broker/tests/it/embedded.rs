@@ -1,4 +1,4 @@
-//! The embedded queue: one process, several handles, several processes that are killed.
+//! The embedded queue: one handle, several handles, and processes that are killed.
 
 mod losses;
 mod strangers;
@@ -19,10 +19,11 @@ use tokio::time::Instant;
 
 use crate::events::{PATIENCE, ack, event, eventually, next, publish, retry, within};
 
-/// No test waits for its end.
+/// Long enough that no test sees the lease expire.
 const LEASE: Duration = Duration::from_mins(2);
 
-/// Brings a hidden table back in one step: a writer that opens the file in between would make a new one under its name.
+/// Restores a renamed table atomically. Otherwise a writer could open the file in between and create a new
+/// table.
 pub const UNHIDE: &str = "BEGIN IMMEDIATE; DROP TABLE IF EXISTS consign_queue_message; \
                           ALTER TABLE hidden RENAME TO consign_queue_message; COMMIT";
 
@@ -39,7 +40,7 @@ impl Fixture {
         Self { directory, queue, origin: Instant::now() }
     }
 
-    /// Another writer on the same file, as another process would have.
+    /// Opens a second writer on the same file, as another process would.
     async fn other(&self) -> Queue {
         Queue::open(self.queue.path()).await.unwrap()
     }
@@ -83,7 +84,7 @@ async fn a_message_reaches_every_queue_bound_to_its_topic_once() {
 }
 
 #[tokio::test]
-async fn a_look_finds_a_message_in_its_queue_and_makes_no_file() {
+async fn a_lookup_finds_a_queued_message_and_creates_no_file() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     for id in ["e-1", "e-2"] {
@@ -146,7 +147,11 @@ async fn an_acknowledged_message_is_gone_and_a_retried_one_comes_again_after_its
 
     let again = next(&mut source).await;
 
-    assert!(retried_at.elapsed() >= Duration::from_millis(290), "it came after {:?}", retried_at.elapsed());
+    assert!(
+        retried_at.elapsed() >= Duration::from_millis(290),
+        "redelivered after {:?}",
+        retried_at.elapsed()
+    );
     assert_eq!((again.message.redelivered, again.message.delivery_count), (true, 2));
     ack(again).await.unwrap();
     let counts = fixture.counts("points").await;
@@ -214,7 +219,7 @@ async fn stopping_hands_back_what_no_consumer_has_seen_and_leaves_receipts_valid
 }
 
 #[tokio::test]
-async fn a_buffered_delivery_whose_lease_is_half_gone_is_claimed_again_instead_of_handed_out() {
+async fn a_buffered_delivery_past_half_its_lease_is_claimed_again() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     for number in 0..2 {
@@ -228,9 +233,9 @@ async fn a_buffered_delivery_whose_lease_is_half_gone_is_claimed_again_instead_o
 
     let second = next(&mut source).await;
 
-    assert_eq!(second.message.delivery_count, 1, "the buffered delivery was not counted");
-    eventually("the end of the first lease", || async { claimed.elapsed() > lease }).await;
-    ack(second).await.expect("its lease was fresh");
+    assert_eq!(second.message.delivery_count, 1, "the buffered delivery must not be counted");
+    eventually("the first lease to expire", || async { claimed.elapsed() > lease }).await;
+    ack(second).await.expect("the lease has not expired");
 }
 
 #[tokio::test]
@@ -260,7 +265,7 @@ async fn dropping_the_future_of_next_loses_no_message() {
 }
 
 #[tokio::test]
-async fn a_publish_whose_deadline_comes_while_the_file_is_locked_is_refused_and_leaves_nothing() {
+async fn a_publish_that_times_out_on_a_locked_file_fails_and_stores_nothing() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     let destination = fixture.queue.destination(fixture.origin, "test");
@@ -272,13 +277,13 @@ async fn a_publish_whose_deadline_comes_while_the_file_is_locked_is_refused_and_
     run(&mut rival, "ROLLBACK").await;
 
     assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
-    // The writer takes commands in order: this publish ends after the late one was looked at.
+    // The writer runs commands in order, so this publish completes after the late one was handled.
     assert!(confirmed(&fixture.publish("e-2", "order.paid").await));
     assert_eq!(fixture.counts("points").await.ready, 1);
 }
 
 #[tokio::test]
-async fn names_that_cannot_be_used_are_refused_with_the_reason() {
+async fn invalid_names_are_rejected_with_the_reason() {
     let fixture = Fixture::new().await;
 
     let empty = fixture.queue.declare("", &[]).await.unwrap_err();
@@ -289,9 +294,9 @@ async fn names_that_cannot_be_used_are_refused_with_the_reason() {
     assert_eq!(fixture.queue.counts().await.unwrap(), []);
 }
 
-/// A file that cannot be written is the destination's fault: nothing is lost and publishing goes on afterwards.
+/// An unwritable file is a failure of the destination, not of the message. Publishing resumes afterwards.
 #[tokio::test]
-async fn an_unwritable_file_refuses_and_announces_itself_until_it_is_back() {
+async fn an_unwritable_file_makes_the_destination_unavailable_until_it_recovers() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     let destination = fixture.queue.destination(fixture.origin, "test");
@@ -309,7 +314,7 @@ async fn an_unwritable_file_refuses_and_announces_itself_until_it_is_back() {
     assert!(confirmed(&fixture.publish("e-2", "order.paid").await));
 }
 
-/// A connection as another program would have it.
+/// Opens a connection as another program would.
 async fn rival(fixture: &Fixture) -> SqliteConnection {
     let options = SqliteConnectOptions::new().filename(fixture.queue.path()).busy_timeout(PATIENCE);
     options.connect().await.unwrap()
@@ -321,7 +326,7 @@ async fn run(rival: &mut SqliteConnection, sql: &'static str) {
 
 /// Dictionarry-Hub/profilarr#519, vjt/grappa-irc#524: several writers on one file never see SQLITE_BUSY.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn eight_writers_and_consumers_on_one_file_lose_and_double_nothing() {
+async fn eight_writers_and_consumers_on_one_file_lose_and_duplicate_nothing() {
     const WRITERS: usize = 8;
     const EACH: usize = 50;
     let fixture = Fixture::new().await;
@@ -348,7 +353,7 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_double_nothing() {
                     _ = of_all.wait_for(|count| *count >= WRITERS * EACH) => return ids,
                 };
                 assert_eq!(delivery.message.delivery_count, 1);
-                ids.push(delivery.message.id.clone().expect("it has an id"));
+                ids.push(delivery.message.id.clone().expect("the record has an id"));
                 ack(delivery).await.unwrap();
                 acknowledged.send_modify(|count| *count += 1);
             }
@@ -385,8 +390,8 @@ async fn concurrent_publishes_share_transactions() {
     assert!(frames < 500 * 3, "{frames} pages were written");
 }
 
-/// How many messages a second go in and out of one file, a window of 256 each way. Prints; asserts only that all
-/// arrive once. Run with `--release -- --nocapture rate_of`.
+/// Prints the publish and acknowledge rates of one file. Asserts only that each message arrives once. Run
+/// with `--release -- --nocapture rate_of`.
 #[tokio::test(flavor = "multi_thread")]
 async fn rate_of_publishing_and_acknowledging_with_a_window_of_256() {
     const WINDOW: u16 = 256;
@@ -420,7 +425,7 @@ async fn rate_of_publishing_and_acknowledging_with_a_window_of_256() {
     assert_eq!(fixture.counts("points").await.ready, 0);
 }
 
-/// Runs a function of this binary in a process of its own.
+/// Runs a test function of this binary in a child process.
 fn child(function: &str, path: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", &format!("embedded::{function}"), "--nocapture"])
@@ -431,22 +436,22 @@ fn child(function: &str, path: &Path) -> Child {
         .unwrap()
 }
 
-/// Reads lines that begin with `told ` from a child until there are `count`, then kills it with SIGKILL.
+/// Reads `count` ids from the child's output, then kills the child with SIGKILL.
 fn listen_and_kill(mut child: Child, count: usize) -> Vec<String> {
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let told = lines
         .map_while(Result::ok)
-        .filter_map(|line| line.split_once("told ").map(|(_, id)| id.to_owned()))
+        .filter_map(|line| line.split_once("reported id ").map(|(_, id)| id.to_owned()))
         .take(count)
         .collect::<Vec<_>>();
     child.kill().unwrap();
     child.wait().unwrap();
-    assert_eq!(told.len(), count, "the child ended by itself");
+    assert_eq!(told.len(), count, "the child exited unexpectedly");
     told
 }
 
 #[tokio::test]
-async fn what_a_killed_process_had_confirmed_is_in_the_queue() {
+async fn confirmed_messages_survive_a_killed_publisher() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     let path = fixture.queue.path().to_owned();
@@ -461,11 +466,11 @@ async fn what_a_killed_process_had_confirmed_is_in_the_queue() {
         found.push(delivery.message.id.clone().unwrap());
         ack(delivery).await.unwrap();
     }
-    assert!(told.iter().all(|id| found.contains(id)), "told {told:?}, found {found:?}");
+    assert!(told.iter().all(|id| found.contains(id)), "reported id {told:?}, found {found:?}");
 }
 
 #[tokio::test]
-async fn what_a_killed_process_had_leased_is_delivered_again() {
+async fn messages_leased_by_a_killed_consumer_are_redelivered() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     assert!(confirmed(&fixture.publish("e-1", "order.paid").await));
@@ -479,7 +484,7 @@ async fn what_a_killed_process_had_leased_is_delivered_again() {
     assert_eq!((again.message.redelivered, again.message.delivery_count), (true, 2));
 }
 
-/// Not a test by itself: the process that the test above kills.
+/// The child process of a test above. Does nothing in a normal test run.
 #[tokio::test]
 async fn publishing_process() {
     let Some(path) = std::env::var_os("CONSIGN_TEST_CHILD_FILE") else { return };
@@ -488,17 +493,17 @@ async fn publishing_process() {
     for number in 0.. {
         let id = format!("e-{number}");
         assert!(confirmed(&publish_to(&queue, origin, id.clone(), "order.paid").await));
-        println!("told {id}");
+        println!("reported id {id}");
     }
 }
 
-/// Not a test by itself: the process that the test above kills.
+/// The child process of a test above. Does nothing in a normal test run.
 #[tokio::test]
 async fn consuming_process() {
     let Some(path) = std::env::var_os("CONSIGN_TEST_CHILD_FILE") else { return };
     let queue = Queue::open(path).await.unwrap();
     let mut source = source(&queue, "points", 10, Duration::from_millis(500));
     let held = next(&mut source).await;
-    println!("told {}", held.message.id.unwrap());
+    println!("reported id {}", held.message.id.unwrap());
     std::future::pending::<()>().await;
 }

@@ -90,7 +90,7 @@ impl BrokerFixture for EmbeddedFixture {
         self.queue.counts().await.unwrap()[0].ready
     }
 
-    /// The writer loses its connection over a failing statement, and opens another one by itself.
+    /// A failing statement makes the writer drop its connection and open a new one.
     async fn restart(&self) {
         self.rival("ALTER TABLE consign_queue_message RENAME TO hidden").await;
         let failing = publish(event("restart", "{}"), "bound", self.origin, PATIENCE);

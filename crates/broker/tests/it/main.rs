@@ -1,7 +1,7 @@
-//! The adapters against real files and real brokers.
+//! Integration tests of the broker adapters, against real files and brokers.
 //!
-//! RabbitMQ is found by `CONSIGN_TEST_RABBITMQ_URL` (3.x), `CONSIGN_TEST_RABBITMQ4_URL` (4.0) and `CONSIGN_TEST_RABBITMQ43_URL`;
-//! all must be set.
+//! Set `CONSIGN_TEST_RABBITMQ_URL` (3.x), `CONSIGN_TEST_RABBITMQ4_URL` (4.0) and
+//! `CONSIGN_TEST_RABBITMQ43_URL`.
 
 mod embedded;
 mod embedded_suite;

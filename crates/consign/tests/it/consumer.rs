@@ -1,4 +1,4 @@
-//! What becomes of deliveries that are repeats, contradictions, early, late, refused, or bad.
+//! Deliveries that are duplicate, conflicting, early, stale, failing or undecodable.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::world::{
 };
 
 #[tokio::test]
-async fn a_backlog_is_applied_in_few_transactions_and_its_repeats_once() {
+async fn a_backlog_is_applied_in_few_transactions_and_duplicates_are_skipped() {
     let world = World::new().await;
     for order in 0..200 {
         world.publish(&paid(order, 5)).await;
@@ -28,9 +28,9 @@ async fn a_backlog_is_applied_in_few_transactions_and_its_repeats_once() {
     assert_eq!((world.number(MARKERS).await, world.number(AWARDS).await), (200, 200));
 }
 
-/// Back-off must not block the head of the queue.
+/// Backoff must not block the head of the queue.
 #[tokio::test]
-async fn a_refused_delivery_waits_in_the_database_while_others_pass_and_is_applied_later() {
+async fn a_failed_delivery_is_parked_while_others_pass_and_is_applied_later() {
     let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
     for order in 2..20 {
@@ -40,7 +40,7 @@ async fn a_refused_delivery_waits_in_the_database_while_others_pass_and_is_appli
     let consumer = world.start(world.consumer(false).await, |settings| settings.attempts_max = 1000).await;
     world.until_queued(0).await;
     world.until(AWARDS, 18).await;
-    assert_eq!(world.number(PARKED).await, 1, "the refused one is kept");
+    assert_eq!(world.number(PARKED).await, 1, "the failed delivery must be parked");
     world.open_account(8).await;
     world.until(AWARDS, 19).await;
     world.until(PARKED, 0).await;
@@ -51,12 +51,12 @@ async fn a_refused_delivery_waits_in_the_database_while_others_pass_and_is_appli
 }
 
 #[tokio::test]
-async fn attempts_are_counted_across_restarts_and_end_among_the_dead() {
+async fn attempts_are_counted_across_restarts_and_end_in_a_dead_letter() {
     let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
 
     for attempt in 1..=2 {
-        // One attempt for each start: the next one is not due before the test says so.
+        // One attempt per start. The next attempt is not due until the test makes it due.
         let consumer = world.start(world.consumer(false).await, |settings| settings.retry_delay = LONG).await;
         world.until("SELECT COALESCE(MAX(attempts), 0) FROM consign_parked_delivery", attempt).await;
         consumer.drain().await;
@@ -64,7 +64,7 @@ async fn attempts_are_counted_across_restarts_and_end_among_the_dead() {
     }
     let consumer = world.start(world.consumer(false).await, |_| {}).await;
     world.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'", 1).await;
-    assert_eq!(world.number(DEAD).await, 0, "nobody knows yet whose fault it is");
+    assert_eq!(world.number(DEAD).await, 0, "the failure is not yet attributed to the message");
     world.publish(&paid(2, 5)).await;
     world.until(DEAD, 1).await;
     world.until(PARKED, 0).await;
@@ -75,7 +75,7 @@ async fn attempts_are_counted_across_restarts_and_end_among_the_dead() {
 }
 
 #[tokio::test]
-async fn a_step_that_comes_early_waits_for_the_one_before_it_even_over_a_restart() {
+async fn an_early_version_waits_for_its_predecessor_across_a_restart() {
     let world = World::new().await;
     world.publish(&step(1, 3)).await;
     world.publish(&step(1, 2)).await;
@@ -98,7 +98,7 @@ async fn a_step_that_comes_early_waits_for_the_one_before_it_even_over_a_restart
 }
 
 #[tokio::test]
-async fn a_gap_that_never_closes_ends_among_the_dead_with_both_versions() {
+async fn a_gap_that_never_closes_is_dead_lettered_with_both_versions() {
     let world = World::new().await;
     world.publish(&step(1, 2)).await;
 
@@ -115,13 +115,13 @@ async fn a_gap_that_never_closes_ends_among_the_dead_with_both_versions() {
 }
 
 #[tokio::test]
-async fn an_old_step_is_stale_and_acknowledged() {
+async fn an_old_version_is_stale_and_acknowledged() {
     let world = World::new().await;
     world.publish(&step(1, 1)).await;
 
     let consumer = world.start(world.consumer(true).await, |_| {}).await;
     world.until(AWARDS, 1).await;
-    // The same version under another key: not the operation that was applied, and not newer either.
+    // The same version under a different key is neither a duplicate nor newer.
     world.publish_raw(r#"{"order":1,"user":7,"amount":1,"version":0}"#).await;
     world.until_queued(0).await;
     let end = consumer.drain().await;
@@ -176,7 +176,7 @@ async fn a_conflict_stops_the_consumer_when_the_policy_says_so_and_stays_in_the_
 }
 
 #[tokio::test]
-async fn a_handler_that_panics_or_hangs_leaves_nothing_and_its_neighbours_are_applied() {
+async fn a_handler_that_panics_or_hangs_is_rolled_back_and_other_deliveries_are_applied() {
     for (bad, limit) in [(PANICS, LONG), (HANGS, Duration::from_millis(300))] {
         let world = World::new().await;
         for order in 0..10 {
@@ -186,7 +186,7 @@ async fn a_handler_that_panics_or_hangs_leaves_nothing_and_its_neighbours_are_ap
         let consumer = world.consumer_within(false, limit).await;
         let consumer = world.start(consumer, |settings| settings.attempts_max = 1).await;
         world.until(DEAD, 1).await;
-        // A neighbour that missed the limit on a busy machine has left the queue, and waits for its next try.
+        // On a busy machine another message may also time out, and is then parked for a retry.
         world.until(AWARDS, 9).await;
         world.until_queued(0).await;
         let end = consumer.drain().await;
@@ -200,8 +200,7 @@ async fn a_handler_that_panics_or_hangs_leaves_nothing_and_its_neighbours_are_ap
 }
 
 #[tokio::test]
-async fn a_payload_that_cannot_be_read_goes_to_the_dead_letters_without_its_content_once_another_one_was_applied()
- {
+async fn an_undecodable_payload_is_dead_lettered_without_its_content_after_another_succeeds() {
     let world = World::new().await;
     world.publish_raw(r#"{"order":"secret"}"#).await;
 
@@ -216,7 +215,7 @@ async fn a_payload_that_cannot_be_read_goes_to_the_dead_letters_without_its_cont
     assert!(!reasons[0].contains("secret"), "{reasons:?}");
 }
 
-/// Without the table, refused deliveries wait in hand, as they did before it existed.
+/// Without the table, failed deliveries wait unacknowledged in memory.
 #[tokio::test]
 async fn a_database_without_the_table_of_parked_deliveries_still_retries() {
     let world = World::new().await;

@@ -1,4 +1,5 @@
-//! A database error that one message causes ends in a dead letter, whatever its code. An outage ends in none.
+//! A database error caused by one message dead-letters that message, whatever the error code. An outage does
+//! not.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,7 +47,7 @@ fn declared(sql: &str) -> DeclaredConsumer {
     DeclaredConsumer::new("declared", key, bindings, comparison, vec![statement]).unwrap()
 }
 
-/// A consumer in Rust that inserts the note with sqlx.
+/// Builds a Rust consumer that inserts the note with sqlx.
 macro_rules! handled {
     ($transaction:ty) => {
         consumer::<$transaction, Note>("handled").key(|event| event.payload.id.clone()).handle(|tx, event| {
@@ -92,7 +93,8 @@ async fn publish(world: &World, id: &str, text: &str) {
     world.publish_raw(&serde_json::json!({ "id": id, "t": text }).to_string()).await;
 }
 
-/// Sends each bad text followed by two good ones. Expects a dead letter for each, whose reason has the given part.
+/// Sends each bad text followed by two good ones. Expects one dead letter per bad text, with the given
+/// reason.
 async fn expect_dead<D, C>(
     world: &World,
     inbox: Inbox<consign_store::Inbox<D>>,
@@ -224,7 +226,7 @@ async fn an_error_that_every_message_gets_dead_letters_nothing() {
         run(&shop, begins).await;
         publish(&world, &notes.to_string(), "fine").await;
         shop.until(PARKED, 1).await;
-        // More tries than attempts_max allows.
+        // More attempts than `attempts_max` allows.
         for _ in 0..3 {
             shop.run("UPDATE consign_parked_delivery SET detail = '', due_at = NOW(6)").await;
             shop.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE detail = ''", 0).await;

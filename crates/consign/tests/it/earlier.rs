@@ -1,5 +1,4 @@
-//! A service as a first user wrote it, out of the library's parts and before there was a builder. That it compiles is the test:
-//! names, arguments, types and public fields that services use stay.
+//! A service written against the first release, without the builder. The test is that it still compiles.
 
 #![expect(dead_code, reason = "nothing here is run")]
 
@@ -161,7 +160,7 @@ impl Shop {
         Ok(())
     }
 
-    /// A delivery of a loop of its own, whose acknowledgement follows.
+    /// Handles a delivery in the application's own consumer loop, which acknowledges it afterwards.
     async fn audit(&self, body: Vec<u8>) -> Result<()> {
         let inbox = MySqlInbox::new(self.database.clone(), self.markers.clone());
         let message = Message {

@@ -1,4 +1,4 @@
-//! What must neither lose a message nor stop a consumer: restarts, outages, locks, and messages that nobody takes.
+//! Restarts, outages, locks and rejected dead letters must neither lose a message nor stop a consumer.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,9 +27,9 @@ fn payload(order: i64, user: i64) -> String {
     format!(r#"{{"order":{order},"user":{user},"amount":5}}"#)
 }
 
-/// The broker counts what it handed out, whether or not anybody saw it.
+/// The broker counts every delivery, whether or not a handler saw it.
 #[tokio::test]
-async fn restarts_under_a_backlog_are_no_tries() {
+async fn restarts_during_a_backlog_use_no_attempts() {
     for variable in ["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL", "CONSIGN_TEST_RABBITMQ43_URL"]
     {
         let (shop, rabbit) = (Shop::new().await, Rabbit::new(variable, 20).await);
@@ -56,10 +56,10 @@ async fn restarts_under_a_backlog_are_no_tries() {
     }
 }
 
-/// A queue counts a delivery with each channel that ends, as after half an hour without an acknowledgement, and drops the
-/// message beyond its limit.
+/// A queue counts a delivery each time a channel closes (for example after 30 minutes without an ack), and
+/// drops the message at its delivery limit.
 #[tokio::test]
-async fn an_outage_of_the_store_is_one_delivery_for_the_queue_however_long_it_is() {
+async fn a_store_outage_of_any_length_counts_as_one_delivery() {
     let (shop, rabbit) = (Shop::new().await, Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 1).await);
     shop.proxy.refuse();
     shop.proxy.cut(Cut::Reset);
@@ -70,11 +70,11 @@ async fn an_outage_of_the_store_is_one_delivery_for_the_queue_however_long_it_is
 
     rabbit.proxy.cut(Cut::Reset);
     eventually(PATIENCE, async || rabbit.ready().await == 1).await;
-    // A consumer that opens its channel again does so within this time, and takes the message once more.
+    // A consumer that reopened its channel would do so within this time and receive the message again.
     let taken = eventually(PATIENCE, async || rabbit.ready().await == 0);
     let _ = tokio::time::timeout(Duration::from_secs(6), taken).await;
     rabbit.proxy.cut(Cut::Reset);
-    // What this process has in hand goes with it.
+    // Stopping the consumer releases its unacknowledged deliveries.
     consumer.drain().await;
     shop.proxy.heal();
     let consumer = shop.start(rabbit.source(), TABLE, |_| {});
@@ -85,7 +85,7 @@ async fn an_outage_of_the_store_is_one_delivery_for_the_queue_however_long_it_is
     assert_eq!(shop.number(DEAD).await, 0);
 }
 
-/// A place for dead letters that takes none, for a reason that never passes.
+/// A dead-letter destination that permanently rejects every message.
 struct Refusing;
 
 impl Destination for Refusing {
@@ -99,7 +99,7 @@ impl Destination for Refusing {
 }
 
 #[tokio::test]
-async fn dead_letters_that_are_never_taken_let_the_others_pass_and_are_recorded() {
+async fn rejected_dead_letters_are_recorded_and_do_not_block_other_messages() {
     let (shop, rabbit) = (Shop::new().await, Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 20).await);
     for _ in 0..5 {
         rabbit.publish("no json").await;
@@ -111,7 +111,7 @@ async fn dead_letters_that_are_never_taken_let_the_others_pass_and_are_recorded(
     let route = Route { destination: DestinationName::new("dead"), key: "points".into() };
 
     let dead_letters = DeadLetters::Destination(Arc::new(Refusing), route);
-    // One worker keeps the order: only a delivery that is applied after their refusals speaks against the others.
+    // One worker keeps the order. Failures count against a message only after a later delivery succeeds.
     let consumer = shop.start(rabbit.source(), dead_letters, |settings| {
         (settings.workers, settings.attempts_max) = (1, 1);
     });
@@ -125,12 +125,12 @@ async fn dead_letters_that_are_never_taken_let_the_others_pass_and_are_recorded(
     assert_eq!(rabbit.ready().await, 0);
 }
 
-/// Brokers take messages that the database does not take in one piece.
+/// Brokers accept messages that exceed the database's packet limit.
 #[tokio::test]
-async fn a_dead_letter_larger_than_the_database_takes_is_kept_whole_in_parts() {
+async fn a_dead_letter_larger_than_the_packet_limit_is_stored_in_parts() {
     let shop = Shop::on("CONSIGN_TEST_MARIADB_URL").await;
     let world = World::new().await;
-    // Tests of the store change the limit for a moment.
+    // The store's tests change the limit temporarily.
     let mut lock = shop.eye.acquire().await.unwrap();
     sqlx::query("SELECT GET_LOCK('consign-test-packet-limit', 300)").execute(&mut *lock).await.unwrap();
     let limit = shop.number("SELECT CAST(@@GLOBAL.max_allowed_packet AS SIGNED)").await;
@@ -141,7 +141,7 @@ async fn a_dead_letter_larger_than_the_database_takes_is_kept_whole_in_parts() {
     world.publish(&paid(1, 5)).await;
 
     let consumer = shop.start(world.source_of(1), TABLE, |_| {});
-    // So many bytes take their time on a busy machine.
+    // A message of this size is slow on a busy machine.
     eventually(Duration::from_mins(4), async || shop.number(DEAD).await > 0).await;
     shop.until(AWARDS, 1).await;
     world.until_queued(0).await;
@@ -159,15 +159,15 @@ async fn a_dead_letter_larger_than_the_database_takes_is_kept_whole_in_parts() {
     assert!(whole == filling.as_bytes(), "{} of {size} bytes", whole.len());
 }
 
-/// Other sessions hold locks for longer than a server lets anybody wait.
+/// Another session holds a lock for longer than the server's lock wait timeout.
 #[tokio::test]
-async fn a_locked_row_costs_no_try_of_a_handler_that_uses_sqlx() {
+async fn a_lock_timeout_in_a_sqlx_handler_uses_no_attempt() {
     let (shop, world) = (Shop::new().await, World::new().await);
     let lock = shop.lock(7).await;
     world.publish(&paid(1, 5)).await;
 
     let consumer = shop.start(world.source(), TABLE, |settings| settings.attempts_max = 1);
-    // A refusal would have been its last try.
+    // If the timeout counted as a failure, this would have been the last attempt.
     shop.until_run(2).await;
     lock.rollback().await.unwrap();
     shop.until(AWARDS, 1).await;
@@ -177,14 +177,14 @@ async fn a_locked_row_costs_no_try_of_a_handler_that_uses_sqlx() {
     assert_eq!((shop.number(PARKED).await, shop.number(DEAD).await), (0, 0));
 }
 
-/// The server rolls back the whole transaction of its victim, with all that shared it.
+/// The server rolls back the victim's whole transaction, including the rest of its batch.
 #[tokio::test]
-async fn a_deadlock_costs_nobody_in_its_batch_a_try() {
+async fn a_deadlock_uses_no_attempt_of_any_message_in_the_batch() {
     let (shop, world) = (Shop::new().await, World::new().await);
     shop.open_account(8).await;
     shop.run("CREATE TABLE ballast (id BIGINT AUTO_INCREMENT PRIMARY KEY)").await;
     let mut other = shop.lock(7).await;
-    // The server gives up the transaction that has changed less.
+    // The server picks the transaction with fewer changes as the victim.
     let ballast = "INSERT INTO ballast SELECT NULL FROM information_schema.COLUMNS LIMIT 500";
     sqlx::query(ballast).execute(&mut *other).await.unwrap();
     for (order, user) in [(1, 8), (2, 7), (3, 8)] {
@@ -204,12 +204,12 @@ async fn a_deadlock_costs_nobody_in_its_batch_a_try() {
     shop.until(AWARDS, 3).await;
     let end = consumer.drain().await;
 
-    assert!(crossing.is_ok(), "the consumer was the victim: {crossing:?}");
+    assert!(crossing.is_ok(), "the consumer must be the deadlock victim: {crossing:?}");
     assert_eq!((end.totals.applied, end.totals.dead, end.totals.parked), (3, 0, 0), "{end:?}");
 }
 
 #[tokio::test]
-async fn a_connection_that_is_lost_under_a_handler_costs_no_try() {
+async fn a_connection_lost_during_a_handler_uses_no_attempt() {
     let (shop, world) = (Shop::new().await, World::new().await);
     let lock = shop.lock(7).await;
     world.publish(&paid(1, 5)).await;
@@ -227,7 +227,7 @@ async fn a_connection_that_is_lost_under_a_handler_costs_no_try() {
 }
 
 #[tokio::test]
-async fn a_row_that_is_not_there_is_a_refusal_and_ends_after_all_tries() {
+async fn a_missing_row_is_a_failure_that_is_dead_lettered_after_all_attempts() {
     let (shop, world) = (Shop::new().await, World::new().await);
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
 

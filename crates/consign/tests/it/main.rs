@@ -1,11 +1,11 @@
-//! - `consumer`: a real database and a real queue: what becomes of deliveries that are not simply applied
-//! - `losses`: real servers: what must neither lose a message nor stop a consumer, with its `shop`
-//! - `database_errors`: errors that one message causes, and outages that look the same
-//! - `staying`: a broker that keeps refused deliveries itself
-//! - `transaction`: a local transaction with its message in one call
-//! - `overdue`: a destination that never answers
-//! - `service`: everything from one builder; `shop`, `order_api`: the examples, killed; `earlier`: a service of the first release
-//! - `relay`: when a relay claims; `wakeup`: how producers make it claim
+//! - `consumer`: duplicate, conflicting, early and failing deliveries, on a real database and queue
+//! - `outages`: restarts, outages and locks on real servers
+//! - `database_errors`: errors caused by one message, and outages that look the same
+//! - `broker_retries`: brokers that redeliver failed messages themselves
+//! - `transaction`: a local transaction and its message in one call
+//! - `publish_timeout`: a destination that never responds
+//! - `service`: the builder; `shop`, `order_api`: the examples; `first_release_api`: source compatibility
+//! - `relay`: when a relay polls; `wakeup`: how producers wake it
 
 mod consumer;
 mod database_errors;

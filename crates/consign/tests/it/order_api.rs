@@ -1,4 +1,4 @@
-//! The example `order_api`, as its clients meet it.
+//! The `order_api` example, tested as an HTTP client.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -29,14 +29,14 @@ fn shop(folder: &Path) -> SqlitePool {
     SqlitePool::connect_lazy(folder.join("shop.db").to_str().unwrap()).unwrap()
 }
 
-/// Orders, events and markers.
+/// Returns the numbers of orders, events and markers.
 async fn rows(folder: &Path) -> (i64, i64, i64) {
     let sql = "SELECT (SELECT COUNT(*) FROM purchase_order), (SELECT COUNT(*) FROM outbox_event), COUNT(*) FROM consign_idempotency";
     sqlx::query_as(sql).fetch_one(&shop(folder)).await.unwrap()
 }
 
 #[tokio::test]
-async fn one_intent_is_one_order() {
+async fn one_idempotency_key_creates_one_order() {
     let folder = tempfile::tempdir().unwrap();
     let (_api, at) = start(folder.path(), "").await;
     let post = async |key, body| send(at, "POST /orders", key, body).await.unwrap();
@@ -70,7 +70,7 @@ async fn one_intent_is_one_order() {
 
 #[cfg(feature = "failpoints")]
 #[tokio::test]
-async fn a_process_that_dies_leaves_all_of_a_request_or_nothing() {
+async fn a_crash_leaves_all_of_a_request_or_nothing() {
     for (point, committed) in consign_failpoint::ONCE_POINTS.into_iter().zip([0, 0, 1]) {
         let folder = tempfile::tempdir().unwrap();
         let (mut dying, at) = start(folder.path(), &format!("{point}=abort")).await;
@@ -86,7 +86,7 @@ async fn a_process_that_dies_leaves_all_of_a_request_or_nothing() {
 }
 
 #[tokio::test]
-async fn a_client_that_goes_away_stops_no_handler() {
+async fn a_client_disconnect_does_not_cancel_the_handler() {
     let (steps, mut heard) = tokio::sync::mpsc::channel(1);
     let handler = async move || {
         for step in 1..=3 {
@@ -99,7 +99,7 @@ async fn a_client_that_goes_away_stops_no_handler() {
         http::Request::post("/").header("idempotency-key", "k").body(axum::body::Body::empty()).unwrap();
 
     tokio::select! {
-        _ = tower_service::Service::call(&mut app, request) => unreachable!("the handler waits to be heard"),
+        _ = tower_service::Service::call(&mut app, request) => unreachable!("the handler is blocked and cannot finish"),
         first = heard.recv() => assert_eq!(first, Some(1)),
     }
     drop(app);
@@ -107,7 +107,7 @@ async fn a_client_that_goes_away_stops_no_handler() {
     assert_eq!([heard.recv().await, heard.recv().await], [Some(2), Some(3)]);
 }
 
-/// The response of the layer. Its handler returns the key that it was given.
+/// Returns the layer's response. The handler echoes the key that it receives.
 async fn through_the_layer(caller: Option<String>, key: &str) -> (http::response::Parts, String) {
     let handler = async |call: axum::Extension<consign::once::Call>| call.token().to_owned();
     let app = axum::Router::new().route("/", axum::routing::post(handler));

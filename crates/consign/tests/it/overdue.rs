@@ -1,4 +1,4 @@
-//! A destination that breaks its contract and never answers.
+//! A destination that breaks its contract and never responds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::time::{Instant, timeout};
 
-/// A table of one row, which is claimed once and tells where it goes.
+/// An outbox with one row, which is claimed once and reports how it is settled.
 struct OneRow {
     claimed: AtomicBool,
     settled: UnboundedSender<Transition>,
@@ -46,7 +46,7 @@ impl OutboxStore for OneRow {
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         for settlement in &batch.settlements {
-            self.settled.send(settlement.to().clone()).expect("the test looks");
+            self.settled.send(settlement.to().clone()).expect("the test's query succeeds");
         }
         Ok(vec![Settled::Applied; batch.settlements.len()])
     }
@@ -56,7 +56,7 @@ impl OutboxStore for OneRow {
     }
 }
 
-/// Takes messages and never says what became of them.
+/// A destination that accepts messages and never returns an outcome.
 struct Mute;
 
 impl Destination for Mute {
@@ -93,15 +93,15 @@ async fn a_publish_that_is_never_answered_is_unknown_soon_after_its_deadline() {
     let relay = tokio::spawn(runtime.run(asked));
 
     let settlement =
-        timeout(Duration::from_mins(5), settlements.recv()).await.expect("it is given up").unwrap();
+        timeout(Duration::from_mins(5), settlements.recv()).await.expect("the publish times out").unwrap();
 
     assert!(matches!(settlement, Transition::Retry { .. }), "{settlement:?}");
     let waited = started.elapsed();
     assert!(waited >= deadline && waited < lease, "{waited:?}");
-    // Its place is free again: nothing is left to wait for.
+    // The publish no longer counts as in flight, so shutdown has nothing to wait for.
     let asked_at = Instant::now();
     trigger.request();
-    let totals = timeout(Duration::from_mins(5), relay).await.expect("it drains").unwrap();
+    let totals = timeout(Duration::from_mins(5), relay).await.expect("the drain succeeds").unwrap();
     assert!(asked_at.elapsed() < Duration::from_secs(1), "{:?}", asked_at.elapsed());
     assert_eq!((totals.sent, totals.unknown, totals.retried), (0, 1, 1), "{totals:?}");
 }

@@ -1,4 +1,4 @@
-//! What a relay asks its store when nothing is there to claim, and how wake-ups change that.
+//! How often an idle relay polls, and how wake-ups change that.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-/// An empty table that counts claims, and answers each one when it is let.
+/// An empty outbox that counts claims and completes each one when the test allows it.
 struct Empty {
     claims: AtomicUsize,
     answers: Semaphore,
@@ -92,7 +92,7 @@ impl Running {
                 sleep(Duration::from_micros(100)).await;
             }
         };
-        timeout(Duration::from_mins(1), reached).await.expect("the claims come");
+        timeout(Duration::from_mins(1), reached).await.expect("the claims complete");
     }
 
     async fn stop(self) {
@@ -100,12 +100,12 @@ impl Running {
         self.store.answers.add_permits(1);
         timeout(Duration::from_mins(1), self.relay)
             .await
-            .expect("it drains")
-            .expect("it breaks no invariant");
+            .expect("the drain succeeds")
+            .expect("no invariant is violated");
     }
 }
 
-/// Lets so much of the paused clock's time pass, which takes no time.
+/// Advances the paused clock, without taking real time.
 async fn pass(span: Duration) {
     sleep(span).await;
 }
@@ -137,14 +137,14 @@ async fn a_wake_up_makes_an_idle_relay_claim_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_of_wake_ups_during_a_claim_is_one_more_claim_right_after_it() {
+async fn many_wake_ups_during_a_claim_cause_one_more_claim() {
     let running = Running::start(0);
     running.reach(1).await;
     for _ in 0..10_000 {
         running.wakeup.wake();
     }
     pass(Duration::from_secs(1)).await;
-    assert_eq!(running.claims(), 1, "one claim at a time");
+    assert_eq!(running.claims(), 1, "only one claim may run at a time");
     let started = Instant::now();
 
     running.store.answers.add_permits(1);
@@ -153,6 +153,6 @@ async fn a_storm_of_wake_ups_during_a_claim_is_one_more_claim_right_after_it() {
     assert!(started.elapsed() < Duration::from_millis(3), "{:?}", started.elapsed());
     running.store.answers.add_permits(1);
     sleep(Duration::from_millis(5)).await;
-    assert_eq!(running.claims(), 2, "the storm is over: the next claim is a poll");
+    assert_eq!(running.claims(), 2, "after the burst, the next claim must wait for the poll interval");
     running.stop().await;
 }

@@ -25,7 +25,7 @@ impl Paid {
     }
 }
 
-/// A pool over a file of its own, with the table of awards.
+/// Returns a pool on a new SQLite file with the awards table.
 async fn files() -> (tempfile::TempDir, SqlitePool) {
     let folder = tempfile::tempdir().unwrap();
     let pool = pool(&folder.path().join("shop.db")).await;
@@ -57,7 +57,7 @@ async fn until(pool: &SqlitePool, sql: &'static str, wanted: i64) {
 }
 
 #[tokio::test]
-async fn each_fact_has_its_effect_once_and_a_drain_says_what_was_done() {
+async fn each_event_is_applied_once_and_draining_returns_a_summary() {
     let (folder, pool) = files().await;
     let consign = Consign::new(&pool).create_tables().embedded(folder.path().join("queue.db"));
     let service = consign.consumer("points", "OrderPaid", Paid::key, award).start().await.unwrap();
@@ -75,7 +75,7 @@ async fn each_fact_has_its_effect_once_and_a_drain_says_what_was_done() {
 }
 
 #[tokio::test]
-async fn a_missing_table_ends_the_start_and_names_its_fix() {
+async fn a_missing_table_fails_startup_and_names_the_fix() {
     let (folder, pool) = files().await;
     let consign = || Consign::new(&pool).embedded(folder.path().join("queue.db"));
 
@@ -94,7 +94,7 @@ async fn a_missing_table_ends_the_start_and_names_its_fix() {
 }
 
 #[tokio::test]
-async fn a_service_without_a_broker_and_one_in_memory_are_refused() {
+async fn a_service_without_a_broker_or_with_an_in_memory_database_is_rejected() {
     let (folder, pool) = files().await;
     assert_eq!(Consign::new(&pool).create_tables().start().await.map(drop), Err(StartError::NoBroker));
 
@@ -104,9 +104,9 @@ async fn a_service_without_a_broker_and_one_in_memory_are_refused() {
     assert!(error.to_string().contains("in-memory"), "{error}");
 }
 
-/// The closure has no types of its own: they follow from the consumer's.
+/// The closure needs no type annotations, because they are inferred from the consumer.
 #[tokio::test]
-async fn a_consumer_with_settings_of_its_own_stops_at_a_conflict_and_says_so() {
+async fn a_consumer_with_custom_settings_stops_at_a_conflict_and_reports_it() {
     let (folder, pool) = files().await;
     let mut reading = Subscription::new("points", "OrderPaid");
     reading.settings.on_conflict = consign::consumer::ConflictPolicy::Stop;
@@ -129,7 +129,7 @@ async fn a_consumer_with_settings_of_its_own_stops_at_a_conflict_and_says_so() {
 }
 
 #[tokio::test]
-async fn consumers_of_one_queue_get_the_events_they_take() {
+async fn consumers_of_one_queue_receive_the_events_they_subscribe_to() {
     let (folder, pool) = files().await;
     let from_shop = |event_type| Subscription::new("shop", event_type);
     let points = || consumer::<consign::sqlite::Transaction, Paid>("points").key(|event| event.payload.key());
@@ -169,7 +169,7 @@ async fn award_in_mysql(tx: &mut Transaction<'_, MySql>, paid: &Paid) -> Result<
 }
 
 #[tokio::test]
-async fn an_ordered_service_on_mysql_and_rabbitmq_makes_what_it_needs() {
+async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topology() {
     let variable = |name| std::env::var(name).expect("run the tests with cargo xtask test");
     let (server, broker) = (variable("CONSIGN_TEST_MYSQL_URL"), variable("CONSIGN_TEST_RABBITMQ4_URL"));
     let name = format!("consign_service_{}", uuid::Uuid::new_v4().simple());
@@ -194,7 +194,7 @@ async fn an_ordered_service_on_mysql_and_rabbitmq_makes_what_it_needs() {
         }
     })
     .await;
-    // Without partitions of its own an ordered relay would have claimed nothing.
+    // An ordered relay claims nothing unless it holds partitions.
     let partitions = sqlx::query_scalar::<_, i64>("SELECT COUNT(*) FROM consign_partition");
     assert_eq!(partitions.fetch_one(&pool).await.unwrap(), i64::from(PARTITIONS));
 

@@ -9,7 +9,7 @@ use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 use tokio::time::{sleep, timeout};
 
 const KILLS: i64 = 6;
-/// Orders that a shop pays before it is killed: fewer than it would by itself.
+/// Orders paid before each kill. Fewer than an uninterrupted run pays.
 const ORDERS: i64 = 150;
 const PAID: &str = "SELECT COUNT(*) FROM purchase_order";
 const WITHOUT_POINTS: &str =
@@ -17,7 +17,7 @@ const WITHOUT_POINTS: &str =
 const AWARDED_TWICE: &str =
     "SELECT COUNT(*) FROM (SELECT 1 FROM award GROUP BY order_id HAVING COUNT(*) > 1)";
 
-/// The example, which `cargo test` builds beside the tests.
+/// Starts the example, which `cargo test` builds alongside the tests.
 fn shop(folder: &Path) -> Child {
     let tests = current_exe().unwrap();
     let program = tests.parent().unwrap().with_file_name("examples").join("shop");
@@ -27,7 +27,7 @@ fn shop(folder: &Path) -> Child {
 }
 
 #[tokio::test]
-async fn a_shop_that_is_killed_again_and_again_loses_and_doubles_nothing() {
+async fn a_shop_that_is_killed_repeatedly_loses_and_duplicates_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let file = SqliteConnectOptions::new().filename(folder.path().join("shop.db"));
     let eye = SqlitePool::connect_lazy_with(file);
@@ -40,12 +40,12 @@ async fn a_shop_that_is_killed_again_and_again_loses_and_doubles_nothing() {
         let paying = async {
             while paid < wanted {
                 sleep(Duration::from_millis(2)).await;
-                // The first one makes the file and its tables.
+                // The first run creates the file and its tables.
                 paid = count(PAID).await.unwrap_or(paid);
             }
         };
         timeout(Duration::from_mins(1), paying).await.expect("the shop pays orders");
-        assert_eq!(process.try_wait().unwrap(), None, "it is killed in the middle of its work");
+        assert_eq!(process.try_wait().unwrap(), None, "the shop must still be running when it is killed");
         process.kill().unwrap();
         process.wait().unwrap();
         interrupted += count(WITHOUT_POINTS).await.unwrap();
@@ -61,7 +61,7 @@ async fn a_shop_that_is_killed_again_and_again_loses_and_doubles_nothing() {
         last.kill().unwrap();
     }
 
-    assert!(last.wait().unwrap().success(), "the last shop ends by itself");
+    assert!(last.wait().unwrap().success(), "the last run must exit successfully");
     assert_eq!(count(WITHOUT_POINTS).await.unwrap(), 0);
     assert_eq!(count(AWARDED_TWICE).await.unwrap(), 0);
     assert!(count(PAID).await.unwrap() > KILLS * ORDERS);

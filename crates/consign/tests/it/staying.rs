@@ -1,4 +1,4 @@
-//! Deliveries that their broker wants back when they are refused: of a group in order, or counted by the broker.
+//! Failed deliveries that go back to the broker, because it orders their group or counts their attempts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,18 +10,18 @@ use consign_core::ports::Source;
 
 use crate::world::{AWARDS, DEAD, PARKED, Paid, World, paid, within};
 
-/// What became of refused deliveries.
+/// Records what happened to failed deliveries.
 #[derive(Default)]
 struct Refused {
     handed_back: AtomicU64,
     put_aside: AtomicU64,
-    /// Deliveries that were taken at all.
+    /// The number of deliveries received.
     taken: AtomicU64,
     stopped: AtomicBool,
     handed_back_after_the_stop: AtomicU64,
 }
 
-/// A queue whose refused deliveries stay with it.
+/// A queue that redelivers failed messages itself.
 struct Staying {
     inner: EmbeddedSource,
     refused: Arc<Refused>,
@@ -44,7 +44,7 @@ impl Source for Staying {
 
     async fn stop(&mut self) {
         self.inner.stop().await;
-        // Time for a worker that does not wait for the stop to show it.
+        // Leave time to expose a worker that does not wait for the source to stop.
         tokio::time::sleep(Duration::from_millis(100)).await;
         self.refused.stopped.store(true, Ordering::Relaxed);
     }
@@ -81,9 +81,9 @@ fn staying(world: &World) -> (Staying, Arc<Refused>) {
     (Staying { inner: world.source(), refused: Arc::clone(&refused) }, refused)
 }
 
-/// Parked, it would leave its place, and those behind it would overtake it.
+/// Parking the delivery would let later messages overtake it.
 #[tokio::test]
-async fn a_refused_delivery_that_stays_with_its_broker_is_handed_back_and_not_parked() {
+async fn a_failed_delivery_is_returned_to_a_retrying_broker_and_not_parked() {
     let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
     let (source, refused) = staying(&world);
@@ -111,9 +111,9 @@ async fn a_refused_delivery_that_stays_with_its_broker_is_handed_back_and_not_pa
     assert_eq!(refused.put_aside.load(Ordering::Relaxed), 0);
 }
 
-/// The attempts are the broker's count; the record is committed before the broker puts the delivery aside.
+/// The dead letter is committed to the database before the broker dead-letters the message.
 #[tokio::test]
-async fn a_delivery_that_its_broker_counted_to_the_limit_is_recorded_and_put_aside() {
+async fn a_delivery_at_the_brokers_attempt_limit_is_recorded_and_dead_lettered() {
     let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
     let (source, refused) = staying(&world);
@@ -131,9 +131,9 @@ async fn a_delivery_that_its_broker_counted_to_the_limit_is_recorded_and_put_asi
     assert_eq!(refused.put_aside.load(Ordering::Relaxed), 1);
 }
 
-/// A source that runs may deliver it again at once, and RabbitMQ may put it behind the backlog.
+/// A running source could redeliver the message immediately, and RabbitMQ could put it behind the backlog.
 #[tokio::test]
-async fn what_is_in_hand_while_the_store_is_away_goes_back_only_after_the_source_has_stopped() {
+async fn during_a_store_outage_deliveries_are_returned_only_after_the_source_stops() {
     let world = World::new().await;
     world.drop_markers().await;
     world.publish(&paid(1, 5)).await;
@@ -141,7 +141,7 @@ async fn what_is_in_hand_while_the_store_is_away_goes_back_only_after_the_source
 
     let consumer = world
         .start_on(source, world.consumer(false).await, |settings| {
-            // Alone in its batch, it is begun as soon as it is taken.
+            // With a batch size of 1, processing starts as soon as the delivery arrives.
             settings.batch = 1;
             settings.retry_delay = Duration::from_mins(1);
         })

@@ -1,4 +1,5 @@
-//! A whole local transaction in one call: what commits, what the caller learns, and what the broker is told.
+//! A local transaction and its message in one call: what commits, what is returned, and what the broker
+//! receives.
 
 use std::sync::{Arc, Mutex};
 
@@ -17,7 +18,7 @@ use sqlx::{Sqlite, Transaction};
 
 use crate::world::{database, pool};
 
-/// What the broker heard, in this order.
+/// The requests that the broker received, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Heard {
     Half(TransactionKey),
@@ -38,16 +39,16 @@ impl Broker {
     }
 }
 
-/// The broker asks nothing here.
+/// This broker never checks back.
 struct NoOrphan;
 
 impl Orphan for NoOrphan {
     fn question(&self) -> Question {
-        unreachable!("there are none")
+        unreachable!("this broker never checks back")
     }
 
     async fn answer(self, _: Verdict) -> Result<(), EndLost> {
-        unreachable!("there are none")
+        unreachable!("this broker never checks back")
     }
 }
 
@@ -120,7 +121,7 @@ async fn order(tx: &mut Transaction<'static, Sqlite>) -> Result<i64, sqlx::Error
 }
 
 #[tokio::test]
-async fn the_broker_is_told_to_commit_what_the_database_committed() {
+async fn a_database_commit_sends_a_commit_to_the_broker() {
     let shop = Shop::new(Broker::default()).await;
 
     let (id, sent) = shop.producer.run(message(), &shop.pool, |tx| order(tx).boxed()).await.unwrap();
@@ -130,9 +131,9 @@ async fn the_broker_is_told_to_commit_what_the_database_committed() {
     assert_eq!((shop.count("purchase_order").await, shop.count("consign_transaction").await), (1, 1));
 }
 
-/// The end proves nothing when it arrives, and costs nothing when it does not: the broker asks, and the marker answers.
+/// Losing the commit message is harmless, because the broker checks back and the marker provides the answer.
 #[tokio::test]
-async fn an_end_that_gets_lost_changes_nothing_about_the_commit() {
+async fn a_lost_commit_message_does_not_affect_the_commit() {
     let shop = Shop::new(Broker { ends_get_lost: true, ..Broker::default() }).await;
 
     let (_, sent) = shop.producer.run(message(), &shop.pool, |tx| order(tx).boxed()).await.unwrap();
@@ -142,7 +143,7 @@ async fn an_end_that_gets_lost_changes_nothing_about_the_commit() {
 }
 
 #[tokio::test]
-async fn work_that_fails_takes_its_marker_back_and_the_broker_is_told() {
+async fn failed_work_rolls_back_the_marker_and_the_message() {
     let shop = Shop::new(Broker::default()).await;
 
     let failed = shop
@@ -169,7 +170,7 @@ async fn without_a_half_message_no_local_transaction_runs() {
     let refused = shop
         .producer
         .run(message(), &shop.pool, |_| {
-            async { unreachable!("the broker refused") as Result<(), ()> }.boxed()
+            async { unreachable!("the half message was rejected") as Result<(), ()> }.boxed()
         })
         .await;
 
@@ -178,7 +179,7 @@ async fn without_a_half_message_no_local_transaction_runs() {
 }
 
 #[tokio::test]
-async fn without_a_connection_the_broker_is_told_that_nothing_happened() {
+async fn without_a_database_connection_the_message_is_rolled_back() {
     let shop = Shop::new(Broker::default()).await;
     shop.pool.close().await;
 
@@ -189,9 +190,10 @@ async fn without_a_connection_the_broker_is_told_that_nothing_happened() {
     assert!(matches!(&heard[..], [Heard::Half(half), Heard::Rollback(back)] if half == back), "{heard:?}");
 }
 
-/// Nothing is said to the broker while the local transaction is open; it asks, and finds the rollback marker.
+/// The broker gets no message while the local transaction is open. It checks back and finds the rollback
+/// marker.
 #[tokio::test]
-async fn a_transaction_that_was_fenced_gets_no_marker_and_the_broker_is_told_nothing() {
+async fn a_fenced_transaction_gets_no_marker_and_sends_nothing_to_the_broker() {
     let shop = Shop::new(Broker::default()).await;
     let prepared = shop.producer.begin(message()).await.unwrap();
     let key = prepared.key().clone();
@@ -207,9 +209,9 @@ async fn a_transaction_that_was_fenced_gets_no_marker_and_the_broker_is_told_not
     assert_eq!(shop.count("purchase_order").await, 0);
 }
 
-/// The caller ends the transaction by other means and says so.
+/// The caller commits the transaction itself and reports the result.
 #[tokio::test]
-async fn a_commit_of_the_callers_own_is_passed_on() {
+async fn the_callers_own_commit_is_forwarded_to_the_broker() {
     let shop = Shop::new(Broker::default()).await;
     let prepared = shop.producer.begin(message()).await.unwrap();
     let mut tx = shop.pool.begin().await.unwrap();

@@ -1,4 +1,4 @@
-//! Datagrams between producers and a relay: what they can do, and what they cannot.
+//! Wake-up datagrams from producers to a relay.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
@@ -35,7 +35,7 @@ impl Relay {
 }
 
 async fn woken(wakeup: &Wakeup) {
-    timeout(Duration::from_secs(20), wakeup.woken()).await.expect("a wake-up comes");
+    timeout(Duration::from_secs(20), wakeup.woken()).await.expect("a wake-up arrives");
 }
 
 async fn sleeps(wakeup: &Wakeup) -> bool {
@@ -95,7 +95,7 @@ async fn a_notifier_without_a_listener_neither_fails_nor_waits() {
 }
 
 #[tokio::test]
-async fn the_socket_is_for_owner_and_group_and_goes_with_its_relay() {
+async fn the_socket_is_limited_to_owner_and_group_and_removed_with_its_relay() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("wakeup.sock");
     let relay = Relay::start(&unix(&path)).unwrap();
@@ -108,11 +108,11 @@ async fn the_socket_is_for_owner_and_group_and_goes_with_its_relay() {
 }
 
 #[tokio::test]
-async fn the_socket_of_a_dead_relay_is_replaced() {
+async fn the_socket_of_a_crashed_relay_is_replaced() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("wakeup.sock");
     drop(UnixDatagram::bind(&path).unwrap());
-    assert!(path.exists(), "a socket that nobody closed in order leaves its file");
+    assert!(path.exists(), "an unclosed socket must leave its file behind");
 
     let relay = Relay::start(&unix(&path)).unwrap();
     Notifier::new(unix(&path)).unwrap().notify();
@@ -135,27 +135,29 @@ async fn a_second_relay_takes_the_socket_over_once_the_first_is_gone() {
     first.stop().await;
 
     woken(&second.first).await;
-    assert!(sleeps(&second.first).await, "taking over is one wake-up");
+    assert!(sleeps(&second.first).await, "a takeover must cause exactly one wake-up");
     notifier.notify();
     woken(&second.first).await;
     second.stop().await;
 }
 
 #[tokio::test]
-async fn a_file_that_is_no_socket_is_left_alone() {
+async fn a_file_that_is_not_a_socket_is_not_replaced() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("precious");
     std::fs::write(&path, "content").unwrap();
 
-    let refused = Relay::start(&unix(&path)).err().expect("refused");
+    let refused = Relay::start(&unix(&path)).err().expect("the relay fails to start");
 
     assert!(matches!(refused, ListenError::NotSocket(_)), "{refused}");
     assert_eq!(std::fs::read_to_string(&path).unwrap(), "content");
-    let nowhere = Relay::start(&unix(&folder.path().join("no/such/folder.sock"))).err().expect("refused");
+    let nowhere = Relay::start(&unix(&folder.path().join("no/such/folder.sock")))
+        .err()
+        .expect("the relay fails to start");
     assert!(matches!(nowhere, ListenError::Refused(..)), "{nowhere}");
 }
 
-/// The system holds only so many packets: what is dropped is followed by what is not.
+/// The OS drops packets when its buffer is full, but the buffered ones still wake the relay.
 #[tokio::test]
 async fn a_flood_of_packets_ends_in_a_wake_up() {
     const PACKETS: usize = 100_000;

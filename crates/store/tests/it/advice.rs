@@ -1,4 +1,4 @@
-//! What `doctor` says about tables, followed word for word: the finding is gone, and no other one has come.
+//! Applying the fix that `doctor` suggests removes the finding and causes no new one.
 
 use consign_core::finding::{Finding, Severity};
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
@@ -11,15 +11,18 @@ use sqlx::{AssertSqlSafe, ConnectOptions};
 use crate::ordered::BLOCK;
 use crate::site::{Place, Site};
 
-on_every_database!(what_a_command_or_a_statement_mends, what_the_config_mends);
+on_every_database!(
+    suggested_commands_and_statements_fix_their_findings,
+    suggested_config_changes_fix_their_findings
+);
 
-/// SQLite's table of dead deliveries as the first versions made it.
+/// SQLite's dead-letter table as the first releases created it.
 const BEFORE: &str = "CREATE TABLE before AS SELECT consumer_name, content_digest, business_key, message_id, message_type, source, \
                       reason, headers, payload, payload_bytes, count, first_seen_at, last_seen_at, resolved_at, resolution \
                       FROM consign_dead_delivery; DROP TABLE consign_dead_delivery; \
                       ALTER TABLE before RENAME TO consign_dead_delivery";
 
-/// A database that nothing is said about, until something breaks it.
+/// A database that has no findings until a test breaks it.
 struct Doctor {
     site: Site,
     database: Database,
@@ -41,7 +44,7 @@ impl Doctor {
         schema.apply().await.expect("the migration succeeds");
     }
 
-    /// Everything but what is fine.
+    /// Returns the findings that report a problem.
     async fn says(&self) -> Vec<Finding> {
         let outbox = Outbox::new(self.database.clone(), OutboxMapping::default(), "relay-test");
         let inbox = Inbox::new(self.database.clone(), MarkerMapping::default());
@@ -53,7 +56,7 @@ impl Doctor {
         findings
     }
 
-    /// Runs the command and the statement that the fix has, and of two ways the first.
+    /// Runs the command and the statement in `fix`. If `fix` offers two alternatives, uses the first.
     async fn follow(&self, fix: &str) {
         let fix = fix.split("`, or ").next().unwrap_or_default();
         if fix.contains("run `consign migrate") {
@@ -66,7 +69,7 @@ impl Doctor {
     }
 }
 
-/// What breaks a database, the code of what is said then, and, where the fix has words only, what it says as a statement.
+/// SQL that breaks the database, the expected finding code, and the SQL to run if the fix is only prose.
 type Case = (&'static str, &'static str, String);
 
 fn for_all(place: Place) -> Vec<Case> {
@@ -151,9 +154,9 @@ fn in_words(place: Place) -> Vec<Case> {
     ]
 }
 
-async fn what_a_command_or_a_statement_mends(place: Place) {
+async fn suggested_commands_and_statements_fix_their_findings(place: Place) {
     let doctor = Doctor::of(place).await;
-    // Servers plan by what is in a table.
+    // The query plan depends on the table's contents.
     for number in 0..50 {
         doctor.site.insert(&format!("e-{number}")).await;
     }
@@ -178,7 +181,7 @@ fn column(name: &str) -> Identifier {
     Identifier::column(name).expect("a name")
 }
 
-async fn what_the_config_mends(place: Place) {
+async fn suggested_config_changes_fix_their_findings(place: Place) {
     let doctor = Doctor::of(place).await;
     let about = async |code: &str| -> String {
         let found = doctor.says().await;
@@ -208,9 +211,9 @@ async fn what_the_config_mends(place: Place) {
     assert_eq!(findings, []);
 }
 
-/// SQLite changes no column, so that its rows move.
+/// SQLite cannot alter a column, so the rows are copied to a new table.
 #[test]
-fn what_a_new_declaration_mends() {
+fn suggested_table_definitions_fix_their_findings() {
     consign_conformance::waiting::run(async {
         let doctor = Doctor::of(Place::SQLITE).await;
         for (table, right, wrong, code) in [
@@ -256,7 +259,7 @@ fn what_a_new_declaration_mends() {
     });
 }
 
-/// Copies the rows into a table that is declared otherwise, and gives it the name.
+/// Replaces `table` with a copy whose definition has `to` in place of `from`.
 async fn declare(doctor: &Doctor, table: &str, from: &str, to: &str) {
     let site = &doctor.site;
     let declared = &site.lines(&format!("SELECT sql FROM sqlite_schema WHERE name = '{table}'")).await[0];
@@ -271,9 +274,9 @@ async fn declare(doctor: &Doctor, table: &str, from: &str, to: &str) {
     doctor.migrate().await;
 }
 
-/// Only a new file can have another encoding.
+/// The encoding of an existing SQLite file cannot be changed.
 #[test]
-fn what_a_new_file_mends() {
+fn a_new_file_fixes_the_encoding_finding() {
     const TABLE: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY, buyer TEXT)";
     consign_conformance::waiting::run(async {
         let folder = tempfile::tempdir().expect("a folder");
@@ -288,7 +291,7 @@ fn what_a_new_file_mends() {
         let complaints = async |name: &str| -> usize {
             let file = consign_store::sqlite::Database::open(folder.path().join(name), Creation::Never)
                 .await
-                .expect("it opens");
+                .expect("the database opens");
             let findings = file.findings(0).await.expect("findings");
             findings.iter().filter(|finding| finding.code == "sqlite-encoding").count()
         };
@@ -300,7 +303,7 @@ fn what_a_new_file_mends() {
         let row: (i64, String) =
             sqlx::query_as("SELECT id, buyer FROM orders").fetch_one(&mut old).await.expect("a row");
         let insert = sqlx::query("INSERT INTO orders VALUES (?, ?)").bind(row.0).bind(row.1);
-        insert.execute(&mut new).await.expect("it moves");
+        insert.execute(&mut new).await.expect("the row is copied");
 
         assert_eq!(complaints("new.db").await, 0);
     });

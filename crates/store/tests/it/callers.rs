@@ -1,5 +1,5 @@
-//! Producers and consumers that own their transactions: an event is in the outbox, a marker in its table, if and only if the
-//! transaction commits.
+//! Transactions that the application owns: an event or marker is stored if and only if the transaction
+//! commits.
 
 use std::time::Duration;
 
@@ -18,16 +18,16 @@ use crate::site::{Held, Place, Site};
 on_every_database!(
     an_event_exists_if_and_only_if_its_transaction_commits,
     every_field_arrives,
-    fields_without_a_column_are_refused_by_name,
-    a_repeated_id_is_refused_by_name,
+    fields_without_a_column_are_rejected_by_name,
+    a_duplicate_id_is_rejected_by_name,
     a_thousand_events_are_appended_in_order,
     a_delayed_event_waits,
     a_callers_own_transaction_applies_once,
-    what_the_caller_rolls_back_was_never_applied,
-    a_refused_operation_leaves_the_callers_transaction_as_it_was,
+    an_operation_that_the_caller_rolls_back_is_not_applied,
+    a_rejected_operation_leaves_the_callers_transaction_unchanged,
 );
 
-/// Levels that a caller's transaction may have. A file has one, whatever it is called.
+/// Isolation levels of the caller's transaction. They make no difference on SQLite.
 const LEVELS: [&str; 2] = ["READ COMMITTED", "REPEATABLE READ"];
 
 fn paid() -> NewEvent {
@@ -80,7 +80,7 @@ async fn every_field_arrives(place: Place) {
     assert!(site.number(&format!("SELECT {created} FROM outbox_event")).await.abs() < 60_000);
 }
 
-async fn fields_without_a_column_are_refused_by_name(place: Place) {
+async fn fields_without_a_column_are_rejected_by_name(place: Place) {
     let site = Site::contract(place).await;
     let mut versioned = paid();
     versioned.aggregate.version = Some(1);
@@ -101,10 +101,10 @@ async fn fields_without_a_column_are_refused_by_name(place: Place) {
     assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 0);
 }
 
-async fn a_repeated_id_is_refused_by_name(place: Place) {
+async fn a_duplicate_id_is_rejected_by_name(place: Place) {
     let site = Site::contract(place).await;
     let id = append(&site, paid()).await.expect("the event fits");
-    assert_ne!(append(&site, paid()).await.expect("it has an id of its own"), id);
+    assert_ne!(append(&site, paid()).await.expect("the record has its own id"), id);
 
     let refused = append(&site, paid().with_id(id.clone())).await;
 
@@ -150,7 +150,7 @@ fn step(key: &str, version: i64) -> Operation {
     Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..award(key, 1) }
 }
 
-/// One account without points.
+/// Creates one account with zero points.
 async fn account(place: Place) -> Site {
     let site = Site::migrated(place).await;
     site.run("CREATE TABLE points_account (points BIGINT NOT NULL)").await;
@@ -162,7 +162,7 @@ async fn points(site: &Site) -> i64 {
     site.number("SELECT points FROM points_account").await
 }
 
-/// What a consumer with a loop of its own does.
+/// Applies `operation` like an application that runs its own consumer loop.
 async fn consume(site: &Site, level: &str, operation: &Operation) -> Result<Processed, ProcessError> {
     let mut tx = site.begin_at(level).await;
     let processed = tx.apply(site, operation).await?;
@@ -188,7 +188,7 @@ async fn a_callers_own_transaction_applies_once(place: Place) {
     }
 }
 
-async fn what_the_caller_rolls_back_was_never_applied(place: Place) {
+async fn an_operation_that_the_caller_rolls_back_is_not_applied(place: Place) {
     for level in LEVELS {
         let site = account(place).await;
         let (first, other) = (award("order:1", 100), award("order:1", 250));
@@ -204,8 +204,8 @@ async fn what_the_caller_rolls_back_was_never_applied(place: Place) {
     }
 }
 
-/// The caller's writes before it survive whatever the answer is.
-async fn a_refused_operation_leaves_the_callers_transaction_as_it_was(place: Place) {
+/// The caller's earlier writes survive, whatever the result.
+async fn a_rejected_operation_leaves_the_callers_transaction_unchanged(place: Place) {
     for level in LEVELS {
         let site = account(place).await;
         assert_eq!(consume(&site, level, &step("step:1", 1)).await, Ok(Processed::Applied));

@@ -1,4 +1,4 @@
-//! Columns that the table's definition changes when a row is updated.
+//! Columns that the database changes automatically when a row is updated.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ on_every_database!(a_definition_that_reorders_events_is_an_error_until_it_is_rem
 
 const ON_UPDATE: &str = "TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6) ON UPDATE CURRENT_TIMESTAMP(6)";
 
-/// The codes and fixes of the findings about changing columns.
+/// Returns the code, severity and fix of each finding about such columns.
 async fn changing(site: &Site) -> Vec<(&'static str, Severity, String)> {
     let outbox = site.outbox().await;
     let mut findings = outbox.faults().await.unwrap();
@@ -63,7 +63,10 @@ mod on_update {
     use super::*;
     use crate::mysql::server::Server;
 
-    on_both_servers!(a_retried_event_keeps_its_place_in_the_order, no_statement_of_consign_moves_a_date);
+    on_both_servers!(
+        a_retried_event_keeps_its_place_in_the_order,
+        updates_by_consign_do_not_change_auto_updated_timestamps
+    );
 
     /// `y-scope/spider#145`, `kagkarlsson/db-scheduler#258`.
     async fn a_retried_event_keeps_its_place_in_the_order(server: Server) {
@@ -81,13 +84,13 @@ mod on_update {
             let first = claim(&outbox, 1).await.claims.remove(0);
             settle(&outbox, vec![retry(first, Duration::from_hours(1))]).await;
 
-            assert!(claim(&outbox, 4).await.claims.is_empty(), "the others wait for the first");
+            assert!(claim(&outbox, 4).await.claims.is_empty(), "later events must wait for the first");
             site.run("UPDATE outbox_event SET available_at = NOW(6), created_at = created_at").await;
             assert_eq!(ids(&claim(&outbox, 4).await), ["1", "2", "3", "4"]);
         }
     }
 
-    async fn no_statement_of_consign_moves_a_date(server: Server) {
+    async fn updates_by_consign_do_not_change_auto_updated_timestamps(server: Server) {
         let site = Site::migrated(Place::Server(server)).await;
         let sent_at = "TIMESTAMP(6) NULL ON UPDATE CURRENT_TIMESTAMP(6)";
         site.run(&format!(
@@ -113,8 +116,8 @@ mod on_update {
         outbox.discard(&id, &audit).await.unwrap();
         assert_eq!(site.rows(dates).await[0][0], before[0][0]);
 
-        // Other programs' updates still move it.
-        let [(code, _, fix)] = &changing(&site).await[..] else { panic!("one warning") };
+        // An update by another program still changes the timestamp.
+        let [(code, _, fix)] = &changing(&site).await[..] else { panic!("expected one warning") };
         assert_eq!(*code, "outbox-column-changes");
         site.run(fix).await;
         assert_eq!(changing(&site).await, []);

@@ -26,7 +26,7 @@ async fn insert_delayed(site: &Site, id: &str) {
     .await;
 }
 
-/// To the nearest hour.
+/// Rounds `age` to the nearest hour.
 fn hours(age: Duration) -> u64 {
     (age + HOUR / 2).as_secs() / HOUR.as_secs()
 }

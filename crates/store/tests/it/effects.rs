@@ -1,4 +1,4 @@
-//! Doubts and results, on the contract's table as it is.
+//! Records of in-doubt HTTP calls and their results, with the minimal outbox table.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ mod rejected_rows;
 mod reused_ids;
 
 on_every_database!(
-    one_copy_of_many_is_the_first,
+    only_one_of_many_concurrent_calls_is_recorded_as_the_first,
     result_and_follow_up_are_written_under_the_lease_token_or_not_at_all
 );
 
@@ -44,7 +44,7 @@ fn copy(number: usize) -> Departure {
     }
 }
 
-async fn one_copy_of_many_is_the_first(place: Place) {
+async fn only_one_of_many_concurrent_calls_is_recorded_as_the_first(place: Place) {
     let (_site, outbox) = site(place).await;
     let relays = &[outbox.doubts(), outbox.doubts()];
     let is_first = async |number: usize| {
@@ -58,14 +58,14 @@ async fn one_copy_of_many_is_the_first(place: Place) {
     assert_eq!(relays[0].depart_again(&copy(10), &first.token).await, Ok(true));
     assert_eq!(relays[1].depart_again(&copy(11), &first.token).await, Ok(false));
     relays[0].land(&first, true).await.unwrap();
-    assert!(!is_first(12).await, "a late refusal of the first copy says nothing about the second");
+    assert!(!is_first(12).await, "a late rejection of the first call must not affect the second");
     relays[0].land(&copy(10), true).await.unwrap();
     assert!(is_first(13).await);
 }
 
 /// The locking read names only the first column of the key, and must not reach the next row.
 #[test]
-fn a_locked_doubt_holds_up_no_call_under_another_id() {
+fn a_locked_in_doubt_record_does_not_block_calls_for_other_ids() {
     consign_conformance::waiting::run(async {
         for place in [Place::MYSQL, Place::MARIADB] {
             let (site, outbox) = site(place).await;
@@ -85,7 +85,7 @@ fn a_locked_doubt_holds_up_no_call_under_another_id() {
     });
 }
 
-/// Claims the event, and has it answered under this reference with a body that no column of JSON takes.
+/// Claims the event and builds a provider response with this reference and a body that is invalid JSON.
 async fn answered(outbox: &Outbox, reference: u8, follow_up: &str) -> SettleBatch {
     let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));
     let claim = outbox

@@ -1,4 +1,4 @@
-//! Texts that were stored by somebody who knows SQL, on their way back as filters.
+//! Stored values that contain SQL are safe to use as filters.
 
 mod strangers {
     use consign_core::event::EventId;
@@ -13,8 +13,8 @@ mod strangers {
     use crate::site::{Place, Site};
 
     on_every_database!(
-        a_hostile_text_finds_its_own_events_and_nothing_else,
-        a_hostile_key_finds_its_own_conflict_and_nothing_else,
+        a_filter_containing_sql_matches_only_its_own_events,
+        a_key_containing_sql_matches_only_its_own_conflict,
     );
 
     const TEXTS: [&str; 8] = [
@@ -28,10 +28,10 @@ mod strangers {
         "${jndi:x} `id` $(id)",
     ];
 
-    /// Threat 2, second-order injection.
-    async fn a_hostile_text_finds_its_own_events_and_nothing_else(place: Place) {
+    /// Guards against second-order SQL injection.
+    async fn a_filter_containing_sql_matches_only_its_own_events(place: Place) {
         let site = Site::empty(place).await;
-        site.schema(PayloadColumn::Json).await.apply().await.expect("the tables are made");
+        site.schema(PayloadColumn::Json).await.apply().await.expect("the tables are created");
         for (number, text) in TEXTS.iter().enumerate() {
             for status in ["DEAD", "SENT"] {
                 let id = format!("{status}-{number}");
@@ -70,7 +70,7 @@ mod strangers {
         }
     }
 
-    async fn a_hostile_key_finds_its_own_conflict_and_nothing_else(place: Place) {
+    async fn a_key_containing_sql_matches_only_its_own_conflict(place: Place) {
         let site = Site::migrated(place).await;
         let worth = |key: &str, amount: i128| {
             let amount = Compared { column: "amount".into(), value: Value::Integer(amount) };

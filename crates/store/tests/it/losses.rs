@@ -1,4 +1,4 @@
-//! What the tests of standing still for ever share: deliveries processed as a consumer does, on any store.
+//! Helpers that process deliveries on any store, as a consumer does.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ impl Receipt for NoReceipt {
     }
 }
 
-/// Changes nothing beside the marker.
+/// A handler that writes nothing.
 struct Nothing;
 
 impl<Tx: InboxTransaction> Handler<Tx> for Nothing {
@@ -31,7 +31,7 @@ impl<Tx: InboxTransaction> Handler<Tx> for Nothing {
     }
 }
 
-/// An operation under `key`, told by the event `event`.
+/// Returns an operation with business key `key` and event id `event`.
 pub fn award(consumer: &str, key: &str, event: &str) -> Operation {
     Operation {
         consumer: consumer.into(),
@@ -45,13 +45,13 @@ pub fn award(consumer: &str, key: &str, event: &str) -> Operation {
     }
 }
 
-/// The operation as the first step of an aggregate.
+/// Makes `operation` the first version of `aggregate`.
 pub fn first_step(operation: Operation, aggregate: &str) -> Operation {
     let guard = Guard { aggregate: aggregate.into(), step: Step::Sequential { version: 1, first: 1 } };
     Operation { guard: Some(guard), ..operation }
 }
 
-/// What the operations come to as one batch.
+/// Processes the operations as one batch and returns their results.
 pub async fn process<S: InboxStore>(
     store: S,
     operations: Vec<Operation>,
@@ -69,12 +69,12 @@ pub async fn process<S: InboxStore>(
     results.collect()
 }
 
-/// The reasons of those that were refused, by their places.
+/// Returns the index and reason of each failed operation.
 pub fn refused(results: &[Result<Processed, ProcessError>]) -> Vec<(usize, &str)> {
     let reasons = results.iter().enumerate().filter_map(|(place, result)| match result {
         Ok(_) => None,
         Err(ProcessError::Handler(reason)) => Some((place, reason.as_str())),
-        Err(other) => panic!("delivery {place} waits for the store: {other:?}"),
+        Err(other) => panic!("unexpected error for delivery {place}: {other:?}"),
     });
     reasons.collect()
 }

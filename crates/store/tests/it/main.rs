@@ -1,4 +1,4 @@
-//! The stores against real servers and files.
+//! Integration tests of the stores, against real servers and SQLite files.
 
 /// Expands behaviours that take a [`Place`](crate::site::Place) into one test for each database.
 macro_rules! on_every_database {

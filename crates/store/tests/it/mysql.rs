@@ -1,5 +1,5 @@
-//! MySQL and MariaDB. Every test runs on both, in a database that no other test has at the time. The servers are named by
-//! `CONSIGN_TEST_MYSQL_URL` and `CONSIGN_TEST_MARIADB_URL`, which must be allowed to create databases.
+//! MySQL and MariaDB. Every test runs on both, with exclusive use of a database. `CONSIGN_TEST_MYSQL_URL` and
+//! `CONSIGN_TEST_MARIADB_URL` must name accounts that can create databases.
 
 mod append;
 mod applying;

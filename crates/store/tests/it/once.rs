@@ -1,4 +1,4 @@
-//! Requests that run once. The business table judges.
+//! Idempotent requests, verified against the business table.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use futures_util::future::join_all;
 use crate::site::{Place, Site};
 
 on_every_database!(
-    of_many_clients_with_one_token_one_runs,
-    what_was_not_finished_runs_again,
-    long_callers_are_kept_apart_and_short_ones_are_stored_as_they_are,
-    an_old_token_never_runs_again_where_tokens_are_dated
+    only_one_of_many_requests_with_the_same_token_runs,
+    an_unfinished_request_runs_again,
+    long_caller_names_stay_distinct_and_short_ones_are_stored_unchanged,
+    an_expired_timestamped_token_never_runs_again
 );
 
 const ORDER: &str = "INSERT INTO api_order VALUES (1)";
@@ -37,7 +37,7 @@ fn answer() -> Answer {
     Answer { status: 201, headers: b"etag: 1\n".into(), body: vec![0, 255].into() }
 }
 
-/// The calls at once, each with this work. Gives their statuses in order: 200 for a replay, 500 for a failure.
+/// Runs the calls concurrently and returns their HTTP statuses in order: 200 for a replay, 500 for a failure.
 async fn statuses(site: &Site, settings: OnceSettings, calls: Vec<Call>, work: &'static str) -> Vec<u16> {
     macro_rules! on {
         ($database:expr) => {{
@@ -50,7 +50,7 @@ async fn statuses(site: &Site, settings: OnceSettings, calls: Vec<Call>, work: &
                     },
                     Ok(Begun::Replayed(replayed)) => 200 * u16::from(replayed == answer()),
                     Ok(Begun::Refused(refusal)) => refusal.status(),
-                    // 503: the client repeats.
+                    // A client retries after a 503.
                     Err(StoreError::Unavailable(_) | StoreError::Contended(_)) => continue,
                     Err(error) => panic!("{error}"),
                 };
@@ -61,13 +61,13 @@ async fn statuses(site: &Site, settings: OnceSettings, calls: Vec<Call>, work: &
     let mut statuses = match site.database().await {
         Database::MySql(server) => on!(server),
         Database::Sqlite(file) => on!(file),
-        _ => unreachable!("there is no other"),
+        _ => unreachable!("unexpected result"),
     };
     statuses.sort_unstable();
     statuses
 }
 
-async fn of_many_clients_with_one_token_one_runs(place: Place) {
+async fn only_one_of_many_requests_with_the_same_token_runs(place: Place) {
     let (site, settings) = site(place).await;
 
     let first = statuses(&site, settings, vec![call("ada", "k", r#"{"a":1,"b":2}"#); 32], ORDER).await;
@@ -80,7 +80,7 @@ async fn of_many_clients_with_one_token_one_runs(place: Place) {
     assert_eq!(statuses(&site, settings, others, ORDER).await, [201; 3]);
 }
 
-async fn what_was_not_finished_runs_again(place: Place) {
+async fn an_unfinished_request_runs_again(place: Place) {
     let (site, settings) = site(place).await;
     let key = || call("ada", "k", "");
     assert_eq!(
@@ -88,7 +88,7 @@ async fn what_was_not_finished_runs_again(place: Place) {
         [500]
     );
     let mut hanging = None;
-    // SQLite has neither deadlocks nor sessions, and its writers queue.
+    // SQLite has no deadlocks or sessions, and its writers take turns.
     if let Database::MySql(server) = site.database().await {
         assert_eq!(
             statuses(&site, settings, vec![key()], "ROLLBACK; INSERT INTO api_order VALUES (1)").await,
@@ -104,7 +104,7 @@ async fn what_was_not_finished_runs_again(place: Place) {
         drop(running);
         (hasty.wait, hasty.silent_max) = (settings.wait, Duration::from_secs(3));
         let Ok(Begun::Run(mut run)) = Once::new(server, hasty).begin(key()).await else {
-            panic!("it runs again")
+            panic!("expected the request to run again")
         };
         sqlx::query(ORDER).execute(&mut **run.tx()).await.unwrap();
         hanging = Some(run);
@@ -118,7 +118,7 @@ async fn what_was_not_finished_runs_again(place: Place) {
     assert_eq!(site.number(ORDERS).await, 1);
 }
 
-async fn an_old_token_never_runs_again_where_tokens_are_dated(place: Place) {
+async fn an_expired_timestamped_token_never_runs_again(place: Place) {
     let (site, mut settings) = site(place).await;
     let old = || vec![call("ada", "017f22e2-79b0-7cc3-98c4-dc0c0c07398f", "")];
     let once = Once::new(site.database().await, settings);
@@ -150,7 +150,7 @@ async fn an_old_token_never_runs_again_where_tokens_are_dated(place: Place) {
     assert_eq!(site.number(ORDERS).await, 2);
 }
 
-async fn long_callers_are_kept_apart_and_short_ones_are_stored_as_they_are(place: Place) {
+async fn long_caller_names_stay_distinct_and_short_ones_are_stored_unchanged(place: Place) {
     let (site, settings) = site(place).await;
     let short = "a".repeat(64);
     let callers = [short.clone(), format!("{short}b"), format!("{short}c"), "é".repeat(255)];

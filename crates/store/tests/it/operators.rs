@@ -1,5 +1,4 @@
-//! What operators look at and decide about: conflicts, dead deliveries and events, what waits, and what is forgotten. Every
-//! database passes it.
+//! Operator queries and actions on every database: conflicts, dead letters, parked messages and purging.
 
 mod conflicts;
 mod cutoff;
@@ -32,7 +31,7 @@ fn ada() -> Audit {
     Audit { actor: "ada".into(), detail: Some("ticket 7".into()) }
 }
 
-/// The audit, one line for each action.
+/// Returns the audit log, one line per action.
 async fn audits(site: &Site) -> Vec<String> {
     site.lines("SELECT CONCAT_WS('|', actor, action, subject, detail) FROM consign_audit ORDER BY id").await
 }

@@ -1,4 +1,4 @@
-//! What people are told about ordered claims.
+//! Findings and status for ordered mode.
 
 use consign_conformance::ordered::OrderedRow;
 use consign_core::finding::Severity;
@@ -8,9 +8,9 @@ use consign_store::order::{BlockedAggregate, OrderSettings};
 
 use crate::site::{Place, Site};
 
-on_every_database!(what_the_order_rests_on_is_reported, blocked_aggregates_are_told);
+on_every_database!(the_requirements_of_ordering_are_reported, blocked_aggregates_are_reported);
 
-/// Relays that share nothing and let a dead event block its aggregate.
+/// Settings without partitions, in which a dead event blocks its aggregate.
 pub const BLOCK: OrderSettings = OrderSettings { partitions: 0, dead: DeadHead::Block };
 
 async fn migrated(place: Place) -> Site {
@@ -19,7 +19,7 @@ async fn migrated(place: Place) -> Site {
     site
 }
 
-async fn what_the_order_rests_on_is_reported(place: Place) {
+async fn the_requirements_of_ordering_are_reported(place: Place) {
     let findings = async |site: &Site| {
         let findings = site.outbox().await.ordered(BLOCK).ordered_findings().await.expect("findings");
         let severities = findings.iter().map(|finding| (finding.code, finding.severity)).collect::<Vec<_>>();
@@ -38,7 +38,7 @@ async fn what_the_order_rests_on_is_reported(place: Place) {
     assert_eq!(findings(&contract).await.0[1], fine[1]);
 }
 
-async fn blocked_aggregates_are_told(place: Place) {
+async fn blocked_aggregates_are_reported(place: Place) {
     for (site, full) in [(migrated(place).await, true), (Site::contract(place).await, false)] {
         let rows = [
             OrderedRow::new("a", "1").status("DEAD"),

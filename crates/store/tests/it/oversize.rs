@@ -1,4 +1,4 @@
-//! Payloads that are longer than a relay's memory.
+//! Payloads that exceed the relay's size limit.
 
 mod strangers {
     use std::time::Duration;
@@ -14,17 +14,22 @@ mod strangers {
     use crate::site::{Place, Site};
 
     on_every_database!(
-        a_payload_above_the_limit_goes_dead_unread_and_its_neighbours_are_claimed,
-        in_order_too_a_payload_above_the_limit_goes_dead_unread,
+        an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed,
+        an_oversized_payload_is_dead_lettered_unread_in_ordered_mode,
     );
 
     const LIMIT: u64 = 1 << 20;
     const LONG: u64 = 8 << 20;
 
-    /// Three events of one aggregate, the second of them too long.
+    /// Creates three events of one aggregate. The second is too large.
     async fn site(place: Place) -> Site {
         let site = Site::empty(place).await;
-        site.schema(PayloadColumn::LongBlob).await.with_order().apply().await.expect("the tables are made");
+        site.schema(PayloadColumn::LongBlob)
+            .await
+            .with_order()
+            .apply()
+            .await
+            .expect("the tables are created");
         for id in ["a", "b", "c"] {
             site.insert(id).await;
         }
@@ -36,7 +41,7 @@ mod strangers {
         site
     }
 
-    /// Settles what the claim gave up, and checks that it is DEAD with both numbers.
+    /// Settles the oversized event and checks that it is DEAD, with its size and the limit in the reason.
     async fn check(site: &Site, settler: &impl OutboxStore, claimed: Claimed, taken: &[&str]) {
         let ids: Vec<&str> = claimed.claims.iter().map(|claim| claim.event().id.as_str()).collect();
         assert_eq!(ids, taken);
@@ -50,8 +55,8 @@ mod strangers {
         assert!(reason.contains(&LONG.to_string()) && reason.contains(&LIMIT.to_string()), "{reason}");
     }
 
-    /// X3: a claim takes "always one row", and read it whole although its length was known.
-    async fn a_payload_above_the_limit_goes_dead_unread_and_its_neighbours_are_claimed(place: Place) {
+    /// A claim always takes at least one row, but must not read a payload that is known to be too large.
+    async fn an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed(place: Place) {
         let site = site(place).await;
         let outbox = site.outbox().await.with_payload_max(LIMIT);
         let Site::Server(bench) = &site else {
@@ -67,7 +72,7 @@ mod strangers {
         check(&site, &outbox, claimed, &["a", "c"]).await;
     }
 
-    async fn in_order_too_a_payload_above_the_limit_goes_dead_unread(place: Place) {
+    async fn an_oversized_payload_is_dead_lettered_unread_in_ordered_mode(place: Place) {
         let site = site(place).await;
         let settings = OrderSettings { partitions: 0, dead: DeadHead::Skip };
         let outbox: Outbox = site.outbox().await.with_payload_max(LIMIT);

@@ -14,8 +14,8 @@ use crate::site::{Place, Site};
 
 on_every_database!(
     rows_that_share_an_id_wait_and_all_others_are_sent,
-    more_repeated_ids_than_a_relay_could_remember_delay_no_other_event,
-    later_events_of_the_aggregate_wait_behind_a_repeated_id,
+    any_number_of_duplicate_ids_delays_no_other_event,
+    later_events_of_the_aggregate_wait_behind_a_duplicate_id,
 );
 
 enum Relay {
@@ -55,7 +55,7 @@ impl Relay {
             let payload = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
             payloads
                 .extend(claimed.claims.iter().map(|claim| payload(claim.event().payload.as_ref().unwrap())));
-            // As a repeat, so that the settle takes its path that inspects each row.
+            // Mark the batch as a retry, so that the settle inspects each row.
             let batch =
                 SettleBatch { settlements: claimed.claims.into_iter().map(sent).collect(), repeat: true };
             let settled = match self {
@@ -68,7 +68,7 @@ impl Relay {
     }
 }
 
-/// Ids compare without case, and the key has a second column.
+/// Creates a table whose ids are case-insensitive and whose key has a second column.
 async fn site(place: Place) -> Site {
     let site = Site::empty(place).await;
     let collation = if place == Place::File { "NOCASE" } else { "latin1_swedish_ci" };
@@ -124,7 +124,7 @@ async fn rows_that_share_an_id_wait_and_all_others_are_sent(place: Place) {
         }
     }
     let outbox = site.outbox().await;
-    let [untaken] = &outbox.status().await.unwrap().untaken[..] else { panic!("one reason") };
+    let [untaken] = &outbox.status().await.unwrap().untaken[..] else { panic!("expected one reason") };
     assert_eq!((untaken.rows, untaken.finding.code), (4, "outbox-key-repeated"));
     assert!(untaken.finding.text.ends_with(r#"duplicate ids: "E-2", "e-1", "e-2""#), "{untaken:?}");
     let about_the_key = async || {
@@ -132,18 +132,18 @@ async fn rows_that_share_an_id_wait_and_all_others_are_sent(place: Place) {
         faults.retain(|fault| fault.text.contains("has no unique key"));
         faults
     };
-    let [key, waiting] = &about_the_key().await[..] else { panic!("two findings") };
+    let [key, waiting] = &about_the_key().await[..] else { panic!("expected two findings") };
     assert_eq!((key.code, waiting), ("outbox-key", &untaken.finding));
-    assert!(key.text.contains("\"e-3\""), "sent rows count here: {key:?}");
+    assert!(key.text.contains("\"e-3\""), "the finding must include sent rows: {key:?}");
 
     site.run("UPDATE outbox_event SET event_id = payload, available_at = created_at").await;
-    let [key] = &about_the_key().await[..] else { panic!("only the key is missing") };
+    let [key] = &about_the_key().await[..] else { panic!("expected only the finding about the missing key") };
     site.run(key.fix.rsplit(": ").next().unwrap()).await;
     assert_eq!(about_the_key().await, []);
     assert_eq!(Relay::Competing(outbox).drain(100).await, "internal lower partners upper");
 }
 
-async fn more_repeated_ids_than_a_relay_could_remember_delay_no_other_event(place: Place) {
+async fn any_number_of_duplicate_ids_delays_no_other_event(place: Place) {
     let site = site(place).await;
     let copies = (0..2200).map(|number| format!("e-{} {number} {number} NEW", number % 1100));
     let rows: Vec<String> = copies.chain(["last last last NEW".into()]).collect();
@@ -154,7 +154,7 @@ async fn more_repeated_ids_than_a_relay_could_remember_delay_no_other_event(plac
     }
 }
 
-async fn later_events_of_the_aggregate_wait_behind_a_repeated_id(place: Place) {
+async fn later_events_of_the_aggregate_wait_behind_a_duplicate_id(place: Place) {
     let site = site(place).await;
     fill(
         &site,

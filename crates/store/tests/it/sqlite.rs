@@ -1,4 +1,4 @@
-//! SQLite. Every test makes a file of its own.
+//! SQLite. Every test creates its own file.
 
 mod append;
 mod applying;

@@ -1,5 +1,5 @@
-//! The conformance suites on every database, and on the tables people have: the contract's, consign's own with a JSON payload,
-//! consign's own with a payload of bytes.
+//! Runs the conformance suites on every database, with the minimal tables and with consign's own tables (JSON
+//! or binary payload).
 
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -31,24 +31,23 @@ suites! {
         mariadb_inbox_contract MARIADB CONTRACT, sqlite_inbox SQLITE BYTES, sqlite_inbox_contract SQLITE CONTRACT;
     ordered_suite: mysql_ordered MYSQL ORDERED, mysql_ordered_contract MYSQL CONTRACT, mariadb_ordered MARIADB ORDERED,
         mariadb_ordered_contract MARIADB CONTRACT, sqlite_ordered SQLITE ORDERED, sqlite_ordered_contract SQLITE CONTRACT;
-    // T03, TryGhost/Ghost#25286: the status column has the application's words.
-    store_suite: strangers_mysql_enum MYSQL ENUM, strangers_mysql_numbers MYSQL NUMBERS, strangers_mariadb_texts MARIADB TEXTS,
-        strangers_sqlite_numbers SQLITE NUMBERS;
-    ordered_suite: strangers_mysql_ordered_numbers MYSQL NUMBERS, strangers_mariadb_ordered_enum MARIADB ENUM,
-        strangers_sqlite_ordered_texts SQLITE TEXTS;
+    // TryGhost/Ghost#25286: the status column holds the application's own values.
+    store_suite: mapped_mysql_enum MYSQL ENUM, mapped_mysql_numbers MYSQL NUMBERS, mapped_mariadb_texts MARIADB TEXTS,
+        mapped_sqlite_numbers SQLITE NUMBERS;
+    ordered_suite: mapped_mysql_ordered_numbers MYSQL NUMBERS, mapped_mariadb_ordered_enum MARIADB ENUM,
+        mapped_sqlite_ordered_texts SQLITE TEXTS;
 }
 
-/// Which tables, and where.
+/// The database and table layout under test.
 #[derive(Clone, Copy)]
 struct Tables {
     place: Place,
-    /// `None` for the contract's tables.
+    /// `None` for the minimal tables.
     payload: Option<PayloadColumn>,
-    /// Whether they have what ordered relays need.
+    /// Whether the tables support ordered mode.
     order: bool,
     /// Whether sent rows are deleted.
     on_sent: OnSent,
-    /// The status column.
     words: Words,
 }
 
@@ -68,14 +67,14 @@ impl Tables {
     const ENUM: Self = Self { words: Words::Enum, ..Self::ORDERED };
     const NUMBERS: Self = Self { words: Words::Numbers, ..Self::ORDERED };
 
-    /// Whether they have the optional columns.
+    /// Returns whether the tables have the optional columns.
     fn full(self) -> bool {
         self.payload.is_some()
     }
 
     async fn create(self) -> Site {
         let site = match self.place {
-            // The contract's DDL names no collation: the database's decides, and keys must be told apart.
+            // The minimal DDL names no collation, so the database's default must compare keys exactly.
             Place::Server(server) => {
                 Site::Server(Bench::with_collation(server, Some(server.exact_collation())).await)
             }
@@ -95,10 +94,10 @@ impl Tables {
         } else {
             site.run_contract().await;
             if let Place::Server(_) = self.place {
-                // The suite's amounts go beyond every float.
+                // The suite uses amounts that a float cannot represent.
                 site.run("ALTER TABLE consumed_operation MODIFY amount BIGINT").await;
             }
-            // Records need their tables; the contract's markers stay as they are.
+            // Create the internal tables, but leave the minimal marker table unchanged.
             for statement in schema.plan().await.expect("a plan") {
                 if statement.starts_with("CREATE") {
                     site.run(&statement).await;
@@ -109,7 +108,7 @@ impl Tables {
     }
 }
 
-/// What the status column holds.
+/// The set of values in the status column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Words {
     Contract,
@@ -121,18 +120,18 @@ enum Words {
 impl Words {
     const CONTRACT: [&str; 5] = ["NEW", "SENDING", "SENT", "DEAD", "DISCARDED"];
 
-    /// In the order of the contract's.
+    /// Returns the values in the order of the standard statuses.
     const fn all(self) -> [&'static str; 5] {
         match self {
             Self::Contract => Self::CONTRACT,
-            // Some are the contract's words for something else.
+            // Some values are standard status names with a different meaning.
             Self::Texts => ["pending", "NEW", "published to the broker", "sending", "dead"],
             Self::Enum => ["待发送", "in progress", "DONE", "FAILED", "CANCELLED"],
             Self::Numbers => ["0", "1", "2", "-1", "100"],
         }
     }
 
-    /// The column's type on a server, where it is not the one that a migration gives it.
+    /// Returns the column's type on a server, if it differs from the type that a migration creates.
     fn kind(self) -> Option<String> {
         match self {
             Self::Contract | Self::Texts => None,
@@ -142,18 +141,17 @@ impl Words {
     }
 
     fn mapping(self) -> OutboxMapping {
-        let statuses = Statuses::new(Self::CONTRACT.into_iter().zip(self.all())).expect("words");
+        let statuses = Statuses::new(Self::CONTRACT.into_iter().zip(self.all())).expect("valid statuses");
         OutboxMapping::default().with_statuses(statuses)
     }
 
     fn word(self, status: &str) -> &'static str {
-        let place =
-            Self::CONTRACT.iter().position(|known| *known == status).expect("a status of the contract");
+        let place = Self::CONTRACT.iter().position(|known| *known == status).expect("a standard status");
         self.all()[place]
     }
 
     fn status(self, word: &str) -> String {
-        let place = self.all().iter().position(|known| *known == word).expect("a word of the column");
+        let place = self.all().iter().position(|known| *known == word).expect("a known status value");
         Self::CONTRACT[place].into()
     }
 }
@@ -166,7 +164,7 @@ struct Fixture {
     appended: AtomicUsize,
 }
 
-/// A lock on a row held by a transaction of its own; on a file, the write lock.
+/// A row lock held by a separate transaction. On SQLite, the write lock.
 struct Lock(Held);
 
 impl fmt::Debug for Lock {
@@ -217,7 +215,7 @@ impl StoreFixture for Fixture {
         let file = self.tables.place == Place::File;
         StoreCapabilities {
             skip_locked: !file,
-            // A file keeps text and bytes as they are, except bare numbers in the contract's column.
+            // SQLite stores text and bytes unchanged, except bare numbers in the minimal table's JSON column.
             exact_payload: bytes || (file && self.tables.full()),
             exact_json_text: bytes || self.tables.place != Place::Server(Server::MySql),
             keeps_sent: self.tables.on_sent == OnSent::Keep,
@@ -226,7 +224,7 @@ impl StoreFixture for Fixture {
         }
     }
 
-    /// As a relay has it that has just started: a bookmark of earlier claims may pass old dates by for some seconds.
+    /// Returns a new store. A reused store's bookmark could skip rows with old timestamps for a few seconds.
     fn store(&self) -> Outbox {
         self.outbox(self.database.clone())
     }
@@ -244,14 +242,14 @@ impl StoreFixture for Fixture {
 
     async fn insert(&self, row: NewRow) -> Result<(), String> {
         let file = self.tables.place == Place::File;
-        // For the contract's column a file stands for a server that checks JSON.
+        // With the minimal table, SQLite imitates a server that validates JSON.
         let checks_json =
             if file { !self.tables.full() } else { self.tables.payload != Some(PayloadColumn::LongBlob) };
         let payload = match row.payload.map(String::from_utf8) {
             None => "NULL".into(),
             Some(Ok(text)) if text.is_empty() && checks_json => return Err("no JSON".into()),
             Some(Ok(text)) => self.site.text(&text),
-            Some(Err(_)) if checks_json && !file => return Err("no text".into()),
+            Some(Err(_)) if checks_json && !file => return Err("not text".into()),
             Some(Err(other)) => Site::bytes(other.as_bytes()),
         };
         let (id, kind, due) =
@@ -283,7 +281,7 @@ impl StoreFixture for Fixture {
             status: self.tables.words.status(&status.expect("a status")),
             attempts: attempts.expect("attempts").parse().expect("a number"),
             token,
-            leased: leased.expect("a truth value") == "1",
+            leased: leased.expect("a boolean") == "1",
             due_in_millis: due.expect("a date").parse().expect("a number"),
             last_error,
         })

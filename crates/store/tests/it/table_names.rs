@@ -1,4 +1,4 @@
-//! Tables whose names need quotes, and names that miss their tables.
+//! Table names that need quoting, or that do not match a table.
 
 use consign_conformance::store::request::{claim, ids};
 use consign_store::mapping::{Identifier, OutboxMapping};
@@ -11,7 +11,7 @@ on_every_database!(a_name_with_a_dot_is_reported_until_it_is_quoted);
 /// The table `cap.published` of `dotnetcore/CAP`.
 async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
     let site = Site::empty(place).await;
-    // As where the database is called `cap`, too.
+    // Simulate a database that is also named `cap`.
     let name = match &site {
         Site::Server(bench) => format!("{}.published", bench.name),
         Site::File(_) => "cap.published".into(),
@@ -33,7 +33,9 @@ async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
 
     assert!(refusal.contains(&advice), "{refusal}");
     if place != Place::File {
-        let [dotted, created] = &schema.migration().await.unwrap().notes[..] else { panic!("two notes") };
+        let [dotted, created] = &schema.migration().await.unwrap().notes[..] else {
+            panic!("expected two notes")
+        };
         assert!(dotted.contains(&advice) && created.contains("is created empty"), "{dotted}; {created}");
         schema.apply().await.unwrap();
         let faults = outbox.faults().await.unwrap();

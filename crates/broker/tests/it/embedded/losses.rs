@@ -1,4 +1,4 @@
-//! What must not lock an application out of its own file, nor lose a message on the way.
+//! Compatibility with old SQLite versions and with queue files of earlier releases.
 
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection, SqliteRow};
 use sqlx::{ConnectOptions, Row};
@@ -18,7 +18,8 @@ async fn texts(connection: &mut SqliteConnection, sql: &'static str) -> Vec<Stri
     sqlx::query(sql).map(text).fetch_all(connection).await.unwrap()
 }
 
-/// sqlite.org/stricttables.html: an SQLite before 3.37 refuses a whole file over that word, the application's tables included.
+/// sqlite.org/stricttables.html: SQLite before 3.37 cannot open a file with any STRICT table, not even to
+/// read the application's own tables.
 #[tokio::test]
 async fn a_new_file_can_be_read_by_old_versions_of_sqlite() {
     let fixture = Fixture::new().await;
@@ -27,7 +28,7 @@ async fn a_new_file_can_be_read_by_old_versions_of_sqlite() {
 }
 
 #[tokio::test]
-async fn a_file_of_an_earlier_release_is_mended_while_its_programs_and_messages_are_under_way() {
+async fn a_file_of_an_earlier_release_is_upgraded_while_in_use() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("shop.db");
     let mut earlier = open(&path).await;
@@ -44,9 +45,9 @@ async fn a_file_of_an_earlier_release_is_mended_while_its_programs_and_messages_
     assert_eq!(texts(&mut earlier, STRICT).await, Vec::<String>::new());
     assert_eq!(texts(&mut earlier, ROWS).await, before);
     assert_eq!(texts(&mut earlier, "PRAGMA integrity_check").await, ["ok"]);
-    // The earlier program goes on with the statement that it prepared before.
+    // The older program keeps using the statement that it prepared before the upgrade.
     assert_eq!(sqlx::query(settle).bind(9).execute(&mut earlier).await.unwrap().rows_affected(), 1);
-    // This machine's clock may be before or behind the one that wrote the file.
+    // This machine's clock may differ from the clock that wrote the file.
     let due = "UPDATE consign_queue_message SET available_at = 0, locked_until = min(locked_until, 0)";
     sqlx::raw_sql(due).execute(&mut earlier).await.unwrap();
     let origin = Instant::now();
@@ -60,5 +61,5 @@ async fn a_file_of_an_earlier_release_is_mended_while_its_programs_and_messages_
     }
     assert_eq!(come, [("paid-6".into(), 2), ("paid-7".into(), 1), ("paid-8".into(), 1)]);
     let ids = texts(&mut earlier, "SELECT CAST(id AS TEXT) FROM consign_queue_message ORDER BY id").await;
-    assert_eq!(ids, ["2", "4", "6", "8", "10", "12", "14", "16"], "ids go on where they were");
+    assert_eq!(ids, ["2", "4", "6", "8", "10", "12", "14", "16"], "ids must continue from the old sequence");
 }

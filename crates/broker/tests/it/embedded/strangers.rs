@@ -1,4 +1,4 @@
-//! Files that others could read, and messages that are longer than anybody thought.
+//! File permissions and the limit on unacknowledged bytes.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -7,9 +7,9 @@ use consign_core::ports::{Destination, Lane, Source};
 use super::{Fixture, LEASE, confirmed, source};
 use crate::events::{PATIENCE, ack, event, next, publish};
 
-/// X6: the umask of most systems lets everybody read new files, payloads included.
+/// With the usual umask, any user could read a new file and its payloads.
 #[tokio::test]
-async fn a_new_queue_file_and_its_log_are_the_owners_alone() {
+async fn a_new_queue_file_and_its_wal_are_accessible_only_to_their_owner() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
 
@@ -19,9 +19,9 @@ async fn a_new_queue_file_and_its_log_are_the_owners_alone() {
     }
 }
 
-/// X3: 200 deliveries may be unsettled, however long they are.
+/// The prefetch count alone would allow 200 unacknowledged deliveries of any size.
 #[tokio::test]
-async fn no_more_is_claimed_while_the_bytes_in_hand_are_enough() {
+async fn claiming_pauses_at_the_limit_of_unacknowledged_bytes() {
     const MIB: usize = 1 << 20;
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
@@ -35,9 +35,9 @@ async fn no_more_is_claimed_while_the_bytes_in_hand_are_enough() {
 
     let mut held = vec![next(&mut source).await, next(&mut source).await, next(&mut source).await];
 
-    assert_eq!(fixture.counts("points").await.leased, 3, "the third begins below the limit");
+    assert_eq!(fixture.counts("points").await.leased, 3, "the third claim starts below the byte limit");
     let fourth = tokio::time::timeout(std::time::Duration::from_millis(100), source.next()).await;
-    assert!(fourth.is_err(), "nothing was settled");
+    assert!(fourth.is_err(), "a fourth delivery arrived before any was acknowledged");
     for delivery in held.drain(..) {
         ack(delivery).await.unwrap();
     }

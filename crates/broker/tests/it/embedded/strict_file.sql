@@ -1,5 +1,5 @@
 -- An application's file with an embedded queue in it, written by consign at commit 7f92bc3 and dumped. Of seven payments, "points"
--- has consumed three and holds three under a lease that was not settled; nobody consumes "audit".
+-- has consumed three and holds three under a lease that was not settled; "audit" has no consumer.
 BEGIN TRANSACTION;
 CREATE TABLE consign_queue (
     name TEXT NOT NULL PRIMARY KEY,

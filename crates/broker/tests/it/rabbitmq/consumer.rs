@@ -1,4 +1,4 @@
-//! Consuming: redelivery, lost channels, odd messages.
+//! Consuming: redelivery, lost channels and unusual messages.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ async fn with_messages(server: Server, kind: &str, ids: &[&str]) -> Fixture {
 }
 
 #[tokio::test]
-async fn a_retry_comes_again_after_its_delay_and_quorum_queues_count_it() {
+async fn a_retry_is_redelivered_after_its_delay_and_quorum_queues_count_it() {
     for server in Server::BOTH {
         let fixture = with_messages(server, "quorum", &["e-1"]).await;
         let mut source = fixture.source(5);
@@ -36,7 +36,7 @@ async fn a_retry_comes_again_after_its_delay_and_quorum_queues_count_it() {
     }
 }
 
-/// A quorum queue with this limit, if any, and the fixture whose queue takes its dead letters.
+/// Creates a quorum queue with this delivery limit, and a second fixture that receives its dead letters.
 async fn limited(server: Server, limit: Option<i64>) -> (Fixture, Fixture) {
     let graveyard = Fixture::new(server, "classic").await;
     let mut arguments = FieldTable::new()
@@ -56,7 +56,7 @@ async fn publish_event(fixture: &Fixture, id: &str) {
     assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
 }
 
-/// Takes the message and hands it back this often.
+/// Receives and requeues the message `times` times.
 async fn hand_back(fixture: &Fixture, times: u32) -> RabbitMqSource {
     let mut source = fixture.source(1);
     for count in 1..=times {
@@ -67,9 +67,10 @@ async fn hand_back(fixture: &Fixture, times: u32) -> RabbitMqSource {
     source
 }
 
-/// rabbitmq/rabbitmq-server#11937: what the topology's findings say about limits, on the brokers themselves.
+/// rabbitmq/rabbitmq-server#11937: verifies on real brokers what the topology findings say about delivery
+/// limits.
 #[tokio::test]
-async fn a_quorum_queue_gives_a_message_up_with_the_first_return_beyond_its_limit() {
+async fn a_quorum_queue_dead_letters_a_message_on_the_first_requeue_beyond_its_limit() {
     for server in Server::BOTH {
         let (fixture, graveyard) = limited(server, Some(3)).await;
 
@@ -80,7 +81,7 @@ async fn a_quorum_queue_gives_a_message_up_with_the_first_return_beyond_its_limi
     }
 }
 
-/// Twenty from 4.0 on, none before.
+/// The default is 20 since RabbitMQ 4.0, and unlimited before.
 #[tokio::test]
 async fn a_quorum_queue_without_a_declared_limit_has_the_default_of_its_brokers_version() {
     let (before, untouched) = limited(Server::V3, None).await;
@@ -94,15 +95,15 @@ async fn a_quorum_queue_without_a_declared_limit_has_the_default_of_its_brokers_
     assert_eq!((untouched.ready().await, since.ready().await), (0, 0));
 }
 
-/// A dead-letter exchange that leads back to the same queue alone takes nothing beyond the limit.
+/// RabbitMQ drops a dead letter that its dead-letter exchange routes back to the same queue.
 #[tokio::test]
-async fn a_message_that_would_come_back_to_the_queue_that_gave_it_up_is_dropped() {
+async fn a_dead_letter_routed_back_to_its_own_queue_is_dropped() {
     for server in Server::BOTH {
         let (fixture, cycle) = limited(server, Some(1)).await;
         let back = FieldTable::new();
         fixture.side.queue_bind(&fixture.queue, &cycle.exchange, "bound", &back).await.unwrap();
         let mut source = hand_back(&fixture, 2).await;
-        eventually("the copy beside it", || async { cycle.ready().await == 1 }).await;
+        eventually("the duplicate in the other queue", || async { cycle.ready().await == 1 }).await;
 
         publish_event(&fixture, "e-2").await;
 
@@ -110,11 +111,11 @@ async fn a_message_that_would_come_back_to_the_queue_that_gave_it_up_is_dropped(
         assert_eq!(second.message.id.as_deref(), Some("e-2"), "{server:?}");
         ack(second).await.unwrap();
         let nothing = tokio::time::timeout(Duration::from_millis(500), source.next()).await;
-        assert!(nothing.is_err(), "{server:?}: it came back");
+        assert!(nothing.is_err(), "{server:?}: the message was redelivered");
     }
 }
 
-/// Deliveries that nobody looked at count as well, so attempts must stay below the limit with room to spare.
+/// Prefetched deliveries count too, so the maximum number of attempts must stay well below the limit.
 #[tokio::test]
 async fn a_lost_connection_counts_as_a_delivery_on_a_quorum_queue() {
     for server in Server::BOTH {
@@ -131,9 +132,9 @@ async fn a_lost_connection_counts_as_a_delivery_on_a_quorum_queue() {
     }
 }
 
-/// Classic queues count nothing: `redelivered` is all they tell.
+/// Classic queues do not count deliveries. They only set `redelivered`.
 #[tokio::test]
-async fn a_classic_queue_tells_only_that_a_message_comes_again() {
+async fn a_classic_queue_reports_only_the_redelivered_flag() {
     for server in Server::BOTH {
         let fixture = with_messages(server, "classic", &["e-1"]).await;
         let mut source = fixture.source(1);
@@ -149,10 +150,9 @@ async fn a_classic_queue_tells_only_that_a_message_comes_again() {
     }
 }
 
-/// rabbitmq/rabbitmq-java-client#343: a receipt of a lost channel is stale, for ack and retry alike, and
-/// the consumer on the new channel lives.
+/// rabbitmq/rabbitmq-java-client#343: a stale ack or retry must not close the consumer's new channel.
 #[tokio::test]
-async fn receipts_of_a_lost_connection_are_stale_and_the_messages_come_again() {
+async fn receipts_of_a_lost_connection_are_stale_and_the_messages_are_redelivered() {
     for server in Server::BOTH {
         let fixture = with_messages(server, "quorum", &["a", "b", "c"]).await;
         let mut source = fixture.source(3);
@@ -189,15 +189,15 @@ async fn acks_just_before_the_source_is_dropped_reach_the_broker() {
 
         let mut later = fixture.source(2);
         let nothing = tokio::time::timeout(Duration::from_millis(500), later.next()).await;
-        assert!(nothing.is_err(), "a message came again");
+        assert!(nothing.is_err(), "an acknowledged message was redelivered");
         assert_eq!(fixture.ready().await, 0);
     }
 }
 
-/// MassTransit/MassTransit#1478: a quorum queue's channel forgets acknowledgements that wait behind a burst of
-/// returns when it closes, so nothing may be returned in a burst.
+/// MassTransit/MassTransit#1478: when a channel closes, a quorum queue loses acks that wait behind a burst of
+/// requeues. The source must therefore not requeue in bursts.
 #[tokio::test]
-async fn acks_just_before_the_source_is_closed_are_kept_although_much_goes_back_unseen() {
+async fn acks_just_before_close_survive_the_requeue_of_many_prefetched_messages() {
     const ROUNDS: u64 = 4;
     const TAKEN: u64 = 4;
     for server in Server::BOTH {
@@ -229,7 +229,7 @@ async fn acks_just_before_the_source_is_closed_are_kept_although_much_goes_back_
 
 /// The broker cancels a consumer whose queue is deleted; the source waits for the queue and consumes again.
 #[tokio::test]
-async fn a_queue_that_was_deleted_is_consumed_again_when_it_is_back() {
+async fn a_deleted_queue_is_consumed_again_once_it_is_recreated() {
     for server in Server::BOTH {
         let fixture = with_messages(server, "classic", &["before"]).await;
         let mut source = fixture.source(5);
@@ -254,7 +254,7 @@ async fn a_queue_that_was_deleted_is_consumed_again_when_it_is_back() {
     }
 }
 
-/// pika/pika#1205: every header type the broker passes on is delivered, the consumer lives.
+/// pika/pika#1205: no header type may crash the consumer.
 #[tokio::test]
 async fn headers_of_every_type_are_delivered() {
     for server in Server::BOTH {
@@ -272,7 +272,7 @@ async fn headers_of_every_type_are_delivered() {
         let mut message = next(&mut fixture.source(1)).await.message;
 
         assert_eq!(message.undecodable, None);
-        // RabbitMQ may give headers in another order than they were published in.
+        // RabbitMQ may reorder headers.
         message.headers.sort();
         let expected = [("number", "42"), ("text", "a"), ("truth", "true")];
         let expected: Vec<_> = expected.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
@@ -280,7 +280,7 @@ async fn headers_of_every_type_are_delivered() {
     }
 }
 
-/// A stream keeps no position for a consumer: consuming from it would process everything again, or miss messages.
+/// A stream stores no consumer position, so a consumer would reprocess or miss messages.
 #[tokio::test]
 async fn a_stream_is_not_consumed() {
     for server in Server::BOTH {
@@ -316,7 +316,7 @@ async fn a_message_with_a_streams_header_is_delivered_from_any_other_queue() {
 
             for _ in 0..2 {
                 let delivery = next(&mut source).await;
-                assert!(!delivery.message.redelivered, "{server:?} {kind}: it went back first");
+                assert!(!delivery.message.redelivered, "{server:?} {kind}: the message was requeued first");
                 ack(delivery).await.unwrap();
             }
         }

@@ -1,4 +1,4 @@
-//! What must neither lose messages nor put them out of their order, on every version of the broker.
+//! Requeued messages are neither lost nor reordered, on every RabbitMQ version.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use consign_core::ports::{Lane, Source};
 use super::fixture::{Fixture, Server, unique};
 use crate::events::{ack, event, eventually, next, retry};
 
-/// One quorum queue with this limit.
+/// Returns a topology of one quorum queue with this delivery limit.
 fn topology(name: &str, delivery_limit: Option<i64>) -> Topology {
     let queue = Queue { delivery_limit, ..Queue::durable(name, QueueKind::Quorum) };
     Topology { exchanges: Vec::new(), queues: vec![queue] }
 }
 
-/// The queue as somebody else declared it.
+/// Declares the queue as another application would.
 async fn declare(side: &Channel, name: &str, delivery_limit: Option<i64>) {
     let mut arguments = FieldTable::new().with("x-queue-type", "quorum");
     if let Some(limit) = delivery_limit {
@@ -44,7 +44,7 @@ async fn fill(server: Server, queue: &str, count: usize) {
     }
 }
 
-/// Empties the queue; gives the ids in the order they come.
+/// Drains the queue and returns the ids in delivery order.
 async fn empty(side: &Channel, queue: &str) -> Vec<String> {
     let mut ids = Vec::new();
     while let Some(delivery) = side.get(queue).await.unwrap() {
@@ -66,10 +66,10 @@ fn errors(findings: &[Finding]) -> Vec<&str> {
         .collect()
 }
 
-/// `rabbit_fifo.erl` of `rabbitmq/rabbitmq-server` v3.13.7, `return_one`: given up when the count is above the limit, and 1 is
-/// above -1.
+/// `return_one` in `rabbit_fifo.erl` of `rabbitmq/rabbitmq-server` v3.13.7 drops a message whose count
+/// exceeds the limit, and a count of 1 exceeds a limit of -1.
 #[tokio::test]
-async fn a_queue_without_a_delivery_limit_keeps_what_comes_back_on_every_version() {
+async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_version() {
     for server in Server::ALL {
         let (name, connect) = (unique("unlimited"), server.connect());
         let side = server.open().await.open_channel().await.unwrap();
@@ -92,9 +92,9 @@ async fn a_queue_without_a_delivery_limit_keeps_what_comes_back_on_every_version
     }
 }
 
-/// A config of an earlier release made such queues. It must start, since only a consumer can empty them.
+/// An earlier release created such queues. consign must still start, because only a consumer can empty them.
 #[tokio::test]
-async fn an_existing_queue_that_drops_what_comes_back_is_an_error_whose_fix_works() {
+async fn an_existing_queue_that_drops_requeued_messages_is_an_error_and_the_fix_works() {
     let (name, server) = (unique("dropping"), Server::V3);
     let (connect, side) = (server.connect(), server.open().await.open_channel().await.unwrap());
     declare(&side, &name, Some(-1)).await;
@@ -116,7 +116,7 @@ async fn an_existing_queue_that_drops_what_comes_back_is_an_error_whose_fix_work
     wished.apply(&connect).await.unwrap();
     fill(server, &name, 1).await;
     side.get(&name).await.unwrap().expect("a message").handle.nack(true).unwrap();
-    eventually("its return", || async { ready(&side, &name).await == 1 }).await;
+    eventually("the requeued message", || async { ready(&side, &name).await == 1 }).await;
     let mended = wished.check(&connect).await;
     side.queue_delete(&name, false, false).await.unwrap();
     assert_eq!(errors(&mended), Vec::<&str>::new());
@@ -129,14 +129,17 @@ async fn no_finding_advises_a_negative_limit_where_that_drops_messages() {
 
     let findings = limited.check(&connect).await;
 
-    let losing = findings.iter().find(|finding| finding.code == "delivery-limit-loses").expect("it loses");
+    let losing = findings
+        .iter()
+        .find(|finding| finding.code == "delivery-limit-loses")
+        .expect("a delivery-limit-loses finding");
     assert!(losing.fix.contains("remove delivery_limit"), "{losing:?}");
     assert!(findings.iter().all(|finding| !finding.fix.contains("-1")), "{findings:#?}");
 }
 
-/// What was declared without a limit on 3.x has one after the upgrade. That must not keep a program from starting.
+/// A queue declared without a limit on 3.x gets one after an upgrade. That must not prevent startup.
 #[tokio::test]
-async fn a_queue_that_lost_its_freedom_in_an_upgrade_of_the_broker_is_an_error_and_stops_nobody() {
+async fn a_limit_added_by_a_broker_upgrade_is_an_error_but_does_not_prevent_startup() {
     for server in [Server::V4, Server::V43] {
         let (name, connect) = (unique("upgraded"), server.connect());
         let side = server.open().await.open_channel().await.unwrap();
@@ -151,7 +154,7 @@ async fn a_queue_that_lost_its_freedom_in_an_upgrade_of_the_broker_is_an_error_a
     }
 }
 
-/// Every kind of quorum queue that a version has.
+/// Returns each server with the arguments of each kind of quorum queue that it supports.
 fn quorum_queues() -> Vec<(Server, FieldTable)> {
     let quorum = || FieldTable::new().with("x-queue-type", "quorum");
     let unlimited = || quorum().with("x-delivery-limit", -1);
@@ -197,13 +200,13 @@ async fn a_graceful_stop_leaves_the_backlog_in_its_order() {
         ack(taken.remove(0)).await.unwrap();
         source.close().await;
 
-        eventually("the others", || async { fixture.ready().await == 9 }).await;
+        eventually("the other nine messages", || async { fixture.ready().await == 9 }).await;
         let left = empty(&fixture.side, &fixture.queue).await;
         assert_eq!(left, ["1", "2", "3", "4", "5", "6", "7", "8", "9"], "{server:?} {arguments:?}");
     }
 }
 
-/// As when a task is cancelled.
+/// The source is dropped when its task is cancelled.
 #[tokio::test]
 async fn a_source_that_is_dropped_leaves_the_backlog_in_its_order() {
     for (server, arguments) in quorum_queues() {
@@ -214,13 +217,13 @@ async fn a_source_that_is_dropped_leaves_the_backlog_in_its_order() {
         drop(source);
         drop(taken);
 
-        eventually("all of them", || async { fixture.ready().await == 10 }).await;
+        eventually("all ten messages", || async { fixture.ready().await == 10 }).await;
         let left = empty(&fixture.side, &fixture.queue).await;
         assert_eq!(left, ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"], "{server:?} {arguments:?}");
     }
 }
 
-/// Before 4.3 the broker counts whatever comes back, however it does.
+/// Before 4.3 the broker counts every requeue, whatever its cause.
 #[tokio::test]
 async fn graceful_stops_do_not_use_up_the_delivery_limit_from_4_3_on() {
     let arguments = FieldTable::new().with("x-queue-type", "quorum").with("x-delivery-limit", 1);
@@ -232,6 +235,6 @@ async fn graceful_stops_do_not_use_up_the_delivery_limit_from_4_3_on() {
         source.stop().await;
         retry(unseen, Duration::ZERO).await.unwrap();
         source.close().await;
-        eventually("all of them", || async { fixture.ready().await == 10 }).await;
+        eventually("all ten messages", || async { fixture.ready().await == 10 }).await;
     }
 }

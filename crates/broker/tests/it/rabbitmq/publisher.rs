@@ -20,7 +20,7 @@ fn confirmed(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Confirmed(Proof::PublisherConfirm { .. }))
 }
 
-/// Publishes all at once; the outcomes come in the order of the events.
+/// Publishes the events concurrently and returns their outcomes in the same order.
 async fn publish_all(
     fixture: &Fixture,
     destination: &Arc<RabbitMqDestination>,
@@ -36,7 +36,7 @@ async fn publish_all(
     within("all outcomes", flights.join_all()).await
 }
 
-/// amqp-rs/lapin#254, postwait/node-amqp#335: of a thousand in flight exactly the unbound ones are blamed.
+/// amqp-rs/lapin#254, postwait/node-amqp#335: each return must be matched to the right in-flight publish.
 #[tokio::test(flavor = "multi_thread")]
 async fn of_a_thousand_in_flight_exactly_every_seventh_is_unroutable() {
     for server in Server::BOTH {
@@ -56,9 +56,9 @@ async fn of_a_thousand_in_flight_exactly_every_seventh_is_unroutable() {
     }
 }
 
-/// amqp-node/amqplib#115: the ack that follows a return proves nothing.
+/// amqp-node/amqplib#115: the ack that follows a return does not mean that the message was delivered.
 #[tokio::test]
-async fn an_exchange_without_a_queue_is_unroutable_in_both_lanes() {
+async fn an_exchange_without_a_queue_is_unroutable_in_both_publish_modes() {
     for server in Server::BOTH {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
@@ -105,12 +105,11 @@ async fn two_window_channels_confirm_under_their_own_numbers() {
     assert_eq!(numbers.len(), 2);
 }
 
-/// rabbitmq/rabbitmq-server#1812: one message over the broker's size limit takes its channel along. The
-/// others are confirmed or suspects, and alone in quarantine every suspect but the culprit is confirmed.
-///
-/// On one thread the publishes leave in their order, so that the culprit is never the last.
+/// rabbitmq/rabbitmq-server#1812: one oversized message closes its channel. Other messages without a confirm
+/// are then published one at a time, and all but the oversized one succeed. The test uses one thread to keep
+/// the publishes in order, so the oversized message is never last.
 #[tokio::test]
-async fn an_oversized_message_is_isolated_and_its_ninety_nine_neighbours_are_confirmed() {
+async fn an_oversized_message_is_isolated_and_the_other_messages_are_confirmed() {
     // Only version 4 has a default small enough to exceed in a test.
     let fixture = Fixture::new(Server::V4, "quorum").await;
     let options = DestinationOptions { message_bytes_max: Some(usize::MAX), ..fixture.destination_options() };
@@ -123,10 +122,10 @@ async fn an_oversized_message_is_isolated_and_its_ninety_nine_neighbours_are_con
     let neighbours_too =
         || async { fixture.proxy.bytes(Direction::ToServer) > sent + 17 * 1024 * 1024 + 10_000 };
 
-    // Without an answer before the culprit and a neighbour were sent, they are in flight together.
+    // Hold back responses until the large message and another one are both in flight.
     fixture.proxy.set(Direction::ToClient, Flow::Hold);
     let (outcomes, ()) = tokio::join!(publish_all(&fixture, &destination, events), async {
-        eventually("the large message and some of its neighbours are sent", neighbours_too).await;
+        eventually("the large message and some others to be sent", neighbours_too).await;
         fixture.proxy.heal();
     });
 
@@ -136,7 +135,8 @@ async fn an_oversized_message_is_isolated_and_its_ninety_nine_neighbours_are_con
     for (id, outcome) in outcomes {
         let number: usize = id.parse().unwrap();
         let outcome = match outcome {
-            // Refused: the channel was gone before the message's turn came. The relay publishes both again.
+            // `Refused` means that the channel closed before the message was sent. The relay retries both
+            // outcomes.
             Outcome::Unknown(UnknownReason::ChannelClosed(_)) | Outcome::Refused { .. } => {
                 suspects += 1;
                 fixture.publish(&destination, Lane::Quarantine, event(id, payload(number)), "bound").await
@@ -156,7 +156,7 @@ async fn an_oversized_message_is_isolated_and_its_ninety_nine_neighbours_are_con
     assert!(rejected[0].1.contains("406"), "{}", rejected[0].1);
 }
 
-/// With the limit known, nothing is sent at all.
+/// When the limit is known, the message is not sent at all.
 #[tokio::test]
 async fn a_message_over_the_brokers_default_size_is_rejected_unsent() {
     let fixture = Fixture::new(Server::V4, "classic").await;
@@ -168,12 +168,12 @@ async fn a_message_over_the_brokers_default_size_is_rejected_unsent() {
     let Outcome::Rejected { reason } = outcome else { panic!("{outcome:?}") };
     assert!(reason.contains("16777217 bytes") && reason.contains("16777216"), "{reason}");
     let next = fixture.publish(&destination, Lane::Window, event("next", "{}"), "bound").await;
-    assert!(confirmed(&next), "the channel lives: {next:?}");
+    assert!(confirmed(&next), "the channel must stay open: {next:?}");
 }
 
-/// Queue Length Limit page: a full queue answers with a nack, which is the destination's fault.
+/// RabbitMQ docs, "Queue Length Limit": a full queue sends a nack, which is a failure of the destination.
 #[tokio::test]
-async fn a_full_queue_refuses() {
+async fn a_publish_to_a_full_queue_fails() {
     for server in Server::BOTH {
         let arguments = FieldTable::new()
             .with("x-queue-type", "classic")
@@ -191,8 +191,8 @@ async fn a_full_queue_refuses() {
     }
 }
 
-/// rabbitmq/rabbitmq-server#8495: with fan-out one full queue is enough for a nack, although the other took
-/// the message. A nack is Refused, so the row is published again under its id, and consumers tell by it.
+/// rabbitmq/rabbitmq-server#8495: with fan-out, one full queue causes a nack even though the other queue
+/// stored the message. The relay publishes the row again under the same id, so consumers can deduplicate it.
 #[tokio::test]
 async fn a_nack_does_not_mean_that_no_queue_took_the_message() {
     for server in Server::BOTH {
@@ -208,14 +208,14 @@ async fn a_nack_does_not_mean_that_no_queue_took_the_message() {
         let outcome = fixture.publish(&destination, Lane::Window, event("e-1", "{}"), "bound").await;
 
         assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
-        eventually("the copy in the other queue", || async { other.ready().await == 1 }).await;
+        eventually("the message in the other queue", || async { other.ready().await == 1 }).await;
     }
 }
 
-/// MassTransit/MassTransit#6216: a missing exchange closes the channel for all in flight. Alone it is
-/// Unroutable; a healthy destination beside it is not touched.
+/// MassTransit/MassTransit#6216: a missing exchange closes the channel for all in-flight publishes. A message
+/// published alone is reported as `Unroutable`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_exchange_is_told_in_quarantine_and_hurts_no_other_destination() {
+async fn a_missing_exchange_is_reported_in_quarantine_and_affects_no_other_destination() {
     for server in Server::BOTH {
         let fixture = Fixture::new(server, "classic").await;
         let healthy = fixture.destination().await;
@@ -239,7 +239,7 @@ async fn a_missing_exchange_is_told_in_quarantine_and_hurts_no_other_destination
     }
 }
 
-/// A channel that the broker closed is opened again under another identity, and neighbours go through.
+/// The new channel has a different incarnation.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
     for server in Server::BOTH {
@@ -257,7 +257,10 @@ async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
         fixture.side.queue_bind(&fixture.queue, &late, "bound", &FieldTable::new()).await.unwrap();
         let taken = fixture.publish(&destination, Lane::Window, event("early", "{}"), "bound").await;
 
-        assert!(matches!(lost, Outcome::Unroutable { code: 404, .. }), "alone on its channel: {lost:?}");
+        assert!(
+            matches!(lost, Outcome::Unroutable { code: 404, .. }),
+            "the only publish on its channel must be unroutable: {lost:?}"
+        );
         assert!(confirmed(&taken), "{taken:?}");
     }
 }
@@ -271,7 +274,7 @@ async fn a_new_connection_confirms_under_a_new_incarnation() {
         let first = fixture.publish(&destination, Lane::Window, event("a", "{}"), "bound").await;
 
         fixture.proxy.cut(Cut::Reset);
-        within("the loss", destination.readiness_after(&Readiness::Accepting)).await;
+        within("the connection loss", destination.readiness_after(&Readiness::Accepting)).await;
         accepting(&destination).await;
         let second = fixture.publish(&destination, Lane::Window, event("b", "{}"), "bound").await;
 
@@ -281,7 +284,7 @@ async fn a_new_connection_confirms_under_a_new_incarnation() {
                 Outcome::Confirmed(Proof::PublisherConfirm { channel: after, tag: second }),
             ) => {
                 assert_ne!(before, after);
-                assert_eq!(first, second, "tags start over");
+                assert_eq!(first, second, "delivery tags must restart on a new connection");
             }
             other => panic!("{other:?}"),
         }
@@ -313,9 +316,9 @@ async fn the_broker_stores_persistent_messages_with_every_property() {
     }
 }
 
-/// streadway/amqp#76: what does not fit into AMQP is rejected, and the channel stays open.
+/// streadway/amqp#76: properties that do not fit into an AMQP frame must not close the channel.
 #[tokio::test]
-async fn properties_beyond_one_frame_are_rejected_and_the_channel_lives() {
+async fn properties_beyond_one_frame_are_rejected_and_the_channel_stays_open() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     let destination = fixture.destination().await;
     let heavy = Event { headers: vec![("note".into(), "x".repeat(200_000))], ..event("heavy", "{}") };
@@ -330,7 +333,7 @@ async fn properties_beyond_one_frame_are_rejected_and_the_channel_lives() {
     ));
 }
 
-/// Wrong credentials are the destination's fault: refused, said aloud, and no secret in the reason.
+/// Wrong credentials are a failure of the destination. The reason must not reveal the password.
 #[tokio::test]
 async fn wrong_credentials_make_the_destination_unavailable() {
     let fixture = Fixture::new(Server::V4, "classic").await;
@@ -341,7 +344,7 @@ async fn wrong_credentials_make_the_destination_unavailable() {
     let known = Readiness::Unavailable("not connected yet".to_owned());
     let Readiness::Unavailable(reason) = within("the refusal", destination.readiness_after(&known)).await
     else {
-        panic!("it accepts")
+        panic!("expected the destination to be unavailable")
     };
     let outcome = fixture.publish(&destination, Lane::Quarantine, event("e-1", "{}"), "bound").await;
 
@@ -349,8 +352,8 @@ async fn wrong_credentials_make_the_destination_unavailable() {
     assert!(matches!(&outcome, Outcome::Refused { .. }), "{outcome:?}");
 }
 
-/// How many publishes a second go through the port: a window of 256 on a quorum queue. Prints; asserts only that
-/// all are confirmed. Run with `--release -- --nocapture publish_rate`.
+/// Prints the publish rate on a quorum queue. Asserts only that every publish is confirmed. Run with
+/// `--release -- --nocapture publish_rate`.
 #[tokio::test(flavor = "multi_thread")]
 async fn publish_rate_through_the_port_with_a_window_of_256() {
     const WINDOW: usize = 256;

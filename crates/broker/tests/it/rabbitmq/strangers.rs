@@ -1,4 +1,5 @@
-//! Topologies as other people have them, on every version of the broker. What a finding advises is done, and the finding is gone.
+//! Topologies that other applications declared, on every RabbitMQ version. Applying a fix removes its
+//! finding.
 
 use consign_amqp::{
     Channel, ExchangeDeclaration, FieldTable, FieldValue, Properties, Publication, QueueDeclaration,
@@ -24,8 +25,8 @@ async fn check(topology: &Topology, server: Server) -> Vec<Finding> {
     topology.check(&server.connect()).await
 }
 
-/// The codes of what is not in order.
-fn troubles(findings: &[Finding]) -> Vec<&str> {
+/// Returns the codes of the findings that report a problem.
+fn problem_codes(findings: &[Finding]) -> Vec<&str> {
     findings.iter().filter(|finding| finding.severity > Severity::Fine).map(|finding| finding.code).collect()
 }
 
@@ -42,10 +43,10 @@ fn fix<'a>(findings: &'a [Finding], code: &str) -> &'a str {
     &found.unwrap_or_else(|| panic!("no {code}: {findings:#?}")).fix
 }
 
-/// T08, celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473: a queue that somebody declared with arguments
-/// of his own.
+/// celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473: a queue declared with custom
+/// arguments.
 #[tokio::test]
-async fn an_argument_that_the_broker_has_can_be_written_down_as_the_finding_says() {
+async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() {
     let cases: [(QueueKind, &str, FieldValue, &str); 5] = [
         (QueueKind::Classic, "x-max-priority", 10.into(), "arguments = { \"x-max-priority\" = 10 }"),
         (
@@ -91,9 +92,9 @@ async fn an_argument_that_the_broker_has_can_be_written_down_as_the_finding_says
     }
 }
 
-/// T12, spring-projects/spring-amqp#3428: what others own is there or not, and that is all.
+/// spring-projects/spring-amqp#3428: consign only checks that external queues and exchanges exist.
 #[tokio::test]
-async fn a_queue_and_an_exchange_of_others_must_be_there_and_are_neither_made_nor_judged() {
+async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compared() {
     for server in Server::ALL {
         let (queue, exchange, side) = (unique("theirs"), unique("theirs"), side(server).await);
         let theirs = Topology {
@@ -121,12 +122,12 @@ async fn a_queue_and_an_exchange_of_others_must_be_there_and_are_neither_made_no
         side.exchange_delete(&exchange, false).await.unwrap();
         assert!(matches!(&absent, TopologyError::Refused { code: 404, .. }), "{absent}");
         assert!(absent.to_string().contains("external exchange"), "{absent}");
-        assert_eq!(troubles(&missing), ["exchange-missing", "queue-missing"], "{missing:#?}");
-        assert_eq!((applied, troubles(&there)), (Ok(()), vec![]), "{server:?}");
+        assert_eq!(problem_codes(&missing), ["exchange-missing", "queue-missing"], "{missing:#?}");
+        assert_eq!((applied, problem_codes(&there)), (Ok(()), vec![]), "{server:?}");
     }
 }
 
-/// "T11 and smaller": the queues of a service that only publishes belong to other teams.
+/// The queues of a service that only publishes belong to other teams.
 #[tokio::test]
 async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
     for server in Server::ALL {
@@ -138,13 +139,13 @@ async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
         let findings = check(&topology, server).await;
 
         side(server).await.exchange_delete(&name, false).await.unwrap();
-        assert_eq!(troubles(&findings), Vec::<&str>::new(), "{findings:#?}");
+        assert_eq!(problem_codes(&findings), Vec::<&str>::new(), "{findings:#?}");
     }
 }
 
-/// M10: policies are how RabbitMQ's own pages set dead letters and limits, and nobody sees them over AMQP.
+/// RabbitMQ's docs recommend policies for dead-lettering and limits, and policies are invisible over AMQP.
 #[tokio::test]
-async fn a_queue_whose_dead_letters_a_policy_may_set_is_no_error() {
+async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
     for server in Server::ALL {
         let (name, connect) = (unique("by-policy"), server.connect());
         let topology =
@@ -154,16 +155,18 @@ async fn a_queue_whose_dead_letters_a_policy_may_set_is_no_error() {
         let findings = check(&topology, server).await;
 
         side(server).await.queue_delete(&name, false, false).await.unwrap();
-        let limit =
-            findings.iter().find(|finding| finding.code == "delivery-limit-loses").expect("it is told");
+        let limit = findings
+            .iter()
+            .find(|finding| finding.code == "delivery-limit-loses")
+            .expect("the finding exists");
         assert!(limit.text.contains("unless a policy says otherwise"), "{limit:?}");
         assert_eq!(errors(&findings), Vec::<&str>::new(), "{server:?}: {findings:#?}");
     }
 }
 
-/// A queue behind two exchanges, one of which routes by headers.
+/// One queue is bound to two exchanges, one of which routes by headers.
 #[tokio::test]
-async fn bindings_to_several_exchanges_and_by_headers_take_what_they_say() {
+async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
     for server in Server::ALL {
         let (keys, headers, queue) = (unique("keys"), unique("headers"), unique("bound"));
         let arguments =
@@ -217,9 +220,10 @@ async fn bindings_to_several_exchanges_and_by_headers_take_what_they_say() {
     }
 }
 
-/// M14: 3.10 and 4.0 close the whole connection over it, 4.3 the channel. No server of the tests has the plugin.
+/// 3.10 and 4.0 close the connection on an unknown exchange type, and 4.3 closes the channel. No test server
+/// has the plugin.
 #[tokio::test]
-async fn an_exchange_type_without_its_plugin_is_named_and_holds_up_nothing_else() {
+async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else() {
     for server in Server::ALL {
         const PLUGIN: &str = "rabbitmq-plugins enable rabbitmq_consistent_hash_exchange";
         let (hashed, plain, queue) = (unique("hashed"), unique("plain"), unique("behind"));
@@ -244,13 +248,17 @@ async fn an_exchange_type_without_its_plugin_is_named_and_holds_up_nothing_else(
             text.contains("unknown exchange type 'x-consistent-hash'") && text.contains(PLUGIN),
             "{text}"
         );
-        assert_eq!(errors(&after), ["exchange-type-unknown"], "{server:?}: the rest was made");
+        assert_eq!(
+            errors(&after),
+            ["exchange-type-unknown"],
+            "{server:?}: the rest of the topology must be created"
+        );
     }
 }
 
-/// The broker says "none" for an argument that only spells out what it does anyway.
+/// The broker reports "none" for an undeclared argument, even if the configured value is the default.
 #[tokio::test]
-async fn what_is_the_default_may_be_written_for_a_queue_that_exists_without_it() {
+async fn a_default_value_may_be_configured_for_a_queue_declared_without_it() {
     for server in Server::ALL {
         for kind in [QueueKind::Classic, QueueKind::Quorum] {
             let (name, side) = (unique("limited"), side(server).await);
@@ -270,9 +278,8 @@ async fn what_is_the_default_may_be_written_for_a_queue_that_exists_without_it()
     }
 }
 
-/// Each finding about a queue alone, and the queue after its fix.
 #[tokio::test]
-async fn what_is_wrong_with_a_queue_is_gone_after_the_fix() {
+async fn queue_findings_disappear_after_their_fix() {
     let quorum = || Queue::durable("of-nobody", QueueKind::Quorum);
     let classic = || Queue::durable("of-nobody", QueueKind::Classic);
     let strategy = Queue {
@@ -324,9 +331,9 @@ async fn what_is_wrong_with_a_queue_is_gone_after_the_fix() {
     }
 }
 
-/// Whatever a broker refuses is foretold, and nothing that it takes: each argument on each type of queue.
+/// Tries each argument on each queue type. A finding must predict exactly those that the broker rejects.
 #[tokio::test]
-async fn the_arguments_of_every_type_of_queue_are_what_each_version_takes() {
+async fn findings_predict_which_queue_arguments_each_version_rejects() {
     let samples: [(&str, FieldValue); 24] = [
         ("x-dead-letter-exchange", "dead".into()),
         ("x-single-active-consumer", true.into()),
@@ -372,7 +379,7 @@ async fn the_arguments_of_every_type_of_queue_are_what_each_version_takes() {
                 if taken.is_ok() {
                     channel.queue_delete(&name, false, false).await.unwrap();
                 }
-                // A version that knows an argument for no type at all keeps it and does nothing.
+                // A version that does not know an argument accepts and ignores it.
                 let ignored = foretold && taken.is_ok() && server != Server::V43;
                 if !ignored && foretold != taken.is_err() {
                     surprises.push(format!("{server:?} {kind:?} {argument}: {taken:?}"));
@@ -386,10 +393,10 @@ async fn the_arguments_of_every_type_of_queue_are_what_each_version_takes() {
     assert_eq!(surprises, Vec::<String>::new());
 }
 
-/// `return_one` in `rabbit_fifo.erl`: why `delivery_limit = 0` is refused without a dead-letter exchange. From 4.3 on only a
-/// lost connection counts.
+/// `return_one` in `rabbit_fifo.erl`: this is why `delivery_limit = 0` requires a dead-letter exchange. Since
+/// 4.3 only a lost connection counts.
 #[tokio::test]
-async fn a_delivery_limit_of_none_at_all_loses_what_a_consumer_held() {
+async fn a_delivery_limit_of_zero_loses_unacknowledged_messages() {
     for server in Server::BOTH {
         let (name, side) = (unique("zero"), side(server).await);
         let queue = Queue { delivery_limit: Some(0), ..Queue::durable(name.clone(), QueueKind::Quorum) };
@@ -406,8 +413,10 @@ async fn a_delivery_limit_of_none_at_all_loses_what_a_consumer_held() {
         }
         let consumer = server.open().await.open_channel().await.unwrap();
         drop((consumer.get(&name).await.unwrap(), consumer));
-        eventually("its end", || async { side.queue_declare_passive(&name).await.unwrap().messages == 2 })
-            .await;
+        eventually("the message to be dropped", || async {
+            side.queue_declare_passive(&name).await.unwrap().messages == 2
+        })
+        .await;
 
         side.queue_delete(&name, false, false).await.unwrap();
         assert!(errors(&check(&of(queue), server).await).contains(&"delivery-limit-drops"), "{server:?}");

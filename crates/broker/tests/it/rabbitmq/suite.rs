@@ -70,12 +70,12 @@ impl BrokerFixture for RabbitMq {
         self.fixture.ready().await
     }
 
-    /// What a client sees of an orderly restart: what was under way arrives, then connections end and are refused
-    /// for a while. The server is shared with other tests and lives on.
+    /// Simulates a graceful restart: in-flight data arrives, then connections close and are rejected for a
+    /// while. The shared server keeps running.
     async fn restart(&self) {
         let proxy = &self.fixture.proxy;
         let (mut seen, mut silent) = (0, 0);
-        eventually("silence on the wire", || {
+        eventually("network traffic to stop", || {
             let now = proxy.bytes(Direction::ToServer);
             silent = if now == seen { silent + 1 } else { 0 };
             seen = now;

@@ -8,7 +8,7 @@ use consign_core::finding::{Finding, Severity};
 
 use super::fixture::{Server, unique};
 
-/// A topology under names of its own; what it made is deleted by [`Names::delete`].
+/// A topology with unique names. [`Names::delete`] removes it from the broker.
 struct Names {
     exchange: String,
     dead: String,
@@ -80,7 +80,7 @@ fn errors(findings: &[Finding]) -> Vec<(&str, &str)> {
 }
 
 #[tokio::test]
-async fn what_apply_made_is_found_as_configured_and_applying_again_changes_nothing() {
+async fn an_applied_topology_matches_the_config_and_applying_again_changes_nothing() {
     for server in Server::BOTH {
         let (names, connect) = (Names::new(), server.connect());
         let topology = names.topology();
@@ -124,7 +124,7 @@ async fn apply_binds_so_that_messages_arrive() {
 }
 
 #[tokio::test]
-async fn checking_an_empty_broker_reports_everything_as_missing_and_makes_nothing() {
+async fn checking_an_empty_broker_reports_everything_as_missing_and_creates_nothing() {
     for server in Server::BOTH {
         let (names, connect) = (Names::new(), server.connect());
 
@@ -167,14 +167,16 @@ async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
             (argument.as_str(), wanted.as_str(), found.as_str()),
             ("x-queue-type", "quorum", "classic")
         );
-        let finding = checked.iter().find(|finding| finding.code == "queue-differs").expect("it differs");
+        let finding =
+            checked.iter().find(|finding| finding.code == "queue-differs").expect("a queue-differs finding");
         assert!(finding.subject.contains(&name) && finding.text.contains("x-queue-type"), "{finding:?}");
     }
 }
 
-/// What a quorum queue does with a message that comes back again and again, and whether consign is earlier.
+/// The finding says what happens to a message that keeps being requeued, and whether consign dead-letters it
+/// first.
 #[tokio::test]
-async fn the_delivery_limit_that_holds_is_reported_with_what_it_means_for_consumers() {
+async fn the_effective_delivery_limit_is_reported_with_its_consequences() {
     for server in Server::BOTH {
         let (name, connect) = (unique("limit"), server.connect());
         let queue = Queue::durable(name.clone(), QueueKind::Quorum);
@@ -192,7 +194,7 @@ async fn the_delivery_limit_that_holds_is_reported_with_what_it_means_for_consum
             Server::V4 | Server::V43 => [false, true, true],
         };
         assert_eq!(codes.map(told), expected, "{server:?}: {findings:#?}");
-        assert!(told("queue-as-configured"), "attempts are no argument of the queue");
+        assert!(told("queue-as-configured"), "attempts are not a queue argument");
     }
 }
 

@@ -23,10 +23,10 @@ use super::fixture::{Fixture, QUEUES};
 use super::{Mode, unique};
 use crate::events::{ack, event, eventually, next, retry, within};
 
-/// Short, and some seconds longer than a poll: a message counts as held from the moment it was asked for.
+/// A few seconds longer than a poll, because the invisible time starts when the poll does.
 const INVISIBLE: Duration = Duration::from_secs(8);
 
-/// A topic and a group that begins at its start.
+/// A topic, and a consumer group that reads it from the beginning.
 pub struct World {
     fixture: Fixture,
     destination: RocketMqDestination,
@@ -78,12 +78,12 @@ impl World {
         RocketMqSource::start(self.options()).await.unwrap()
     }
 
-    /// As before `topology apply`.
+    /// Restores the state before `topology apply`.
     pub async fn delete_group(&self) {
         self.fixture.admin.delete_group(&self.group).await.unwrap();
     }
 
-    /// As `topology apply` makes it, with what was sent meanwhile.
+    /// Creates the group as `topology apply` does, including messages that were already sent.
     pub async fn make_group(&self) {
         self.fixture.admin.create_group(&self.group, self.ordered, 16).await.unwrap();
         self.begin_at_the_start(&self.group, &self.fixture.topic, QUEUES).await;
@@ -99,16 +99,16 @@ fn id(message: &Message) -> &str {
     message.id.as_deref().expect("every event has an id")
 }
 
-/// That nothing more comes within the time in which a redelivery would have come.
+/// Asserts that no delivery arrives within the time that a redelivery would take.
 async fn assert_silent(source: &mut RocketMqSource) {
     let more = tokio::time::timeout(INVISIBLE * 3, source.next()).await;
     if let Ok(Some(delivery)) = more {
-        panic!("{} came again: attempt {}", id(&delivery.message), delivery.message.delivery_count);
+        panic!("{} was redelivered: attempt {}", id(&delivery.message), delivery.message.delivery_count);
     }
 }
 
 #[tokio::test]
-async fn a_message_arrives_as_the_event_it_was_and_once_acknowledged_never_again() {
+async fn a_message_arrives_unchanged_and_is_not_redelivered_after_its_ack() {
     let world = World::new(false).await;
     world.publish(event("e-1", r#"{"amount": 5}"#)).await;
     let mut source = world.source().await;
@@ -130,8 +130,8 @@ async fn a_message_arrives_as_the_event_it_was_and_once_acknowledged_never_again
     within("the close", source.close()).await;
 }
 
-/// apache/rocketmq-clients#951, apache/rocketmq#9583: a handler that takes longer than the invisible time keeps its
-/// message by one extension, and the acknowledgement by the new handle counts.
+/// apache/rocketmq-clients#951, apache/rocketmq#9583: the source extends the invisible time and acknowledges
+/// with the new receipt handle.
 #[tokio::test]
 async fn a_slow_handler_keeps_its_message_beyond_the_invisible_time() {
     let world = World::new(false).await;
@@ -139,18 +139,18 @@ async fn a_slow_handler_keeps_its_message_beyond_the_invisible_time() {
     let mut source = world.source().await;
     let slow = next(&mut source).await;
 
-    // Long enough for the first time and short enough for the extended one.
+    // Longer than the original invisible time, but shorter than the extended one.
     let meanwhile = tokio::time::timeout(INVISIBLE * 2, source.next()).await;
 
-    assert!(meanwhile.is_err(), "it came again while it was held");
+    assert!(meanwhile.is_err(), "the message was redelivered while it was being handled");
     ack(slow).await.expect("the handle is the newest");
     assert_silent(&mut source).await;
 }
 
-/// apache/rocketmq#9170: what SDKs do not survive. Handles belong to messages, so that one taken before the connection
-/// was lost settles after it.
+/// apache/rocketmq#9170: the SDKs do not recover from this. Receipt handles belong to messages, so they stay
+/// valid across connections.
 #[tokio::test]
-async fn a_source_lives_on_after_its_connections_are_lost_and_its_receipts_stay_good() {
+async fn a_source_survives_lost_connections_and_its_receipts_stay_valid() {
     let world = World::new(false).await;
     let mut options = world.options();
     options.invisible = Duration::from_mins(1);
@@ -159,7 +159,7 @@ async fn a_source_lives_on_after_its_connections_are_lost_and_its_receipts_stay_
     let held = next(&mut source).await;
 
     world.fixture.proxy.cut(Cut::Reset);
-    ack(held).await.expect("the handle is good");
+    ack(held).await.expect("the receipt handle is valid");
     eventually("a publish that is confirmed", || async {
         let outcome = world.fixture.publish(&world.destination, Lane::Window, event("after", "{}")).await;
         matches!(outcome, Outcome::Confirmed(_))
@@ -167,12 +167,12 @@ async fn a_source_lives_on_after_its_connections_are_lost_and_its_receipts_stay_
     .await;
 
     let after = next(&mut source).await;
-    assert_eq!(id(&after.message), "after", "the acknowledged one does not come again");
+    assert_eq!(id(&after.message), "after", "the acknowledged message must not be redelivered");
     ack(after).await.unwrap();
     within("the close", source.close()).await;
 }
 
-/// The next message of a group waits for the one before it, also while that is refused again and again.
+/// The next message of a group waits for its predecessor, even while that one keeps failing.
 #[tokio::test]
 async fn an_ordered_group_keeps_its_order_around_a_message_that_fails() {
     let world = World::new(true).await;
@@ -210,7 +210,7 @@ async fn an_ordered_group_keeps_its_order_around_a_message_that_fails() {
     assert_silent(&mut source).await;
 }
 
-/// apache/rocketmq#8154: a group that is not ordered at the broker delivers side by side, whatever the topic is.
+/// apache/rocketmq#8154: an unordered consumer group delivers concurrently, whatever the topic's type.
 #[tokio::test]
 async fn an_ordered_source_takes_nothing_from_a_group_that_the_broker_does_not_order() {
     let mut world = World::new(false).await;
@@ -220,10 +220,10 @@ async fn an_ordered_source_takes_nothing_from_a_group_that_the_broker_does_not_o
 
     let came = tokio::time::timeout(INVISIBLE, source.next()).await;
 
-    assert!(came.is_err(), "it was delivered without an order");
+    assert!(came.is_err(), "an unordered group delivered a message to an ordered source");
 }
 
-/// Only what the filter says comes; its members must all say the same.
+/// All members of a consumer group must use the same filter.
 #[tokio::test]
 async fn a_source_takes_the_tags_of_its_filter() {
     let world = World::new(false).await;
@@ -245,9 +245,9 @@ async fn a_source_takes_the_tags_of_its_filter() {
     assert_silent(&mut source).await;
 }
 
-/// I22: the record is committed, then the message is in the group's dead-letter topic, and never comes again.
+/// The dead letter is committed to the database before the message is moved.
 #[tokio::test]
-async fn a_message_that_is_given_up_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
+async fn a_dead_letter_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
     let world = World::new(false).await;
     world.publish(event("poison", "not json")).await;
     let mut source = world.source().await;
@@ -267,7 +267,7 @@ async fn a_message_that_is_given_up_is_recorded_and_moved_to_the_groups_dead_let
     .await;
 }
 
-/// A group's own limit: what was delivered that often goes to its dead-letter topic without this side's doing.
+/// The broker itself dead-letters a message that reaches the group's delivery limit.
 #[tokio::test]
 async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     let world = World::new(false).await;
@@ -296,12 +296,12 @@ async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     };
     let found = told().await;
     assert!(found.as_ref().is_some_and(|text| text.starts_with("1 dead letter is in")), "{found:?}");
-    // What the finding says to do at the end.
+    // The last step of the finding's fix.
     admin.delete_topic(&topic).await.unwrap();
     assert_eq!(told().await, None);
 }
 
-/// A store whose only use is that its dead records are committed.
+/// A store that is used only to commit dead letters.
 #[derive(Clone, Copy, Debug)]
 struct Recording;
 

@@ -24,7 +24,7 @@ fn is_confirmed(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Confirmed(Proof::Stored { .. }))
 }
 
-/// Publishes all at once; gives the outcomes in the order of the events.
+/// Publishes the events concurrently and returns their outcomes in the same order.
 async fn publish_all(
     fixture: &Arc<Fixture>,
     destination: &Arc<RocketMqDestination>,
@@ -62,7 +62,7 @@ async fn a_message_is_stored_under_the_events_id_with_its_keys_tag_and_propertie
     }
 
     let stored = fixture.stored(2).await;
-    assert_eq!(ids(&stored), [&id, &id], "every copy of an event has its id");
+    assert_eq!(ids(&stored), [&id, &id], "every duplicate must carry the event's id");
     for message in stored {
         assert_eq!(message.keys().collect::<Vec<_>>(), [id.as_str(), "order%2042:%20bezahlt"]);
         assert_eq!(message.tag(), Some("OrderPaid"));
@@ -93,9 +93,10 @@ async fn many_publishes_at_once_share_requests_and_each_is_stored_once() {
     }
 }
 
-/// apache/rocketmq#9595, #8546: a missing topic is no fault of the message, and of no other message at all.
+/// apache/rocketmq#9595, #8546: a missing topic is not the message's fault and must not affect other
+/// messages.
 #[tokio::test]
-async fn a_missing_topic_is_unroutable_and_its_neighbours_are_confirmed() {
+async fn a_missing_topic_is_unroutable_and_other_messages_are_confirmed() {
     let fixture = Arc::new(Fixture::new(TopicKind::Normal).await);
     let destination = Arc::new(fixture.destination().await);
     let missing = unique("missing");
@@ -112,7 +113,7 @@ async fn a_missing_topic_is_unroutable_and_its_neighbours_are_confirmed() {
     assert_eq!(ids(&fixture.stored(2).await), ["kept", "kept"]);
 }
 
-/// The topic is at fault, not the messages: a backlog must outlive it.
+/// The topic is misconfigured, so the backlog must not be dead-lettered.
 #[tokio::test]
 async fn a_topic_of_another_type_is_unroutable_for_each_message() {
     let fixture = Arc::new(Fixture::new(TopicKind::Fifo).await);
@@ -128,7 +129,7 @@ async fn a_topic_of_another_type_is_unroutable_for_each_message() {
     fixture.stored(0).await;
 }
 
-/// apache/rocketmq#10924: a batch ignores the groups of its messages.
+/// apache/rocketmq#10924: a batch ignores the message groups of its messages.
 #[tokio::test]
 async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
     const AGGREGATES: usize = 8;
@@ -139,7 +140,7 @@ async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
     let mut flights = JoinSet::new();
     for aggregate in 0..AGGREGATES {
         let (fixture, destination) = (Arc::clone(&fixture), Arc::clone(&destination));
-        // Some are too long for a message group.
+        // Some names are too long for a message group.
         let name = format!("{aggregate}{}", "x".repeat(aggregate * 20));
         flights.spawn(async move {
             for step in 0..STEPS {
@@ -168,9 +169,9 @@ async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
     }
 }
 
-/// What comes behind a message of its group waits for it, and does not overtake it when it fails.
+/// A message waits for its predecessor in the group, and does not overtake it if the predecessor fails.
 #[tokio::test]
-async fn a_group_behind_a_message_without_a_confirm_is_turned_back() {
+async fn messages_behind_an_unconfirmed_one_in_their_group_are_not_sent() {
     let fixture = Arc::new(Fixture::new(TopicKind::Fifo).await);
     let options = DestinationOptions {
         message_type: MessageType::Fifo,
@@ -178,7 +179,7 @@ async fn a_group_behind_a_message_without_a_confirm_is_turned_back() {
         ..fixture.options()
     };
     let destination = Arc::new(fixture.destination_with(options).await);
-    // The proxy refuses the first for its body; both are of one aggregate.
+    // The proxy rejects the first message for its size. Both belong to one aggregate.
     let too_large = event("first", vec![b'x'; 4 * 1024 * 1024 + 1]);
 
     let outcomes = publish_all(&fixture, &destination, vec![too_large, event("second", "{}")]).await;
@@ -190,13 +191,15 @@ async fn a_group_behind_a_message_without_a_confirm_is_turned_back() {
             Outcome::Rejected { .. } => "rejected",
             Outcome::Refused { .. } => "refused",
             Outcome::Unroutable { .. } | Outcome::Unknown(_) => "open",
-            Outcome::Declined { .. } | Outcome::Doubtful { .. } => unreachable!("only providers say that"),
+            Outcome::Declined { .. } | Outcome::Doubtful { .. } => {
+                unreachable!("only HTTP destinations return these outcomes")
+            }
         })
         .collect();
-    // Which of two that start at once is first is not said.
+    // Two concurrent publishes can start in either order.
     assert!(order == ["rejected", "refused"] || order == ["rejected", "confirmed"], "{outcomes:?}");
     let later = fixture.publish(&destination, Lane::Window, event("third", "{}")).await;
-    assert!(is_confirmed(&later), "the group goes on: {later:?}");
+    assert!(is_confirmed(&later), "the group must accept later messages: {later:?}");
 }
 
 #[tokio::test]
@@ -204,7 +207,7 @@ async fn a_delayed_message_waits_in_the_broker_and_a_delay_beyond_its_limit_is_u
     let fixture = Fixture::new(TopicKind::Delay).await;
     let with = |message_type| DestinationOptions { message_type, ..fixture.options() };
     let past = fixture.destination_with(with(MessageType::Delay(Duration::from_mins(1)))).await;
-    // The event is of 2024: this far ahead of it lies the far future.
+    // The event is dated 2024, so this delay ends far in the future.
     let far = MessageType::Delay(Duration::from_hours(20 * 365 * 24));
     let future = fixture.destination_with(with(far)).await;
 
@@ -219,12 +222,12 @@ async fn a_delayed_message_waits_in_the_broker_and_a_delay_beyond_its_limit_is_u
     assert_eq!(ids(&fixture.stored(1).await), ["at once"]);
 }
 
-/// apache/rocketmq-clients#872: the other end is gone, and nobody says so.
+/// apache/rocketmq-clients#872: the peer disappears without closing the connection.
 #[tokio::test]
-async fn a_connection_that_went_silent_is_given_up_for_another_one() {
+async fn an_unresponsive_connection_is_replaced() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let mut options = fixture.options();
-    // The next connection begins in the silence too, and is waited for that long.
+    // The next connection also gets no response at first, so it needs the default timeout.
     options.connect.request_timeout = Options::default().request_timeout;
     let destination = fixture.destination_with(options).await;
     let publish = |id| fixture.publish(&destination, Lane::Window, event(id, "{}"));
@@ -236,15 +239,15 @@ async fn a_connection_that_went_silent_is_given_up_for_another_one() {
         fixture.proxy.set(direction, Flow::Swallow);
     }
     eventually("another connection", || async { fixture.proxy.connections() > connections }).await;
-    // What was swallowed is missing in the old stream for ever.
+    // The dropped bytes never arrive on the old connection.
     fixture.proxy.heal();
 
     eventually("a confirm", || async { is_confirmed(&publish("after").await) }).await;
 }
 
-/// The limits that are checked here are those of the server: what is allowed by them is taken.
+/// The client's limits must match the server's.
 #[tokio::test]
-async fn the_largest_body_and_the_most_properties_are_taken() {
+async fn the_largest_body_and_the_most_properties_are_accepted() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let destination = fixture.destination().await;
     let body = Bytes::from(vec![b'x'; 4 * 1024 * 1024]);
@@ -266,11 +269,11 @@ async fn the_largest_body_and_the_most_properties_are_taken() {
     }
     let stored = fixture.stored(3).await;
     let large = stored.iter().find(|message| message.message_id() == Some("large")).unwrap();
-    assert!(large.body == body, "the bytes are the same");
+    assert!(large.body == body, "the stored body differs");
 }
 
 #[tokio::test]
-async fn an_empty_payload_is_rejected_or_stored_as_a_byte_that_says_so() {
+async fn an_empty_payload_is_rejected_or_stored_as_a_placeholder_byte() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let strict = fixture.destination().await;
     let placing = fixture

@@ -1,4 +1,4 @@
-//! Ways in which messages were lost: attempts that no handler had.
+//! A delivery that no handler processed must not count as an attempt.
 
 use std::time::Duration;
 
@@ -10,19 +10,19 @@ use crate::events::{ack, event, next, retry, within};
 
 const MESSAGES: usize = 3;
 
-/// How often each message was delivered, as its next consumer is told, after one was stopped that had begun none of them. The
-/// last number is that of a message which the next consumer refused once.
+/// Stops a consumer before it handles any message, and returns the delivery counts that the next consumer
+/// sees. The last count belongs to a message that the next consumer failed once.
 async fn counted_after_a_stop(mode: Mode, ordered: bool) -> [u32; MESSAGES + 1] {
     let mut world = World::through(mode, ordered).await;
     if !ordered {
-        // The counts are exact here, and a message whose time ends is counted once more.
+        // The test needs exact counts, and an expired invisible time would add one.
         world.invisible = Duration::from_mins(1);
     }
     for number in 0..MESSAGES {
         world.publish(event(format!("e-{number}"), "{}")).await;
     }
     let mut stopped = world.source().await;
-    // One is in a lane of the consumer, the others have not left the source.
+    // One message is in a worker queue. The others are still in the source.
     let unbegun = next(&mut stopped).await;
     stopped.stop().await;
     retry(unbegun, Duration::ZERO).await.unwrap();
@@ -43,22 +43,30 @@ async fn counted_after_a_stop(mode: Mode, ordered: bool) -> [u32; MESSAGES + 1] 
     counts
 }
 
-/// Each stop cost the messages that a consumer had not begun one or two of their attempts, until the first refusal was their
-/// last. A broker does not count what is given back suspended (`PopReviveService` of apache/rocketmq).
+/// Otherwise restarts would use up the attempts, and the first real failure would dead-letter the message.
+/// The broker does not count messages returned as suspended (`PopReviveService` of apache/rocketmq).
 #[tokio::test]
-async fn a_stopped_consumer_costs_the_messages_that_it_never_tried_no_attempt() {
-    assert_eq!(counted_after_a_stop(Mode::Local, false).await, [1, 1, 1, 2], "and a refusal counts");
+async fn stopping_a_consumer_uses_no_attempt_of_untried_messages() {
+    assert_eq!(
+        counted_after_a_stop(Mode::Local, false).await,
+        [1, 1, 1, 2],
+        "only the failed delivery may be counted"
+    );
 }
 
-/// A proxy in cluster mode tells its broker in another way.
+/// A proxy in cluster mode uses a different request to return a message to its broker.
 #[tokio::test]
-async fn a_stopped_consumer_costs_its_messages_no_attempt_in_cluster_mode() {
-    assert_eq!(counted_after_a_stop(Mode::Cluster, false).await, [1, 1, 1, 2], "and a refusal counts");
+async fn stopping_a_consumer_uses_no_attempt_in_cluster_mode() {
+    assert_eq!(
+        counted_after_a_stop(Mode::Cluster, false).await,
+        [1, 1, 1, 2],
+        "only the failed delivery may be counted"
+    );
 }
 
-/// The limit that docs/guides/rocketmq.md names (`ChangeInvisibleTimeProcessor` of apache/rocketmq).
+/// A limitation documented in docs/guides/rocketmq.md (`ChangeInvisibleTimeProcessor` of apache/rocketmq).
 #[tokio::test]
-async fn an_ordered_group_counts_also_what_a_stopped_consumer_never_tried() {
+async fn an_ordered_group_counts_untried_messages_of_a_stopped_consumer() {
     let counts = counted_after_a_stop(Mode::Local, true).await;
 
     assert!(counts[0] > 1, "{counts:?}");

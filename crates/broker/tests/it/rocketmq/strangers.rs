@@ -1,4 +1,4 @@
-//! What a cluster does in other people's hands.
+//! Misconfigured clusters: groups created late, colliding retry topics, and clock skew.
 
 use std::num::NonZeroU16;
 use std::time::{Duration, SystemTime};
@@ -16,15 +16,15 @@ use super::fixture::{Fixture, QUEUES};
 use super::{Mode, unique};
 use crate::events::{PUBLISH_WAIT, ack, event, eventually, next, retry, within};
 
-/// R8 (`createDefaultConsumerSettingsBuilder` of apache/rocketmq): for a group that is not there a proxy says "not ordered", and it
-/// never says anything else by itself. A consumer that was started before `topology apply` stood still for five minutes.
+/// `createDefaultConsumerSettingsBuilder` of apache/rocketmq: the proxy reports a missing group as unordered
+/// and sends no update later. A consumer started before `topology apply` would stall for five minutes.
 async fn a_group_made_late_is_consumed_at_once(mode: Mode) {
     let world = World::through(mode, true).await;
     world.delete_group().await;
     let mut source = world.source().await;
-    // Longer than it takes to hear that the group is not ordered.
+    // Long enough for the proxy to report the group as unordered.
     let early = tokio::time::timeout(Duration::from_secs(5), source.next()).await;
-    assert!(early.is_err(), "there is no group yet");
+    assert!(early.is_err(), "a message arrived before the group existed");
 
     world.make_group().await;
     world.publish(event("late", "{}")).await;
@@ -45,10 +45,10 @@ async fn an_ordered_group_made_after_its_consumer_is_consumed_at_once_in_cluster
     a_group_made_late_is_consumed_at_once(Mode::Cluster).await;
 }
 
-/// Why the config refuses two such groups (`KeyBuilder` of apache/rocketmq): `%RETRY%a_b_c` is where group `a` finds what it refused
-/// of topic `b_c`, and group `a_b` what it refused of topic `c`.
+/// The config rejects such pairs of groups (`KeyBuilder` of apache/rocketmq): `%RETRY%a_b_c` is the retry
+/// topic of group `a` for topic `b_c`, and also of group `a_b` for topic `c`.
 #[tokio::test]
-async fn a_refused_message_reaches_another_group_whose_retry_topic_has_the_same_name() {
+async fn a_failed_message_reaches_another_group_whose_retry_topic_has_the_same_name() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let (short, long) = (fixture.topic.clone(), format!("b_{}", fixture.topic));
     fixture.create_topic(&long, TopicKind::Normal).await;
@@ -80,10 +80,10 @@ async fn a_refused_message_reaches_another_group_whose_retry_topic_has_the_same_
     assert_eq!(next(&mut other).await.message.id.as_deref(), Some("foreign"));
 }
 
-/// R13 (`EndTransactionProcessor`): the commits of a host whose clock was a minute behind were refused without a word.
+/// `EndTransactionProcessor` silently rejects commits from a host whose clock is a minute behind.
 #[tokio::test]
-#[expect(clippy::disallowed_methods, reason = "a message carries the date of its producer")]
-async fn a_producer_whose_clock_is_behind_is_told_until_it_is_right() {
+#[expect(clippy::disallowed_methods, reason = "a message carries its producer's timestamp")]
+async fn a_producer_clock_that_is_behind_is_reported_until_it_is_corrected() {
     let fixture = Fixture::new(TopicKind::Transaction).await;
     let topic = Topic { name: fixture.topic.clone(), kind: TopicKind::Transaction, queues: QUEUES };
     let transactions = Transactions {
@@ -108,7 +108,7 @@ async fn a_producer_whose_clock_is_behind_is_told_until_it_is_right() {
         findings.into_iter().any(|finding| finding.code == "producer-clock")
     };
 
-    // It goes on sending: only the newest half messages are looked at, and all tests write theirs into one queue.
+    // Keep sending, because the check reads only the newest half messages and all tests share one queue.
     let told_of_a_further_one = async || {
         begin(60).await;
         told().await

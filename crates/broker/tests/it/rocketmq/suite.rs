@@ -1,5 +1,5 @@
-//! The broker suite on a real cluster, through both kinds of proxies. The queue is a topic and a consumer group of it: one without
-//! order, and one of message groups that are consumed in theirs.
+//! The broker suite on a real cluster, through both proxy modes. The suite's queue is a topic with a consumer
+//! group, either unordered or ordered by message group.
 
 use std::num::NonZeroU16;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,8 +25,8 @@ consign_conformance::broker_suite!(
     RocketMq,
     Way { mode: Mode::Cluster, in_order: false }
 );
-// One of both is enough here: how a proxy in cluster mode sends and gives back without an order is asked in `losses` and by the
-// client's own tests.
+// One combination per proxy mode is enough. `attempts` and the client's own tests cover unordered use in
+// cluster mode.
 consign_conformance::broker_suite!(
     in_order_on_5_in_cluster_mode,
     RocketMq,
@@ -36,7 +36,7 @@ consign_conformance::broker_suite!(
 #[derive(Clone, Copy)]
 struct Way {
     mode: Mode,
-    /// Of each message group.
+    /// Whether each message group is consumed in order.
     in_order: bool,
 }
 
@@ -54,7 +54,7 @@ fn topic_kind(in_order: bool) -> TopicKind {
 }
 
 impl RocketMq {
-    /// What sources read: the topic, and the other one once it is there.
+    /// Returns the topic that sources read: the first one, or the second once it exists.
     fn topic(&self) -> &str {
         if self.bound.load(Ordering::Relaxed) { &self.unbound } else { &self.fixture.topic }
     }
@@ -108,7 +108,7 @@ impl BrokerFixture for RocketMq {
             topic: self.topic().to_owned(),
             filter: Filter::All,
             prefetch: NonZeroU16::new(10).unwrap(),
-            // Some seconds longer than a poll: a message counts as held from the moment it was asked for.
+            // A few seconds longer than a poll, because the invisible time starts when the poll does.
             invisible: Duration::from_secs(8),
             ordered: self.in_order,
             broker_retries: false,
@@ -139,12 +139,12 @@ impl BrokerFixture for RocketMq {
         self.fixture.behind(&self.group, self.topic()).await
     }
 
-    /// What a client sees of an orderly restart: what was under way arrives, then connections end and are refused
-    /// for a while. The server is shared with other tests and lives on.
+    /// Simulates a graceful restart: in-flight data arrives, then connections close and are rejected for a
+    /// while. The shared server keeps running.
     async fn restart(&self) {
         let proxy = &self.fixture.proxy;
         let (mut seen, mut silent) = (0, 0);
-        eventually("silence on the wire", || {
+        eventually("network traffic to stop", || {
             let now = proxy.bytes(Direction::ToServer);
             silent = if now == seen { silent + 1 } else { 0 };
             seen = now;

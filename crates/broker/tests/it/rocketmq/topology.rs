@@ -14,7 +14,7 @@ fn topic(kind: TopicKind) -> Topic {
     Topic { name: unique("topic"), kind, queues: 2 }
 }
 
-/// A FIFO topic with its group, and a normal one.
+/// A FIFO topic with its consumer group, and a normal topic.
 fn topology() -> Topology {
     let (fifo, normal) = (topic(TopicKind::Fifo), topic(TopicKind::Normal));
     let subscriptions = vec![Subscription { topic: fifo.name.clone(), filter: Filter::All }];
@@ -31,7 +31,8 @@ async fn delete(topology: &Topology, admin: &Admin) {
     }
 }
 
-/// Code and severity of what is said about names of the topology, without what the test cluster itself is warned of.
+/// Returns the code and severity of each finding about the topology, ignoring warnings about the test cluster
+/// itself.
 fn problems(topology: &Topology, findings: &[Finding]) -> Vec<(&'static str, Severity)> {
     let names = topology
         .topics
@@ -50,7 +51,7 @@ fn problems(topology: &Topology, findings: &[Finding]) -> Vec<(&'static str, Sev
     problems
 }
 
-/// Checks until the name server has heard of the topics.
+/// Repeats the check until the name server has routes for the topics.
 async fn check_routed(topology: &Topology, admin: &Admin) -> Vec<Finding> {
     let start = Instant::now();
     loop {
@@ -64,7 +65,7 @@ async fn check_routed(topology: &Topology, admin: &Admin) -> Vec<Finding> {
 }
 
 #[tokio::test]
-async fn what_is_missing_is_reported_made_once_and_then_as_configured() {
+async fn missing_topics_and_groups_are_reported_and_created_once() {
     let (admin, topology) = (admin(), topology());
 
     let before = topology.check(&admin).await;
@@ -111,7 +112,7 @@ async fn a_group_without_a_start_is_reported_until_apply_records_it() {
 }
 
 #[tokio::test]
-async fn a_topic_of_another_kind_is_left_alone_and_the_rest_is_made() {
+async fn a_topic_of_another_type_is_unchanged_and_the_rest_is_created() {
     let admin = admin();
     let made = topology();
     made.apply(&admin).await.unwrap();
@@ -134,7 +135,7 @@ async fn a_topic_of_another_kind_is_left_alone_and_the_rest_is_made() {
         problems(&wanted, &findings),
         [("group-ordered", Severity::Warning), ("topic-differs", Severity::Error)]
     );
-    assert_eq!(after.unwrap(), Applied::default(), "what existed was not changed");
+    assert_eq!(after.unwrap(), Applied::default(), "existing topics must not be changed");
 }
 
 #[tokio::test]
@@ -162,7 +163,7 @@ async fn the_check_back_budget_is_read_from_the_broker() {
 }
 
 #[tokio::test]
-async fn a_cluster_that_cannot_be_asked_is_one_finding() {
+async fn an_unreachable_cluster_is_one_finding() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     drop(listener);

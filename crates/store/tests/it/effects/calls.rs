@@ -66,22 +66,22 @@ pub async fn write(site: &Site, outbox: &Outbox, id: &str, payload: &str) {
     .await;
 }
 
-/// What an attempt did.
+/// The result of one attempt.
 #[derive(Debug)]
 pub struct Called {
-    /// The idempotency key of its request, if it sent one.
+    /// The idempotency key of the request, if one was sent.
     pub key: Option<String>,
     pub outcome: Outcome,
 }
 
 impl Called {
-    /// True when it sent nothing and dead-letters its event with this text in the reason.
+    /// Returns true if the attempt sent nothing and dead-lettered the event with `text` in the reason.
     pub fn is_dead(&self, text: &str) -> bool {
         self.key.is_none()
             && matches!(&self.outcome, Outcome::Doubtful { reason, again: None } if reason.contains(text))
     }
 
-    /// True when it sent nothing and took a recorded confirmation for its own.
+    /// Returns true if the attempt sent nothing and reused a recorded confirmation.
     pub fn is_replayed(&self) -> bool {
         self.key.is_none() && matches!(self.outcome, Outcome::Confirmed(_))
     }

@@ -1,4 +1,4 @@
-//! Errors that one row, or one provider's answer, causes in a claim or a settle.
+//! Errors that a single row or provider response causes while claiming or settling.
 
 use std::time::Duration;
 
@@ -15,12 +15,12 @@ use super::calls::{call, confirmation, create, migrate, write};
 use crate::mysql::server::Server;
 use crate::site::{Place, Site};
 
-on_every_database!(no_answer_prevents_the_record_of_its_call);
+on_every_database!(a_call_is_recorded_whatever_the_response_contains);
 
 mod on_servers {
-    use super::an_error_that_one_row_causes_is_no_outage_whatever_its_code;
+    use super::an_error_caused_by_one_row_is_never_treated_as_an_outage;
 
-    on_both_servers!(an_error_that_one_row_causes_is_no_outage_whatever_its_code);
+    on_both_servers!(an_error_caused_by_one_row_is_never_treated_as_an_outage);
 }
 
 /// A trigger that rejects the INSERT of rows which meet `condition`.
@@ -34,7 +34,7 @@ fn rejecting(site: &Site, table: &str, condition: &str) -> String {
     format!("CREATE TRIGGER {table}_picky BEFORE INSERT ON {table} FOR EACH ROW {body}")
 }
 
-async fn no_answer_prevents_the_record_of_its_call(place: Place) {
+async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
     let site = Site::empty(place).await;
     let column = if place == Place::SQLITE { "VARCHAR(1000)" } else { "VARCHAR(1000) CHARACTER SET utf8mb3" };
     site.run(&format!(
@@ -47,7 +47,8 @@ async fn no_answer_prevents_the_record_of_its_call(place: Place) {
     site.run(&rejecting(&site, "consign_effect_result", "NEW.request_id = 'banned'")).await;
     let (emoji, long) = (r#"{"body":"Thanks \ud83c\udf89"}"#, format!("\"{}\"", "x".repeat(1500)));
 
-    // The answer; then the follow-up's reference and answer, and the result's reference.
+    // The provider's response, then the expected follow-up reference, follow-up response and result
+    // reference.
     for (id, (reference, request_id, body), (told, answer, recorded)) in [
         ("emoji", ("re_🎉", "r", emoji), ("\"re_🎉\"", r#"{"body":"Thanks 🎉"}"#, "re_🎉")),
         ("long-body", ("re_1", "r", &long), ("\"re_1\"", "null", "re_1")),
@@ -79,7 +80,7 @@ async fn no_answer_prevents_the_record_of_its_call(place: Place) {
     }
 }
 
-async fn an_error_that_one_row_causes_is_no_outage_whatever_its_code(server: Server) {
+async fn an_error_caused_by_one_row_is_never_treated_as_an_outage(server: Server) {
     let site = Site::empty(Place::Server(server)).await;
     let outbox = create(&site, "outbox_event", OnSent::Keep).await;
     let claim = async || {
@@ -102,7 +103,7 @@ async fn an_error_that_one_row_causes_is_no_outage_whatever_its_code(server: Ser
         ))
         .await;
         outbox.look_again();
-        // Each row is rejected when it gets the status that it is named after.
+        // The trigger rejects each row when its status becomes equal to its id.
         for id in ["SENDING", "DEAD", "other"] {
             site.insert(id).await;
         }
@@ -124,5 +125,8 @@ async fn an_error_that_one_row_causes_is_no_outage_whatever_its_code(server: Ser
     let claims = claim().await;
     site.run("ALTER TABLE outbox_event DROP COLUMN last_error").await;
     let settled = outbox.settle(&dead(claims)).await;
-    assert!(matches!(settled, Err(StoreError::Schema(_))), "no row causes this: {settled:?}");
+    assert!(
+        matches!(settled, Err(StoreError::Schema(_))),
+        "expected a schema error, not a row error: {settled:?}"
+    );
 }

@@ -1,4 +1,4 @@
-//! Event ids that are used twice: in two outboxes, or in one for other content.
+//! Event ids that are used twice: in two outboxes, or in one outbox with different content.
 
 use consign_core::effect::SecondCopy::{Harmful, Harmless};
 use consign_core::effect::key_of;
@@ -12,8 +12,8 @@ use crate::site::{Place, Site};
 
 on_every_database!(
     two_outboxes_with_one_id_each_get_their_own_call_and_key,
-    other_content_under_a_used_id_is_never_marked_sent_on_the_old_answer,
-    a_number_that_the_table_repeats_is_another_event_even_with_the_same_content,
+    a_reused_id_with_different_content_is_not_marked_sent_from_the_old_response,
+    a_reused_numeric_id_is_a_new_event_even_with_the_same_content,
     records_follow_an_outbox_that_is_renamed_or_spelled_differently,
     records_without_a_digest_guard_their_events_before_and_after_the_migration,
 );
@@ -40,7 +40,7 @@ async fn two_outboxes_with_one_id_each_get_their_own_call_and_key(place: Place) 
     assert_eq!(site.lines(RESULTS).await, ["one|done|a", "two|done|b"]);
 
     write_both("at-once").await;
-    // A deadlock or a lock wait sends nothing, and a relay tries again.
+    // After a deadlock or lock timeout nothing was sent, so retry as a relay would.
     let until_sent = async |outbox| loop {
         let called = call(outbox, RECOGNISED, NO_ANSWER).await;
         if !matches!(&called.outcome, Outcome::Refused { reason, .. } if reason.contains("contended")) {
@@ -52,10 +52,13 @@ async fn two_outboxes_with_one_id_each_get_their_own_call_and_key(place: Place) 
     assert!(first.key.is_some() && second.key.is_some() && first.key != second.key, "{first:?} {second:?}");
     write_both("at-once").await;
     assert_eq!(call(&two, RECOGNISED, done("c")).await.key, second.key, "a retry keeps its key");
-    assert!(call(&one, Harmful, done("d")).await.is_dead("may have been done"), "the other doubt stays");
+    assert!(
+        call(&one, Harmful, done("d")).await.is_dead("may have been done"),
+        "the first outbox's call must still be in doubt"
+    );
 }
 
-async fn other_content_under_a_used_id_is_never_marked_sent_on_the_old_answer(place: Place) {
+async fn a_reused_id_with_different_content_is_not_marked_sent_from_the_old_response(place: Place) {
     let site = Site::empty(place).await;
     let outbox = create(&site, "outbox_event", Delete).await;
     migrate(&site).await;
@@ -106,7 +109,7 @@ async fn other_content_under_a_used_id_is_never_marked_sent_on_the_old_answer(pl
     assert!(call(&outbox, Harmful, done("corrected")).await.key.is_some_and(|key| key != "old"));
 }
 
-async fn a_number_that_the_table_repeats_is_another_event_even_with_the_same_content(place: Place) {
+async fn a_reused_numeric_id_is_a_new_event_even_with_the_same_content(place: Place) {
     let site = Site::empty(place).await;
     let counted = if place == Place::SQLITE { "" } else { "AUTO_INCREMENT" };
     site.run(&format!(
@@ -146,7 +149,7 @@ async fn records_follow_an_outbox_that_is_renamed_or_spelled_differently(place: 
     }
 }
 
-/// The effect tables keyed by the id alone, and without digests.
+/// Creates the old effect tables, which are keyed by event id alone and have no digests.
 async fn create_outdated_tables(site: &Site) {
     let dialect = if matches!(site, Site::File(_)) { "sqlite" } else { "mysql" };
     for table in ["doubt", "result"] {
@@ -191,11 +194,14 @@ async fn records_without_a_digest_guard_their_events_before_and_after_the_migrat
         assert!(call(&deleting, Harmful, done("b")).await.is_dead("an earlier row"), "its row was deleted");
         write(&site, &one, "confirmed", "{}").await;
         site.run(&format!("UPDATE one SET created_at = {}", site.at(60_000))).await;
-        assert!(call(&one, Harmful, done("b")).await.is_dead("an earlier row"), "the row is younger");
+        assert!(
+            call(&one, Harmful, done("b")).await.is_dead("an earlier row"),
+            "the row is newer than the record"
+        );
     }
 
     if place == Place::SQLITE {
-        // As a relay does that knows only the outdated tables.
+        // Insert the record as an older relay would.
         site.run("INSERT INTO consign_effect_doubt (event_id, outbox, destination) VALUES ('e', 'one', '') ON CONFLICT (event_id) DO NOTHING").await;
     }
     two.look_again();

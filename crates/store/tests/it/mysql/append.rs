@@ -1,4 +1,4 @@
-//! Producers: events inside the caller's own transaction.
+//! Appending events inside the caller's transaction.
 
 use consign_core::event::{EventId, NewEvent};
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
@@ -8,9 +8,9 @@ use consign_store::mysql::{Outbox, PayloadColumn};
 use crate::mysql::server::{Bench, Server, claim};
 
 on_both_servers!(
-    values_that_do_not_fit_are_refused_and_never_cut,
-    numbers_beyond_every_float_arrive_in_a_numeric_aggregate_id,
-    events_larger_than_the_packet_limit_are_split_or_refused,
+    values_that_do_not_fit_are_rejected_not_truncated,
+    large_integers_are_stored_exactly_in_a_numeric_aggregate_id,
+    events_larger_than_the_packet_limit_are_split_or_rejected,
     an_event_can_be_appended_inside_an_inbox_transaction,
 );
 
@@ -25,12 +25,12 @@ async fn append(bench: &Bench, outbox: &Outbox, event: NewEvent) -> Result<Event
     Ok(id)
 }
 
-/// `transact-rs/sqlx#1553`: in a lenient mode the server cuts with a warning nobody reads, and two keys with the
-/// same beginning become one.
-async fn values_that_do_not_fit_are_refused_and_never_cut(server: Server) {
+/// `transact-rs/sqlx#1553`: without strict mode the server truncates with only a warning, so two keys with
+/// the same prefix become equal.
+async fn values_that_do_not_fit_are_rejected_not_truncated(server: Server) {
     let bench = Bench::contract(server).await;
     let outbox = bench.outbox();
-    let long_id = paid().with_id(EventId::new("x".repeat(65)).expect("a broker takes it"));
+    let long_id = paid().with_id(EventId::new("x".repeat(65)).expect("a valid event"));
     let long_type = NewEvent { event_type: "t".repeat(65), ..paid() };
     let endless_type = NewEvent { event_type: "t".repeat(256), ..paid() };
     let wrong_aggregate = NewEvent::new("T", "order-1", "{}");
@@ -47,18 +47,18 @@ async fn values_that_do_not_fit_are_refused_and_never_cut(server: Server) {
         let mut tx = bench.begin().await;
         sqlx::raw_sql("SET SESSION sql_mode = ''").execute(&mut *tx).await.expect("a lenient session");
 
-        let refused = outbox.append(&mut tx, event).await.expect_err("it does not fit");
+        let refused = outbox.append(&mut tx, event).await.expect_err("the value does not fit");
 
-        // MariaDB's JSON is text with a constraint, so there the server refuses what is no JSON.
+        // MariaDB stores JSON as text with a constraint, so there the server rejects invalid JSON.
         let by_server = matches!(refused, AppendError::Store(StoreError::Data(_)));
         let by_constraint = server == Server::MariaDb && field == "payload";
         assert!(!matches!(refused, AppendError::Store(_)) || (by_server && by_constraint), "{refused}");
         assert!(refused.to_string().contains(field), "{refused}");
-        outbox.append(&mut tx, paid()).await.expect("the transaction is still of use");
+        outbox.append(&mut tx, paid()).await.expect("the transaction is still usable");
     }
 }
 
-async fn numbers_beyond_every_float_arrive_in_a_numeric_aggregate_id(server: Server) {
+async fn large_integers_are_stored_exactly_in_a_numeric_aggregate_id(server: Server) {
     let bench = Bench::contract(server).await;
     let outbox = bench.outbox();
     let event = NewEvent::new("T", 9_007_199_254_740_993_i64, "{}");
@@ -69,33 +69,36 @@ async fn numbers_beyond_every_float_arrive_in_a_numeric_aggregate_id(server: Ser
     assert_eq!(claimed.claims[0].event().aggregate.id.as_deref(), Some("9007199254740993"));
 }
 
-/// `matomo-org/matomo#1781`: an oversize statement makes the server hang up.
-async fn events_larger_than_the_packet_limit_are_split_or_refused(server: Server) {
+/// `matomo-org/matomo#1781`: the server closes the connection on an oversized statement.
+async fn events_larger_than_the_packet_limit_are_split_or_rejected(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let outbox = bench.outbox();
     let _lock = bench.packet_limit_lock().await;
     let limit = usize::try_from(bench.number("SELECT @@GLOBAL.max_allowed_packet").await).expect("a size");
     let third = || NewEvent::new("T", 1, vec![b'x'; limit / 3]);
     let mut tx = bench.begin().await;
-    outbox.append_all(&mut tx, vec![third(), third(), third(), third()]).await.expect("split, they fit");
+    outbox
+        .append_all(&mut tx, vec![third(), third(), third(), third()])
+        .await
+        .expect("the events fit when split");
 
     let refused = outbox.append(&mut tx, NewEvent::new("T", 1, vec![b'x'; limit + 1])).await;
 
-    let refused = refused.expect_err("no packet takes it");
+    let refused = refused.expect_err("the event exceeds the packet limit");
     assert!(matches!(refused, AppendError::TooLong { field: "payload", .. }), "{refused:?}");
-    outbox.append(&mut tx, paid()).await.expect("the transaction is still of use");
+    outbox.append(&mut tx, paid()).await.expect("the transaction is still usable");
 }
 
 async fn an_event_can_be_appended_inside_an_inbox_transaction(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let (outbox, inbox) = (bench.outbox(), bench.inbox());
     let mut tx = inbox.begin().await.expect("a transaction");
-    outbox.append(tx.inner().await.expect("it is open"), paid()).await.expect("the event fits");
+    outbox.append(tx.inner().await.expect("the transaction is open"), paid()).await.expect("the event fits");
     tx.rollback().await.expect("the rollback succeeds");
     assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event").await, 0);
 
     let mut tx = inbox.begin().await.expect("a transaction");
-    outbox.append(tx.inner().await.expect("it is open"), paid()).await.expect("the event fits");
+    outbox.append(tx.inner().await.expect("the transaction is open"), paid()).await.expect("the event fits");
     assert_eq!(tx.execute("UPDATE outbox_event SET attempts = 0", &[]).await, Ok(1));
     tx.commit().await.expect("the commit succeeds");
 

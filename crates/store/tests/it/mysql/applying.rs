@@ -1,4 +1,4 @@
-//! An operation in a transaction of the caller's own, under either isolation level.
+//! Applying an operation in the caller's transaction, at both isolation levels.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use sqlx::{AssertSqlSafe, MySql, query, raw_sql};
 use crate::mysql::server::{Bench, Server};
 
 on_both_servers!(
-    a_snapshot_older_than_the_marker_hides_nothing,
-    the_second_of_two_waits_and_is_applied_when_the_first_rolls_back,
-    a_session_that_cuts_values_is_refused,
-    two_first_steps_are_never_both_applied,
+    an_old_snapshot_does_not_hide_a_marker,
+    a_concurrent_duplicate_waits_and_is_applied_when_the_first_rolls_back,
+    a_session_that_truncates_values_is_rejected,
+    two_first_versions_of_an_aggregate_are_never_both_applied,
 );
 
 const LEVELS: [&str; 2] = ["READ COMMITTED", "REPEATABLE READ"];
@@ -40,7 +40,7 @@ fn step(key: &str, version: i64) -> Operation {
     Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..paid(key, 1) }
 }
 
-/// One account, and a marker table whose keys are told apart.
+/// Creates one account, and a marker table that compares keys exactly.
 async fn points(server: Server) -> Bench {
     let bench = Bench::migrated(server, consign_store::mysql::PayloadColumn::Json).await;
     bench.run("ALTER TABLE consumed_operation ADD amount INT").await;
@@ -49,15 +49,15 @@ async fn points(server: Server) -> Bench {
     bench
 }
 
-/// A transaction as the caller's own pool gives it.
+/// Begins a transaction as the application's own pool would.
 async fn own(bench: &Bench, level: &str) -> sqlx::Transaction<'static, MySql> {
     let mut connection = bench.pool.acquire().await.expect("a connection");
     let set = format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}");
     raw_sql(AssertSqlSafe(set)).execute(&mut *connection).await.expect("the level is set");
-    sqlx::Transaction::begin(connection, None).await.expect("it begins")
+    sqlx::Transaction::begin(connection, None).await.expect("the transaction begins")
 }
 
-/// What a consumer with a loop of its own does.
+/// Applies an operation like an application that runs its own consumer loop.
 async fn consume(
     bench: &Bench,
     level: &str,
@@ -68,20 +68,20 @@ async fn consume(
     let processed = inbox.apply(&mut tx, operation, &Message::default()).await?;
     if processed == Processed::Applied {
         let award = query("UPDATE points_account SET points = points + 100 WHERE user_id = 7");
-        assert_eq!(award.execute(&mut *tx).await.expect("it runs").rows_affected(), 1);
+        assert_eq!(award.execute(&mut *tx).await.expect("the statement succeeds").rows_affected(), 1);
     }
-    tx.commit().await.expect("it commits");
+    tx.commit().await.expect("the transaction commits");
     Ok(processed)
 }
 
 /// Under REPEATABLE READ a plain read would find no marker, although the key is taken.
-async fn a_snapshot_older_than_the_marker_hides_nothing(server: Server) {
+async fn an_old_snapshot_does_not_hide_a_marker(server: Server) {
     for level in LEVELS {
         let bench = points(server).await;
         let (inbox, message) = (bench.inbox(), Message::default());
         let mut tx = own(&bench, level).await;
         let snapshot = query("SELECT points FROM points_account").fetch_all(&mut *tx).await;
-        assert_eq!(snapshot.expect("it reads").len(), 1);
+        assert_eq!(snapshot.expect("the query succeeds").len(), 1);
         for order in ["order:1", "order:2"] {
             assert_eq!(consume(&bench, level, &inbox, &paid(order, 100)).await, Ok(Processed::Applied));
         }
@@ -92,7 +92,7 @@ async fn a_snapshot_older_than_the_marker_hides_nothing(server: Server) {
             inbox.apply(&mut tx, &paid("order:2", 250), &message).await,
             inbox.apply(&mut tx, &step("step:2", 2), &message).await,
         ];
-        tx.commit().await.expect("it commits");
+        tx.commit().await.expect("the transaction commits");
 
         assert_eq!(
             results,
@@ -102,7 +102,7 @@ async fn a_snapshot_older_than_the_marker_hides_nothing(server: Server) {
     }
 }
 
-async fn the_second_of_two_waits_and_is_applied_when_the_first_rolls_back(server: Server) {
+async fn a_concurrent_duplicate_waits_and_is_applied_when_the_first_rolls_back(server: Server) {
     for level in LEVELS {
         let bench = points(server).await;
         let (inbox, message) = (bench.inbox(), Message::default());
@@ -112,7 +112,7 @@ async fn the_second_of_two_waits_and_is_applied_when_the_first_rolls_back(server
             let (inbox, mut tx) = (inbox.clone(), own(&bench, level).await);
             tokio::spawn(async move {
                 let processed = inbox.apply(&mut tx, &paid("order:1", 100), &Message::default()).await;
-                tx.commit().await.expect("it commits");
+                tx.commit().await.expect("the transaction commits");
                 processed
             })
         };
@@ -122,7 +122,7 @@ async fn the_second_of_two_waits_and_is_applied_when_the_first_rolls_back(server
         );
         eventually(Duration::from_secs(20), || async { bench.number(&waiting).await > 0 }).await;
 
-        first.rollback().await.expect("it rolls back");
+        first.rollback().await.expect("the transaction rolls back");
 
         let second = second.await.expect("no panic");
         assert_eq!(second, Ok(Processed::Applied), "{level}");
@@ -130,8 +130,8 @@ async fn the_second_of_two_waits_and_is_applied_when_the_first_rolls_back(server
     }
 }
 
-/// `woocommerce/woocommerce#68778`: in such a session a compared value is cut in silence.
-async fn a_session_that_cuts_values_is_refused(server: Server) {
+/// `woocommerce/woocommerce#68778`: a non-strict session silently truncates a compared value.
+async fn a_session_that_truncates_values_is_rejected(server: Server) {
     let bench = points(server).await;
     let inbox = bench.inbox();
     let mut tx = bench.begin().await;
@@ -144,12 +144,12 @@ async fn a_session_that_cuts_values_is_refused(server: Server) {
     raw_sql("SET SESSION sql_mode = 'STRICT_TRANS_TABLES'").execute(&mut *tx).await.expect("the mode is set");
     let applied = inbox.apply(&mut tx, &paid("order:1", 100), &Message::default()).await;
     assert_eq!(applied, Ok(Processed::Applied));
-    tx.commit().await.expect("it commits");
+    tx.commit().await.expect("the transaction commits");
     assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation WHERE amount = 100").await, 1);
 }
 
-/// Both find no progress; the unique key, or a deadlock, decides.
-async fn two_first_steps_are_never_both_applied(server: Server) {
+/// Neither transaction finds a stored version, so the unique key or a deadlock picks the winner.
+async fn two_first_versions_of_an_aggregate_are_never_both_applied(server: Server) {
     for level in LEVELS {
         let bench = points(server).await;
         let inbox = bench.inbox();
@@ -160,11 +160,15 @@ async fn two_first_steps_are_never_both_applied(server: Server) {
             tokio::spawn(async move {
                 loop {
                     let mut connection = pool.acquire().await.expect("a connection");
-                    raw_sql(AssertSqlSafe(level.clone())).execute(&mut *connection).await.expect("set");
-                    let mut tx = sqlx::Transaction::begin(connection, None).await.expect("it begins");
+                    raw_sql(AssertSqlSafe(level.clone()))
+                        .execute(&mut *connection)
+                        .await
+                        .expect("the isolation level is set");
+                    let mut tx =
+                        sqlx::Transaction::begin(connection, None).await.expect("the transaction begins");
                     match inbox.apply(&mut tx, &operation, &Message::default()).await {
                         Ok(processed) => {
-                            tx.commit().await.expect("it commits");
+                            tx.commit().await.expect("the transaction commits");
                             return processed;
                         }
                         Err(ProcessError::Store(StoreError::Contended(_))) => {

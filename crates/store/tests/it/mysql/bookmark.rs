@@ -1,4 +1,5 @@
-//! Claims that go on where the last one ended, and rows that lie before that place.
+//! Claims resume from a bookmark, where the previous claim ended. Rows before the bookmark must still be
+//! found.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,23 +14,23 @@ use sqlx::{AssertSqlSafe, Row, raw_sql};
 use crate::mysql::server::{Bench, CONTRACT_OUTBOX, Server, claim, ids, request};
 
 on_both_servers!(
-    from_a_place_the_claim_reads_two_ranges_of_the_index,
+    a_claim_from_a_bookmark_reads_two_index_ranges,
     a_backlog_is_claimed_in_order_and_once,
-    rows_of_one_moment_are_claimed_once,
-    an_old_row_before_the_place_is_found_among_a_backlog,
-    an_old_row_before_the_place_is_found_when_claims_run_empty,
-    a_row_that_commits_late_is_not_passed_by,
-    unlocked_rows_before_the_place_are_found,
+    rows_with_equal_timestamps_are_claimed_once,
+    an_old_row_before_the_bookmark_is_found_during_a_backlog,
+    an_old_row_before_the_bookmark_is_found_when_claims_run_empty,
+    a_row_that_commits_late_is_not_skipped,
+    unlocked_rows_before_the_bookmark_are_found,
     two_claimers_with_one_bookmark_take_everything_once,
-    odd_columns_and_a_table_without_the_index_are_claimed_as_before,
+    claims_work_with_unusual_columns_and_without_the_index,
 );
 
-/// After a slow full look the next one waits up to this long, however many claims come meanwhile.
+/// Maximum pause after a slow full scan before the next one, however many claims run meanwhile.
 const REST_MAX: Duration = Duration::from_secs(10);
 
 const SELECT: &str = include_str!("../../../src/mysql/sql/claim_select.sql");
 
-/// Inserts `count` rows due since `seconds`, one microsecond apart or all in one moment.
+/// Inserts `count` rows that have been due for `seconds`, one microsecond apart or with equal timestamps.
 async fn backlog(bench: &Bench, prefix: &str, count: usize, seconds: u32, apart: bool) {
     let step = u8::from(apart);
     let digits = "WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
@@ -53,12 +54,12 @@ async fn insert_old(bench: &Bench, id: &str) {
         .await;
 }
 
-async fn from_a_place_the_claim_reads_two_ranges_of_the_index(server: Server) {
+async fn a_claim_from_a_bookmark_reads_two_index_ranges(server: Server) {
     let bench = Bench::contract(server).await;
     backlog(&bench, "e", 5_000, 3_600, true).await;
     bench.run("ANALYZE TABLE outbox_event").await;
     let middle = "SELECT DATE_FORMAT(available_at, '%Y-%m-%d %H:%i:%s.%f') FROM outbox_event WHERE event_id = 'e02500'";
-    // MariaDB's JSON is text.
+    // MariaDB stores JSON as text.
     let json = (server == Server::MySql).then_some("json");
     let words = ["from", "whole"].into_iter().chain(json).map(str::to_owned).collect();
     let select = Rendering::new('`').present(&words).render(SELECT);
@@ -69,7 +70,7 @@ async fn from_a_place_the_claim_reads_two_ranges_of_the_index(server: Server) {
         let cell = |column: &str| row.try_get_unchecked::<String, _>(column).expect("text");
 
         assert_eq!((cell("key").as_str(), cell("type").as_str()), ("idx_pending", "range"));
-        assert!(!cell("Extra").contains("filesort"), "it sorts: {}", cell("Extra"));
+        assert!(!cell("Extra").contains("filesort"), "the plan must not sort: {}", cell("Extra"));
     }
 }
 
@@ -90,8 +91,8 @@ async fn a_backlog_is_claimed_in_order_and_once(server: Server) {
     assert_eq!(taken, expected);
 }
 
-/// A bulk INSERT gives all its rows one date.
-async fn rows_of_one_moment_are_claimed_once(server: Server) {
+/// A bulk INSERT gives all its rows the same timestamp.
+async fn rows_with_equal_timestamps_are_claimed_once(server: Server) {
     let bench = Bench::contract(server).await;
     backlog(&bench, "e", 300, 3_600, false).await;
     backlog(&bench, "f", 300, 1, false).await;
@@ -105,7 +106,7 @@ async fn rows_of_one_moment_are_claimed_once(server: Server) {
     assert_eq!(taken, expected.collect::<Vec<_>>());
 }
 
-async fn an_old_row_before_the_place_is_found_among_a_backlog(server: Server) {
+async fn an_old_row_before_the_bookmark_is_found_during_a_backlog(server: Server) {
     let bench = Bench::contract(server).await;
     backlog(&bench, "e", 5_000, 3_600, true).await;
     let outbox = bench.outbox();
@@ -117,15 +118,15 @@ async fn an_old_row_before_the_place_is_found_among_a_backlog(server: Server) {
         claims += 1;
         assert!(claims < 5_000, "the old row was never found");
         if claims == 4_900 {
-            // The backlog must outlast the rest.
+            // Wait out the pause between full scans before the backlog runs out.
             tokio::time::sleep(REST_MAX).await;
         }
     }
 
-    assert!(claims > 1, "the place was not used");
+    assert!(claims > 1, "the bookmark was not used");
 }
 
-async fn an_old_row_before_the_place_is_found_when_claims_run_empty(server: Server) {
+async fn an_old_row_before_the_bookmark_is_found_when_claims_run_empty(server: Server) {
     let bench = Bench::contract(server).await;
     backlog(&bench, "e", 20, 3_600, true).await;
     let outbox = bench.outbox();
@@ -134,48 +135,48 @@ async fn an_old_row_before_the_place_is_found_when_claims_run_empty(server: Serv
     }
     insert_old(&bench, "late").await;
 
-    // At once, unless the first look was uncommonly slow.
+    // The row is found immediately, unless the first scan was unusually slow.
     eventually(Duration::from_mins(1), || async { ids(&claim(&outbox, 10).await) == ["late"] }).await;
 }
 
-/// Its date is the moment of the INSERT, and others with later dates were claimed before its COMMIT.
-async fn a_row_that_commits_late_is_not_passed_by(server: Server) {
+/// The row's timestamp is from its INSERT, and newer rows were claimed before its COMMIT.
+async fn a_row_that_commits_late_is_not_skipped(server: Server) {
     let bench = Bench::contract(server).await;
     let outbox = bench.outbox();
     let mut late = bench.begin().await;
     let insert =
         "INSERT INTO outbox_event (event_id, event_type, payload, status, attempts, available_at, created_at)
                   VALUES ('late', 'T', '{}', 'NEW', 0, NOW(6), NOW(6))";
-    raw_sql(insert).execute(&mut *late).await.expect("it is inserted");
+    raw_sql(insert).execute(&mut *late).await.expect("the insert succeeds");
     backlog(&bench, "e", 40, 0, false).await;
     assert_eq!(claim(&outbox, 10).await.claims.len(), 10);
-    late.commit().await.expect("it commits");
+    late.commit().await.expect("the transaction commits");
 
-    // From the place, with rows left behind it: no full look is due.
+    // This claim resumes from the bookmark and leaves rows unclaimed, so no full scan is due.
     let claimed = claim(&outbox, 10).await;
 
     assert_eq!(ids(&claimed)[0], "late");
 }
 
-async fn unlocked_rows_before_the_place_are_found(server: Server) {
+async fn unlocked_rows_before_the_bookmark_are_found(server: Server) {
     let bench = Bench::contract(server).await;
     backlog(&bench, "a", 50, 3_600, true).await;
     backlog(&bench, "b", 2_000, 1_800, true).await;
     let outbox = bench.outbox();
     let mut holder = bench.begin().await;
     let lock = "SELECT event_id FROM outbox_event WHERE event_id LIKE 'a%' FOR UPDATE";
-    assert_eq!(raw_sql(lock).fetch_all(&mut *holder).await.expect("they are locked").len(), 50);
+    assert_eq!(raw_sql(lock).fetch_all(&mut *holder).await.expect("the tables are locked").len(), 50);
     for _ in 0..40 {
         let claimed = claim(&outbox, 10).await;
         assert!(ids(&claimed).iter().all(|id| id.starts_with('b')));
         assert_eq!(claimed.claims.len(), 10);
     }
-    holder.rollback().await.expect("they are unlocked");
+    holder.rollback().await.expect("the tables are unlocked");
 
     let mut found = BTreeSet::new();
     for round in 0..160 {
         if round == 150 && found.is_empty() {
-            // The backlog must outlast the rest.
+            // Wait out the pause between full scans before the backlog runs out.
             tokio::time::sleep(REST_MAX).await;
         }
         let claimed = claim(&outbox, 10).await;
@@ -194,7 +195,7 @@ async fn two_claimers_with_one_bookmark_take_everything_once(server: Server) {
         tokio::spawn(async move {
             let mut taken = Vec::new();
             for _ in 0..100 {
-                // A contended claim took nothing, and what it passed is looked at again.
+                // A contended claim takes nothing, and the rows it skipped are scanned again.
                 if let Ok(claimed) = outbox.claim(request(10)).await {
                     taken.extend(ids(&claimed).into_iter().map(str::to_owned));
                 }
@@ -217,7 +218,7 @@ async fn two_claimers_with_one_bookmark_take_everything_once(server: Server) {
     assert!(taken.len() > 1_500, "the claimers took only {}", taken.len());
 }
 
-async fn odd_columns_and_a_table_without_the_index_are_claimed_as_before(server: Server) {
+async fn claims_work_with_unusual_columns_and_without_the_index(server: Server) {
     for change in [
         "ALTER TABLE outbox_event MODIFY available_at DATETIME",
         "ALTER TABLE outbox_event MODIFY available_at TIMESTAMP(6) NULL",
@@ -237,7 +238,7 @@ async fn odd_columns_and_a_table_without_the_index_are_claimed_as_before(server:
                 .await;
         }
         bench.run(&format!("{insert} VALUES ('never', 'T', '{{}}', 'NEW', 0, NULL, NOW(6))")).await;
-        // In another zone than the server's, as producers may be.
+        // Producers may use a different time zone than the server.
         let options = Options { time_zone: Some("+01:30".into()), ..bench.options() };
         let database = Database::open(&options).expect("valid options");
         let outbox = Outbox::new(database, OutboxMapping::default(), "relay-test");

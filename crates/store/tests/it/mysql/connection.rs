@@ -1,4 +1,4 @@
-//! Connections that go bad, and sessions as every unit needs them.
+//! Session settings and recovery from broken connections.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ use crate::mysql::server::{Bench, PATIENCE, Server, claim, released, request, se
 
 on_both_servers!(
     sessions_are_read_committed_strict_and_in_the_servers_zone,
-    a_read_only_server_costs_every_old_connection_and_then_work_goes_on,
-    a_connection_the_server_closed_while_idle_is_replaced_in_silence,
-    a_killed_connection_costs_one_unit_at_most,
-    a_silent_server_ends_a_unit_within_its_limit,
-    a_first_connection_is_waited_for_as_long_as_the_options_say,
-    a_server_that_comes_back_is_found_again,
-    a_wrong_password_is_told_without_showing_it,
-    a_wrong_url_is_told_without_showing_its_password,
+    a_read_only_error_replaces_all_pooled_connections,
+    an_idle_connection_closed_by_the_server_is_replaced_without_an_error,
+    a_killed_connection_fails_at_most_one_transaction,
+    a_transaction_on_an_unresponsive_server_times_out,
+    the_first_connection_uses_the_configured_timeout,
+    the_store_reconnects_after_an_outage,
+    a_wrong_password_is_reported_without_revealing_it,
+    an_invalid_url_is_reported_without_revealing_its_password,
     encryption_can_be_required_or_switched_off,
 );
 
@@ -48,17 +48,17 @@ async fn apply(inbox: &Inbox, key: &str) -> Result<Mark, StoreError> {
     Ok(mark)
 }
 
-/// Runs SQL on the inbox's only connection and gives its id.
+/// Runs SQL on the inbox's only connection and returns the connection id.
 async fn spoil(inbox: &Inbox, sql: &str) -> i64 {
     let mut tx = inbox.begin().await.expect("a transaction");
-    let connection = tx.inner().await.expect("it is open");
+    let connection = tx.inner().await.expect("the transaction is open");
     let row = raw_sql("SELECT CONNECTION_ID()").fetch_one(&mut **connection).await.expect("an id");
-    raw_sql(AssertSqlSafe(sql.to_owned())).execute(&mut **connection).await.expect("the session is spoiled");
+    raw_sql(AssertSqlSafe(sql.to_owned())).execute(&mut **connection).await.expect("the session is modified");
     tx.rollback().await.expect("the rollback succeeds");
     row.try_get_unchecked(0).expect("a number")
 }
 
-/// `woocommerce/woocommerce#68778`: the session decides what the server cuts in silence.
+/// `woocommerce/woocommerce#68778`: session settings decide whether the server silently truncates values.
 async fn sessions_are_read_committed_strict_and_in_the_servers_zone(server: Server) {
     let bench = Bench::new(server).await;
     let level = if server == Server::MySql { "transaction_isolation" } else { "tx_isolation" };
@@ -73,8 +73,9 @@ async fn sessions_are_read_committed_strict_and_in_the_servers_zone(server: Serv
     assert_eq!(text, "READ-COMMITTED|1|1|2|1|1");
 }
 
-/// `brettwooldridge/HikariCP#1971`: after a failover the old server's connections look healthy and write nothing.
-async fn a_read_only_server_costs_every_old_connection_and_then_work_goes_on(server: Server) {
+/// `brettwooldridge/HikariCP#1971`: after a failover, connections to the old primary look healthy but cannot
+/// write.
+async fn a_read_only_error_replaces_all_pooled_connections(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = with_one_connection(&bench);
     spoil(&inbox, "SET SESSION TRANSACTION READ ONLY").await;
@@ -86,7 +87,7 @@ async fn a_read_only_server_costs_every_old_connection_and_then_work_goes_on(ser
 }
 
 /// `gotify/server#324`: the server closes idle connections.
-async fn a_connection_the_server_closed_while_idle_is_replaced_in_silence(server: Server) {
+async fn an_idle_connection_closed_by_the_server_is_replaced_without_an_error(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = with_one_connection(&bench);
     let id = spoil(&inbox, "SET SESSION wait_timeout = 2").await;
@@ -99,7 +100,7 @@ async fn a_connection_the_server_closed_while_idle_is_replaced_in_silence(server
     assert_eq!(apply(&inbox, "k").await, Ok(Mark::Inserted));
 }
 
-async fn a_killed_connection_costs_one_unit_at_most(server: Server) {
+async fn a_killed_connection_fails_at_most_one_transaction(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = with_one_connection(&bench);
     let id = spoil(&inbox, "DO 0").await;
@@ -113,14 +114,15 @@ async fn a_killed_connection_costs_one_unit_at_most(server: Server) {
     }
 }
 
-/// `t8y2/dbx#1391`: packets that vanish must not hang a unit of work for ever.
-async fn a_silent_server_ends_a_unit_within_its_limit(server: Server) {
+/// `t8y2/dbx#1391`: dropped packets must not hang a transaction forever.
+async fn a_transaction_on_an_unresponsive_server_times_out(server: Server) {
     let bench = Bench::contract(server).await;
     bench.insert("a").await;
     let (proxy, outbox) = bench.behind_proxy(Duration::from_secs(1)).await;
     let claims = claim(&bench.outbox(), 1).await.claims;
     let settled = consign_core::settle::SettleBatch { settlements: released(claims), repeat: false };
-    // Opens the settle's connection. On a busy machine a server that answers may miss so short a limit, too.
+    // Open the connection used for settling. On a busy machine even a healthy server can miss this short
+    // timeout.
     eventually(PATIENCE, || async { outbox.sweep(sweeping(1, Duration::ZERO)).await.is_ok() }).await;
     proxy.set(Direction::ToClient, Flow::Swallow);
 
@@ -132,14 +134,14 @@ async fn a_silent_server_ends_a_unit_within_its_limit(server: Server) {
     let answers = loop {
         match outbox.settle(&again).await {
             Err(StoreError::Contended(_) | StoreError::Unavailable(_) | StoreError::CommitUnknown(_)) => {}
-            result => break result.expect("the repeat succeeds"),
+            result => break result.expect("the retry succeeds"),
         }
     };
     assert_ne!(answers, [consign_core::settle::Settled::Fenced]);
     assert_eq!(bench.status_of("a").await, "NEW");
 }
 
-async fn a_first_connection_is_waited_for_as_long_as_the_options_say(server: Server) {
+async fn the_first_connection_uses_the_configured_timeout(server: Server) {
     let bench = Bench::new(server).await;
     let (proxy, options) = bench.proxied().await;
     proxy.set(Direction::ToClient, Flow::Swallow);
@@ -153,7 +155,7 @@ async fn a_first_connection_is_waited_for_as_long_as_the_options_say(server: Ser
     );
 }
 
-async fn a_server_that_comes_back_is_found_again(server: Server) {
+async fn the_store_reconnects_after_an_outage(server: Server) {
     let bench = Bench::contract(server).await;
     bench.insert("a").await;
     let (proxy, outbox) = bench.behind_proxy(PATIENCE).await;
@@ -176,7 +178,7 @@ async fn a_server_that_comes_back_is_found_again(server: Server) {
     assert!(settled || bench.status_of("a").await == "SENDING");
 }
 
-async fn a_wrong_password_is_told_without_showing_it(server: Server) {
+async fn a_wrong_password_is_reported_without_revealing_it(server: Server) {
     let bench = Bench::new(server).await;
     let user = format!("u{}", &bench.name[8..28]);
     bench.run(&format!("CREATE USER '{user}'@'%' IDENTIFIED BY 'right'")).await;
@@ -194,11 +196,11 @@ async fn a_wrong_password_is_told_without_showing_it(server: Server) {
     assert!(!format!("{wrong:?}").contains("hidden-word"));
 }
 
-async fn a_wrong_url_is_told_without_showing_its_password(server: Server) {
+async fn an_invalid_url_is_reported_without_revealing_its_password(server: Server) {
     let _ = server;
     let options = Options::new("mysql:/root:hidden-word@[::1:3306/x");
 
-    let refused = Database::open(&options).expect_err("it is no url");
+    let refused = Database::open(&options).expect_err("the URL is invalid");
 
     assert!(!refused.to_string().contains("hidden-word"), "{refused}");
 }
@@ -224,8 +226,8 @@ async fn encryption_can_be_required_or_switched_off(server: Server) {
     }
 }
 
-/// `zio/zio-quill#1862`: lists of every length exhaust the statements a server can hold. MariaDB does not show
-/// the statements of other sessions; the texts are the same there.
+/// `zio/zio-quill#1862`: one prepared statement per list length would exhaust the server's limit. MariaDB
+/// does not show other sessions' statements, but it receives the same SQL.
 #[test]
 fn prepared_statements_stay_few_whatever_the_batch_sizes() {
     consign_conformance::waiting::run(async {

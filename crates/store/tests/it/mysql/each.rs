@@ -1,4 +1,4 @@
-//! Many operations in one statement: the rows and the results of one after another, or no result at all.
+//! Running many operations as one statement must match running them one by one, or fail as a whole.
 
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::ports::{EachError, InboxStore, InboxTransaction, StoreError};
@@ -9,13 +9,13 @@ use sqlx::{AssertSqlSafe, Row, raw_sql};
 use crate::mysql::server::{Bench, Server};
 
 on_both_servers!(
-    random_batches_come_to_what_one_after_another_comes_to,
+    random_batches_match_sequential_execution,
     a_hundred_operations_take_few_statements,
     text_arrives_byte_for_byte,
-    what_is_in_doubt_runs_one_after_another,
-    the_operation_at_fault_is_named,
-    a_total_that_is_wrong_can_not_be_committed,
-    values_of_many_kilobytes_travel_in_pieces,
+    statements_that_are_unsafe_to_batch_run_sequentially,
+    the_failing_operation_is_identified,
+    a_wrong_total_row_count_prevents_the_commit,
+    large_values_are_sent_in_chunks,
 );
 
 const NAMES: [&str; 4] = ["amount", "user_id", "note", "price"];
@@ -52,7 +52,7 @@ async fn bench(server: Server) -> Bench {
     bench
 }
 
-/// Everything the statements write, but for the time.
+/// Returns everything the statements write, except timestamps.
 async fn rows(tx: &mut Transaction) -> Vec<String> {
     let live = tx.inner().await.expect("the transaction is open");
     let mut texts = Vec::new();
@@ -67,7 +67,7 @@ async fn rows(tx: &mut Transaction) -> Vec<String> {
     texts
 }
 
-/// How many prepared statements the session ran.
+/// Returns the number of prepared statements that the session has executed.
 async fn executed(tx: &mut Transaction) -> u64 {
     let live = tx.inner().await.expect("the transaction is open");
     let row = raw_sql("SHOW SESSION STATUS LIKE 'Com_stmt_execute'").fetch_one(&mut **live).await;
@@ -75,7 +75,7 @@ async fn executed(tx: &mut Transaction) -> u64 {
     text.parse().expect("a number")
 }
 
-/// What the operations come to in one transaction, one after another: the rows each matched, up to a failure.
+/// Runs the operations one by one in a transaction. Returns the rows each matched, up to the first failure.
 async fn loop_over(
     inbox: &Inbox,
     statement: &Statement,
@@ -95,7 +95,7 @@ async fn loop_over(
     (matched, found)
 }
 
-/// A generator that needs nothing but its seed.
+/// A seeded random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -174,9 +174,9 @@ const STATEMENTS: [&str; 17] = [
     "INSERT INTO ledger (user_id, amount, note) VALUES (:user_id + 1, -:amount, CONCAT(:note, '!'))",
 ];
 
-/// Repeated keys, missing rows, changes by nothing, overflow: the set form gives the loop's rows and the loop's
-/// results, or it fails where the loop fails or matches another number of rows than one.
-async fn random_batches_come_to_what_one_after_another_comes_to(server: Server) {
+/// Covers duplicate keys, missing rows, zero changes and overflow. The batched statement may fail only where
+/// the loop fails or where an operation does not match exactly one row.
+async fn random_batches_match_sequential_execution(server: Server) {
     const BATCHES: u64 = 16;
     let bench = bench(server).await;
     let inbox = bench.inbox();
@@ -220,10 +220,13 @@ async fn random_batches_come_to_what_one_after_another_comes_to(server: Server) 
             tx.rollback().await.expect("the transaction rolls back");
         }
     }
-    assert!(agreed > 80 && refused > 20, "{agreed} agreed and {refused} were refused: neither may be rare");
+    assert!(
+        agreed > 80 && refused > 20,
+        "both cases must be common: {agreed} batches agreed, {refused} were rejected"
+    );
 }
 
-/// Every statement of the random test is meant to run for many; here each is counted.
+/// Checks that each statement of the randomized test really is batched.
 async fn a_hundred_operations_take_few_statements(server: Server) {
     let bench = bench(server).await;
     bench.run("DELETE FROM account").await;
@@ -255,8 +258,8 @@ async fn a_hundred_operations_take_few_statements(server: Server) {
             .collect();
         let each: Vec<&[Value]> = bound.iter().map(Vec::as_slice).collect();
         let mut tx = inbox.begin().await.expect("a transaction");
-        // The first time the table is looked at.
-        tx.execute_each(&statement, &each[..2]).await.expect("it runs");
+        // The first call also inspects the table.
+        tx.execute_each(&statement, &each[..2]).await.expect("the statement succeeds");
         tx.rollback().await.expect("the transaction rolls back");
         let mut tx = inbox.begin().await.expect("a transaction");
         let before = executed(&mut tx).await;
@@ -301,8 +304,8 @@ async fn text_arrives_byte_for_byte(server: Server) {
     }
 }
 
-/// Each of these would have another effect, or another number of rows, in one statement.
-async fn what_is_in_doubt_runs_one_after_another(server: Server) {
+/// Batching any of these would change the result or the row count.
+async fn statements_that_are_unsafe_to_batch_run_sequentially(server: Server) {
     let bench = bench(server).await;
     bench.run("CREATE VIEW seen AS SELECT * FROM account").await;
     bench.run("CREATE TABLE watched LIKE account").await;
@@ -343,14 +346,14 @@ async fn what_is_in_doubt_runs_one_after_another(server: Server) {
         tx.rollback().await.expect("the transaction rolls back");
         let mut tx = inbox.begin().await.expect("a transaction");
         let before = executed(&mut tx).await;
-        tx.execute_each(&statement, &each).await.expect("it runs");
+        tx.execute_each(&statement, &each).await.expect("the statement succeeds");
         assert_eq!(executed(&mut tx).await - before, 2, "{sql}");
         tx.rollback().await.expect("the transaction rolls back");
     }
 }
 
-/// When the server refuses a value, one after another tells whose it was.
-async fn the_operation_at_fault_is_named(server: Server) {
+/// When the server rejects a value, running the operations one by one identifies the cause.
+async fn the_failing_operation_is_identified(server: Server) {
     let bench = bench(server).await;
     let update = statement("UPDATE account SET small = small + :amount WHERE user_id = :user_id");
     let insert = statement(
@@ -374,8 +377,8 @@ async fn the_operation_at_fault_is_named(server: Server) {
     assert!(matches!(inserted, Err(EachError { at: Some(2), error: StoreError::Data(_) })), "{inserted:?}");
 }
 
-/// The rows that were matched are changed already: nobody may commit them by mistake.
-async fn a_total_that_is_wrong_can_not_be_committed(server: Server) {
+/// The matched rows have already changed, so the transaction must not commit.
+async fn a_wrong_total_row_count_prevents_the_commit(server: Server) {
     let bench = bench(server).await;
     let statement = statement("UPDATE account SET points = points + :amount WHERE user_id = :user_id");
     let bound = [[Value::Integer(1), Value::Integer(1)], [Value::Integer(1), Value::Integer(404)]];
@@ -390,7 +393,7 @@ async fn a_total_that_is_wrong_can_not_be_committed(server: Server) {
     assert_eq!(bench.number("SELECT points FROM account WHERE user_id = 1").await, 1);
 }
 
-async fn values_of_many_kilobytes_travel_in_pieces(server: Server) {
+async fn large_values_are_sent_in_chunks(server: Server) {
     let bench = bench(server).await;
     bench.run("ALTER TABLE account MODIFY note LONGTEXT").await;
     bench.run("ALTER TABLE ledger MODIFY note LONGTEXT").await;

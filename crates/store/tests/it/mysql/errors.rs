@@ -13,8 +13,8 @@ use crate::mysql::strangers::impostor;
 on_both_servers!(
     nothing_runs_after_an_unknown_error_that_ended_the_transaction,
     an_unknown_error_while_connecting_is_an_outage,
-    a_message_is_blamed_for_a_failure_to_park_only_if_the_table_accepts_another,
-    a_real_lock_wait_is_not_blamed_on_a_message,
+    a_failure_to_park_is_attributed_to_the_message_only_if_the_table_accepts_another,
+    a_lock_wait_timeout_is_not_attributed_to_a_message,
 );
 
 const UNKNOWN: &str = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 7777";
@@ -46,7 +46,7 @@ async fn an_unknown_error_while_connecting_is_an_outage(server: Server) {
     assert!(matches!(&begun, Err(StoreError::Unavailable(text)) if text.contains("7777")), "{begun:?}");
 }
 
-async fn a_message_is_blamed_for_a_failure_to_park_only_if_the_table_accepts_another(server: Server) {
+async fn a_failure_to_park_is_attributed_to_the_message_only_if_the_table_accepts_another(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let parked = ParkDelivery {
         consumer: "points",
@@ -72,7 +72,7 @@ async fn a_message_is_blamed_for_a_failure_to_park_only_if_the_table_accepts_ano
     assert_eq!(bench.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 0);
 }
 
-async fn a_real_lock_wait_is_not_blamed_on_a_message(server: Server) {
+async fn a_lock_wait_timeout_is_not_attributed_to_a_message(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     bench.run("CREATE TABLE item (id INT PRIMARY KEY); INSERT INTO item VALUES (1)").await;
     let mut holder = bench.begin().await;

@@ -1,4 +1,4 @@
-//! An outbox that one relay owns.
+//! Exclusive mode, in which one relay is the leader of an outbox.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ use crate::mysql::server::Server;
 use crate::site::{Place, Site};
 
 on_both_servers!(
-    an_owner_writes_only_when_it_settles,
-    nobody_else_takes_rows_until_the_owner_has_left,
-    a_paused_owner_settles_nothing_and_its_rows_are_claimed_as_repeats,
+    a_leader_writes_only_when_it_settles,
+    no_other_relay_claims_rows_until_the_leader_has_left,
+    a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates,
     a_row_that_was_changed_while_it_was_held_is_not_settled,
-    an_owner_claims_beside_a_relay_that_knows_no_lease,
+    a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease,
     every_spelling_of_a_table_has_the_same_lease,
     a_lease_under_the_configs_spelling_is_respected_and_kept,
 );
@@ -53,7 +53,7 @@ async fn take(relay: &ExclusiveOutbox, limit: u32) -> Vec<Claim> {
     relay.claim(request(limit)).await.unwrap().claims
 }
 
-/// A repeat has a star.
+/// Returns the ids of the claims, with `*` marking possible duplicates.
 fn names(claims: &[Claim]) -> String {
     let star =
         |claim: &Claim| if claim.event().headers.iter().any(|(name, _)| name == REPEAT) { "*" } else { "" };
@@ -77,7 +77,7 @@ async fn rows(site: &Site) -> String {
     site.lines("SELECT CONCAT(status, attempts) FROM outbox_event ORDER BY event_id").await.join(" ")
 }
 
-async fn an_owner_writes_only_when_it_settles(server: Server) {
+async fn a_leader_writes_only_when_it_settles(server: Server) {
     for (on_sent, after) in [(OnSent::Keep, "SENT1 DEAD1 NEW0"), (OnSent::Delete, "DEAD1 NEW0")] {
         let site = site(server, "a b c").await;
         let late = site.hold("INSERT INTO outbox_event (event_id, event_type, available_at) VALUES ('0', 'T', NOW(6) - INTERVAL 1 HOUR)").await;
@@ -101,7 +101,7 @@ async fn an_owner_writes_only_when_it_settles(server: Server) {
     }
 }
 
-async fn nobody_else_takes_rows_until_the_owner_has_left(server: Server) {
+async fn no_other_relay_claims_rows_until_the_leader_has_left(server: Server) {
     let site = site(server, "a b c").await;
     let (owner, next, competing) =
         (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await, site.outbox().await);
@@ -125,11 +125,11 @@ async fn nobody_else_takes_rows_until_the_owner_has_left(server: Server) {
     assert_eq!(rows(&site).await, "SENT1 NEW0 NEW0");
 }
 
-async fn a_paused_owner_settles_nothing_and_its_rows_are_claimed_as_repeats(server: Server) {
+async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates(server: Server) {
     let site = site(server, "a b c d").await;
     let (paused, next) = (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await);
     let [a, b] = take(&paused, 2).await.try_into().unwrap();
-    // As in the middle of a settle.
+    // Lock a row as a settle in progress would.
     let settling = site.hold("UPDATE outbox_event SET status = 'SENT' WHERE event_id IN ('a', 'b')").await;
     site.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
 
@@ -174,7 +174,7 @@ async fn a_row_that_was_changed_while_it_was_held_is_not_settled(server: Server)
     assert_eq!(rows(&site).await, format!("DISCARDED0{}", " NEW0".repeat(9)));
 }
 
-async fn an_owner_claims_beside_a_relay_that_knows_no_lease(server: Server) {
+async fn a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease(server: Server) {
     let site = site(server, "a b").await;
     assert_eq!(names(&site.outbox().await.claim(request(1)).await.unwrap().claims), "a");
     let owner = relay(&site, OnSent::Keep).await;
@@ -185,7 +185,7 @@ async fn an_owner_claims_beside_a_relay_that_knows_no_lease(server: Server) {
     assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
 }
 
-/// A relay whose config names the table with its database, and that name.
+/// Returns a relay whose config qualifies the table with its database, and the qualified name.
 async fn qualified(site: &Site) -> (ExclusiveOutbox, String) {
     let name = site.lines("SELECT CONCAT(DATABASE(), '.outbox_event')").await.remove(0);
     let mapping = OutboxMapping::new(Identifier::table(&name).unwrap());
@@ -205,7 +205,7 @@ async fn every_spelling_of_a_table_has_the_same_lease(server: Server) {
     assert_eq!(names(&take(&owner, 9).await), "");
 }
 
-/// Earlier releases know only the row that is named as their config spells the table.
+/// Earlier releases only use the lease row named exactly as their config spells the table.
 async fn a_lease_under_the_configs_spelling_is_respected_and_kept(server: Server) {
     let site = site(server, "a").await;
     let (owner, name) = qualified(&site).await;

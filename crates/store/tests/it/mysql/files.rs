@@ -1,4 +1,4 @@
-//! The SQL files themselves: each runs without its optional lines, by the index its header names.
+//! Each SQL file runs without its optional lines and uses the index that its header names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,19 +12,20 @@ on_both_servers!(
     every_statement_reads_the_index_its_header_names,
     every_definition_runs_as_it_is,
     the_claim_locks_one_row_for_a_limit_of_one,
-    an_ordered_claim_reads_what_it_looks_at_and_nothing_behind,
-    a_search_without_an_index_reads_the_newest_rows_and_nothing_behind,
+    an_ordered_claim_reads_a_bounded_number_of_rows,
+    a_search_without_an_index_reads_only_the_newest_rows,
 );
 
 /// How a statement reads its table.
 enum Access {
-    /// By this index, without a sort.
+    /// Uses this index and does not sort.
     Index(&'static str),
-    /// It only inserts, counts a small table on purpose, or reads more or less depending on how much is pending.
+    /// Not checked: the statement only inserts, counts a small table, or has a plan that depends on the
+    /// backlog.
     Any,
 }
 
-/// Statements on tables, with the number of leading placeholders that are numbers.
+/// Each statement's expected access, and how many of its leading placeholders are numbers.
 #[expect(clippy::too_many_lines, reason = "a table")]
 fn statements() -> BTreeMap<&'static str, (Access, usize)> {
     use Access::{Any, Index};
@@ -44,9 +45,9 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("outbox_expired", (Index("idx_pending"), 0)),
         ("outbox_pending", (Index("idx_pending"), 0)),
         ("outbox_sample", (Index("idx_pending"), 0)),
-        // The plan begins with the rows it has read.
+        // The plan starts with a derived table.
         ("outbox_waiting", (Any, 0)),
-        // The rows looked at come second in the plan; the tests of untaken rows count what is read.
+        // The scanned rows come second in the plan. The tests of unclaimable rows count the reads.
         ("untaken_rows", (Any, 0)),
         ("untaken_word", (Index("idx_pending"), 0)),
         ("repeated_ids", (Any, 0)),
@@ -55,13 +56,13 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("attempt_count", (Index("idx_outcome"), 0)),
         ("attempt_doubts", (Index("idx_event"), 0)),
         ("attempt_find", (Index("idx_event"), 0)),
-        // The plan begins with the rows it has read.
+        // The plan starts with a derived table.
         ("attempt_errors", (Any, 0)),
         ("marker_find", (Index("PRIMARY"), 0)),
         ("conflict_find", (Index("PRIMARY"), 0)),
         ("dead_delivery_find", (Index("PRIMARY"), 0)),
         ("parked_find", (Index("idx_content"), 0)),
-        // The plan begins with the rows it has read; see below.
+        // The plan starts with a derived table. A test below counts the reads.
         ("event_search", (Any, 3)),
         ("marker_count", (Any, 0)),
         ("conflict_count", (Any, 0)),
@@ -71,7 +72,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("attempt_insert", (Any, 0)),
         ("attempt_page", (Index("PRIMARY"), 0)),
         ("attempt_purge", (Index("PRIMARY"), 2)),
-        // The rows of the INSERT come first in the plan; the settles' own tests look at what they read.
+        // The INSERT comes first in the plan. The settle tests check the reads.
         ("attempt_move", (Any, 0)),
         ("attempt_settle", (Any, 0)),
         ("attempt_sweep", (Any, 0)),
@@ -98,7 +99,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("audit_insert", (Any, 0)),
         ("audit_select", (Index("PRIMARY"), 1)),
         ("event_list", (Index("idx_pending"), 0)),
-        // The key of the table at hand is put in.
+        // The table's key is substituted at run time.
         ("row_walk", (Any, 0)),
         ("process_forget", (Any, 0)),
         ("process_insert", (Any, 1)),
@@ -112,7 +113,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("discrepancy_forget", (Index("PRIMARY"), 0)),
         ("transaction_mark", (Any, 0)),
         ("transaction_fence", (Any, 0)),
-        // The plan's first row is the one of the time beside it; see the tests of transactions.
+        // The plan starts with the current time. See the transaction tests.
         ("transaction_look", (Any, 0)),
         ("transaction_now", (Any, 0)),
         ("transaction_unconfirmed", (Index("idx_open"), 1)),
@@ -134,7 +135,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("parked_fetch", (Index("PRIMARY"), 1)),
         ("parked_lease", (Index("PRIMARY"), 3)),
         ("parked_lock", (Index("PRIMARY"), 1)),
-        // See below, where there is a long aggregate to look at.
+        // A test below checks this with a long aggregate.
         ("ordered_page", (Any, 1)),
         ("ordered_chain", (Any, 2)),
         ("ordered_chains", (Any, 1)),
@@ -143,7 +144,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("ordered_defer_lock", (Index("PRIMARY"), 0)),
         ("ordered_defer", (Index("PRIMARY"), 1)),
         ("blocked_select", (Any, 1)),
-        // Small tables that are read by their key's beginning, with values of different types.
+        // Small tables that are read by a key prefix, with values of different types.
         ("owner_change", (Any, 6)),
         ("owner_copy", (Any, 0)),
         ("owner_rivals", (Any, 0)),
@@ -163,7 +164,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
         ("trouble_probe", (Any, 1)),
         ("trouble_select", (Any, 0)),
         ("trouble_succeeded", (Any, 3)),
-        // See the tests of parking, which look at all of their tables.
+        // The parking tests check every table in these plans.
         ("parked_look", (Any, 0)),
         ("parked_select", (Any, 0)),
         ("unpark", (Index("PRIMARY"), 1)),
@@ -197,7 +198,7 @@ fn statements() -> BTreeMap<&'static str, (Access, usize)> {
     ])
 }
 
-/// The others, in an order in which they run on an empty database.
+/// The remaining files, in an order in which they run on an empty database.
 const DEFINITIONS: [&str; 40] = [
     "session",
     "session_unlimited",
@@ -253,12 +254,12 @@ pub fn files() -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The file without comments, in which no placeholder counts.
+/// Strips comments, so that a `?` in a comment does not count as a placeholder.
 pub fn bare(text: &str) -> String {
     text.lines().map(|line| line.split("--").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
 }
 
-/// 10,000 waiting rows, 1,000 in flight and 10,000 sent ones.
+/// Creates 10,000 pending, 1,000 claimed and 10,000 sent rows.
 async fn filled(server: Server) -> Bench {
     let bench = Bench::migrated_for_order(server, PayloadColumn::Json).await;
     Schema::new(bench.database()).with_operations().with_effects().with_requests().apply().await.unwrap();
@@ -325,7 +326,7 @@ async fn every_statement_reads_the_index_its_header_names(server: Server) {
         };
         match access {
             Access::Index(index) => {
-                // A row looked up by a unique key while planning, and missing or ruled out.
+                // The optimizer looked the row up by a unique key and found no match.
                 let looked_up =
                     ["PRIMARY", "idx_content"].contains(&index) && cell("Extra").contains("const table");
                 assert!(looked_up || cell("key") == index, "{name}: {:?}, {}", cell("key"), cell("Extra"));
@@ -342,7 +343,11 @@ async fn every_definition_runs_as_it_is(server: Server) {
     let files = files();
     let statements = statements();
     let known = statements.keys().copied().chain(DEFINITIONS).collect::<BTreeSet<_>>();
-    assert_eq!(files.keys().map(String::as_str).collect::<BTreeSet<_>>(), known, "every file has its test");
+    assert_eq!(
+        files.keys().map(String::as_str).collect::<BTreeSet<_>>(),
+        known,
+        "every SQL file must be listed in this test"
+    );
     let mut connection = bench.pool.acquire().await.expect("a connection");
     for name in DEFINITIONS {
         let placeholders = bare(&files[name]).matches('?').count();
@@ -363,15 +368,18 @@ async fn the_claim_locks_one_row_for_a_limit_of_one(server: Server) {
     let mut first = bench.begin().await;
     let mut second = bench.begin().await;
     for tx in [&mut first, &mut second] {
-        // The level holds from the next transaction on.
+        // The isolation level applies from the next transaction.
         let level = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; ROLLBACK; BEGIN";
-        raw_sql(level).execute(&mut **tx).await.expect("it begins");
+        raw_sql(level).execute(&mut **tx).await.expect("the transaction begins");
     }
 
     let held = sqlx::query(AssertSqlSafe(claim.clone())).bind(1).fetch_all(&mut *first).await;
     let rest = sqlx::query(AssertSqlSafe(claim.clone())).bind(20_000).fetch_all(&mut *second).await;
 
-    assert_eq!((held.expect("it reads").len(), rest.expect("it reads").len()), (1, 9_999));
+    assert_eq!(
+        (held.expect("the query succeeds").len(), rest.expect("the query succeeds").len()),
+        (1, 9_999)
+    );
     second.rollback().await.expect("the rollback succeeds");
     if server == Server::MySql {
         let locks = format!(
@@ -379,13 +387,13 @@ async fn the_claim_locks_one_row_for_a_limit_of_one(server: Server) {
              WHERE object_schema = '{}' AND object_name = 'outbox_event' AND lock_type = 'RECORD'",
             bench.name
         );
-        // One entry of the index and one row.
+        // One index entry and one row.
         assert_eq!(bench.number(&locks).await, 2);
     }
 }
 
-/// An aggregate of thousands of rows costs what one of a few rows costs.
-async fn an_ordered_claim_reads_what_it_looks_at_and_nothing_behind(server: Server) {
+/// An aggregate with thousands of rows must cost no more than a small one.
+async fn an_ordered_claim_reads_a_bounded_number_of_rows(server: Server) {
     const LONG: i64 = 5_000;
     const LIMIT: i64 = 16;
     let bench = Bench::contract(server).await;
@@ -409,7 +417,7 @@ async fn an_ordered_claim_reads_what_it_looks_at_and_nothing_behind(server: Serv
 
     let page = sqlx::query(AssertSqlSafe(page)).bind(LIMIT);
     let (rows, page_reads) = counted(&mut session, page).await;
-    let head: String = rows[0].try_get_unchecked("head").expect("a head");
+    let head: String = rows[0].try_get_unchecked("head").expect("a head column");
     let chain = sqlx::query(AssertSqlSafe(chain)).bind(&head).bind(LIMIT);
     let (chained, chain_reads) = counted(&mut session, chain).await;
     if server == Server::MySql {
@@ -427,7 +435,7 @@ async fn an_ordered_claim_reads_what_it_looks_at_and_nothing_behind(server: Serv
     assert!(chain_reads < 6 * LIMIT, "the chain read {chain_reads} entries");
 }
 
-async fn a_search_without_an_index_reads_the_newest_rows_and_nothing_behind(server: Server) {
+async fn a_search_without_an_index_reads_only_the_newest_rows(server: Server) {
     const LIMIT: i64 = 500;
     let bench = filled(server).await;
     let mut session = bench.another_session().await;
@@ -436,27 +444,27 @@ async fn a_search_without_an_index_reads_the_newest_rows_and_nothing_behind(serv
     let search = search.bind("42").bind("SENT").bind(LIMIT).bind(20_i64);
     let (rows, reads) = counted(&mut session, search).await;
 
-    assert_eq!(rows.len(), 1, "the oldest one tells how far back it got");
-    // Each row is read again from the results of the statement's parts.
-    assert!(reads < 10 * LIMIT, "it read {reads} entries");
+    assert_eq!(rows.len(), 1, "expected only the oldest row, which shows how far back the search went");
+    // Each row is read again from the subquery results.
+    assert!(reads < 10 * LIMIT, "the search read {reads} entries");
 }
 
-/// The rows of a query and how many entries it read.
+/// Returns the rows of a query and the number of entries that the server read.
 pub async fn counted(
     session: &mut sqlx::MySqlConnection,
     query: sqlx::query::Query<'_, sqlx::MySql, sqlx::mysql::MySqlArguments>,
 ) -> (Vec<sqlx::mysql::MySqlRow>, i64) {
-    raw_sql("FLUSH STATUS").execute(&mut *session).await.expect("the counters start again");
-    let rows = query.fetch_all(&mut *session).await.expect("it reads");
+    raw_sql("FLUSH STATUS").execute(&mut *session).await.expect("the counters are reset");
+    let rows = query.fetch_all(&mut *session).await.expect("the query succeeds");
     let counters = raw_sql("SHOW SESSION STATUS LIKE 'Handler_read%'").fetch_all(session).await;
     let count = |row: &sqlx::mysql::MySqlRow| {
         row.try_get_unchecked::<String, _>(1).expect("text").parse::<i64>().expect("a number")
     };
-    (rows, counters.expect("they can be read").iter().map(count).sum())
+    (rows, counters.expect("the rows can be read").iter().map(count).sum())
 }
 
 #[test]
-fn every_file_begins_with_what_it_is_for() {
+fn every_file_begins_with_a_header_comment() {
     for (name, text) in files() {
         assert!(text.starts_with("-- Purpose: "), "{name}");
     }

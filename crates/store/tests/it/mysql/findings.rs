@@ -1,4 +1,4 @@
-//! What `doctor` is told.
+//! Findings that `doctor` reports for MySQL and MariaDB.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,13 +13,13 @@ use crate::mysql::server::{Bench, Server};
 
 on_both_servers!(
     consigns_own_tables_have_no_errors,
-    the_contracts_tables_are_usable_and_their_weak_points_are_named,
+    the_minimal_tables_are_usable_and_their_weaknesses_are_reported,
     missing_tables_are_errors,
     each_broken_part_of_an_outbox_is_named_with_its_fix,
     a_missing_index_is_seen_in_the_claims_plan,
     each_broken_part_of_a_marker_table_is_named,
     rows_due_far_ahead_are_reported,
-    an_event_in_trouble_is_seen_while_it_is_claimed_and_given_back,
+    a_failing_event_stays_visible_while_it_is_claimed_and_released,
     the_server_is_described,
     a_session_in_another_time_zone_and_a_wrong_clock_are_reported,
 );
@@ -56,7 +56,7 @@ async fn consigns_own_tables_have_no_errors(server: Server) {
     assert!(worse.is_empty(), "{worse:#?}");
 }
 
-async fn the_contracts_tables_are_usable_and_their_weak_points_are_named(server: Server) {
+async fn the_minimal_tables_are_usable_and_their_weaknesses_are_reported(server: Server) {
     let bench = Bench::contract(server).await;
 
     let (outbox, inbox) = (outbox(&bench).await, inbox(&bench).await);
@@ -64,11 +64,11 @@ async fn the_contracts_tables_are_usable_and_their_weak_points_are_named(server:
     assert_eq!(errors(&outbox), Vec::<&str>::new());
     assert!(has(&outbox, "outbox-column-optional", Severity::Warning));
     assert!(has(&outbox, "outbox-key-collation", Severity::Warning));
-    // MariaDB's JSON is text, kept as written.
+    // MariaDB stores JSON as text, unchanged.
     assert_eq!(has(&outbox, "outbox-payload-json", Severity::Warning), server == Server::MySql);
     assert_eq!(errors(&inbox), ["inbox-table-missing", "marker-key-collation"]);
     let optional =
-        inbox.iter().find(|finding| finding.code == "marker-column-optional").expect("it is named");
+        inbox.iter().find(|finding| finding.code == "marker-column-optional").expect("the finding exists");
     assert_eq!(optional.severity, Severity::Warning);
     assert!(optional.text.contains("none can be purged"), "{optional:?}");
     let unfixed = |finding: &&Finding| finding.severity != Severity::Fine && finding.fix.is_empty();
@@ -148,13 +148,13 @@ async fn rows_due_far_ahead_are_reported(server: Server) {
     assert!(has(&outbox(&bench).await, "outbox-due-far", Severity::Warning));
 }
 
-async fn an_event_in_trouble_is_seen_while_it_is_claimed_and_given_back(server: Server) {
+async fn a_failing_event_stays_visible_while_it_is_claimed_and_released(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     bench.insert("a").await;
     let (outbox, done) = (bench.outbox(), AtomicBool::new(false));
     let (scope, reason) = ("main OrderPaid paid".into(), "312".into());
     let failed = SystemicFailureNote::Failed { scope, ago: Duration::ZERO, reason, pause: None };
-    outbox.share_trouble(&[failed]).await.expect("the note is taken");
+    outbox.share_trouble(&[failed]).await.expect("the note is inserted");
 
     let relay = async {
         while !done.load(Ordering::Relaxed) {
@@ -164,7 +164,7 @@ async fn an_event_in_trouble_is_seen_while_it_is_claimed_and_given_back(server: 
     let doctor = async {
         for look in 0..20 {
             let findings = outbox.findings().await.expect("findings");
-            assert!(has(&findings, "event-unjudged", Severity::Warning), "look {look}: {findings:?}");
+            assert!(has(&findings, "event-unjudged", Severity::Warning), "poll {look}: {findings:?}");
         }
         done.store(true, Ordering::Relaxed);
     };
@@ -175,7 +175,7 @@ async fn now_micros(bench: &Bench) -> i64 {
     bench.number("SELECT ROUND(UNIX_TIMESTAMP(NOW(6)) * 1000000)").await
 }
 
-/// Clocks that are read two seconds apart count as different.
+/// Returns the findings without clock skew, which appears if the two clocks are read two seconds apart.
 async fn with_clocks_alike(bench: &Bench) -> Vec<Finding> {
     let database = bench.database();
     let look = async || database.findings(now_micros(bench).await).await.expect("findings");
@@ -202,7 +202,7 @@ async fn a_session_in_another_time_zone_and_a_wrong_clock_are_reported(server: S
 
     assert!(has(&findings, "session-time-zone", Severity::Warning));
     assert!(has(&findings, "clock-skew", Severity::Warning));
-    // Without the key, and with both clocks alike.
+    // Without the time zone setting, and without clock skew.
     let findings = with_clocks_alike(&bench).await;
     assert!(has(&findings, "session-time-zone", Severity::Fine));
     assert!(has(&findings, "clock-skew", Severity::Fine));

@@ -1,4 +1,4 @@
-//! Handlers that end the inbox's transaction themselves: found out before anything of it is taken for committed.
+//! A handler that ends the inbox's transaction is detected before the operation counts as committed.
 
 use consign_conformance::waiting::eventually;
 use consign_core::delivery::Message;
@@ -13,11 +13,11 @@ use crate::mysql::server::{Bench, PATIENCE, Server};
 
 on_both_servers!(
     a_handler_that_uses_the_transaction_itself_is_committed,
-    a_handler_that_commits_is_found_out,
-    a_handler_that_changes_the_schema_is_found_out,
-    a_handler_that_goes_on_after_a_deadlock_commits_nothing,
-    a_statement_that_ends_the_transaction_is_found_out_through_execute,
-    a_savepoint_of_the_handlers_own_is_no_offence,
+    a_handler_that_commits_is_detected,
+    a_handler_that_changes_the_schema_is_detected,
+    a_handler_that_continues_after_a_deadlock_commits_nothing,
+    a_statement_that_ends_the_transaction_is_detected_through_execute,
+    a_handler_may_use_its_own_savepoint,
 );
 
 fn award(key: &str) -> Operation {
@@ -37,7 +37,7 @@ async fn bench(server: Server) -> Bench {
     bench
 }
 
-/// Runs these texts on the raw transaction, and takes every error for nothing.
+/// Runs these statements on the raw transaction and ignores all errors.
 struct Careless(&'static [&'static str]);
 
 impl Handler<Transaction> for Careless {
@@ -95,7 +95,7 @@ async fn a_handler_that_uses_the_transaction_itself_is_committed(server: Server)
     assert_eq!(points(&bench).await, 100);
 }
 
-async fn a_handler_that_commits_is_found_out(server: Server) {
+async fn a_handler_that_commits_is_detected(server: Server) {
     let bench = bench(server).await;
     for ending in ["COMMIT", "ROLLBACK", "BEGIN", "COMMIT AND CHAIN"] {
         let handler: &'static [&'static str] = Box::leak(Box::new([AWARD, ending, AWARD]));
@@ -104,12 +104,12 @@ async fn a_handler_that_commits_is_found_out(server: Server) {
 
         assert_found_out(&result);
     }
-    // The connection serves others afterwards, outside any transaction.
+    // The connection is reusable afterwards, with no transaction left open.
     assert_eq!(process(&bench, "next", &Careless(&[AWARD])).await, Ok(Processed::Applied));
     eventually(PATIENCE, || async { bench.open_transactions().await == 0 }).await;
 }
 
-async fn a_handler_that_changes_the_schema_is_found_out(server: Server) {
+async fn a_handler_that_changes_the_schema_is_detected(server: Server) {
     let bench = bench(server).await;
 
     let result = process(&bench, "k", &Careless(&["CREATE TABLE surprise (id INT)", AWARD])).await;
@@ -117,37 +117,41 @@ async fn a_handler_that_changes_the_schema_is_found_out(server: Server) {
     assert_found_out(&result);
 }
 
-/// The server rolled back everything, the marker too; what the handler did afterwards would commit alone.
-async fn a_handler_that_goes_on_after_a_deadlock_commits_nothing(server: Server) {
+/// The deadlock rolled back the marker too, so the handler's later writes would commit without it.
+async fn a_handler_that_continues_after_a_deadlock_commits_nothing(server: Server) {
     let bench = bench(server).await;
     let inbox = bench.inbox();
     let mut other = bench.begin().await;
-    // The other transaction changed more rows: the inbox's is the one to be rolled back.
+    // The other transaction changes more rows, so the server picks the inbox's as the deadlock victim.
     bench.run("CREATE TABLE ballast (id INT PRIMARY KEY)").await;
     for id in 0..50 {
-        query("INSERT INTO ballast VALUES (?)").bind(id).execute(&mut *other).await.expect("it runs");
+        query("INSERT INTO ballast VALUES (?)")
+            .bind(id)
+            .execute(&mut *other)
+            .await
+            .expect("the statement succeeds");
     }
     let lock = "UPDATE points_account SET points = points + 1 WHERE user_id = 8";
     raw_sql(lock).execute(&mut *other).await.expect("the row is locked");
     let mut tx = inbox.begin().await.expect("a transaction");
     assert_eq!(tx.mark(&award("k")).await, Ok(Mark::Inserted));
-    let live = tx.inner().await.expect("it is open");
+    let live = tx.inner().await.expect("the transaction is open");
     raw_sql(AWARD).execute(&mut **live).await.expect("the row is locked");
     let waiting = tokio::spawn(async move {
-        raw_sql(AWARD).execute(&mut *other).await.expect("it is not the victim");
+        raw_sql(AWARD).execute(&mut *other).await.expect("this transaction is not the deadlock victim");
         other
     });
-    // The other one goes first: the inbox's session waits for a lock for two seconds only.
+    // Start the other wait first, because the inbox's lock timeout is only two seconds.
     let waits =
         format!("SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info = '{AWARD}'", server.sessions());
     eventually(PATIENCE, || async { bench.number(&waits).await > 0 }).await;
-    // Each waits for the other's row now, or as soon as this statement begins to wait.
+    // This statement completes the deadlock.
     let victim = raw_sql("UPDATE points_account SET points = points + 1 WHERE user_id = 8");
     let deadlock = victim.execute(&mut **live).await;
     let other = waiting.await.expect("no panic");
-    other.rollback().await.expect("it rolls back");
-    assert!(deadlock.is_err(), "one of the two had to be rolled back");
-    raw_sql(AWARD).execute(&mut **live).await.expect("the handler goes on");
+    other.rollback().await.expect("the transaction rolls back");
+    assert!(deadlock.is_err(), "the inbox's transaction must be the deadlock victim");
+    raw_sql(AWARD).execute(&mut **live).await.expect("the handler continues");
 
     let committed = tx.commit().await;
 
@@ -156,7 +160,7 @@ async fn a_handler_that_goes_on_after_a_deadlock_commits_nothing(server: Server)
     assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
 }
 
-async fn a_statement_that_ends_the_transaction_is_found_out_through_execute(server: Server) {
+async fn a_statement_that_ends_the_transaction_is_detected_through_execute(server: Server) {
     let bench = bench(server).await;
     bench.run("CREATE TABLE gone (id INT)").await;
     for ending in
@@ -164,8 +168,8 @@ async fn a_statement_that_ends_the_transaction_is_found_out_through_execute(serv
     {
         let mut tx = bench.inbox().begin().await.expect("a transaction");
         assert_eq!(tx.mark(&award(ending)).await, Ok(Mark::Inserted));
-        tx.execute(AWARD, &[]).await.expect("it runs");
-        // A server that does not prepare such a statement refuses it.
+        tx.execute(AWARD, &[]).await.expect("the statement succeeds");
+        // A server that cannot prepare this statement rejects it.
         let ran = tx.execute(ending, &[]).await;
 
         let committed = tx.commit().await;
@@ -174,7 +178,7 @@ async fn a_statement_that_ends_the_transaction_is_found_out_through_execute(serv
     }
 }
 
-async fn a_savepoint_of_the_handlers_own_is_no_offence(server: Server) {
+async fn a_handler_may_use_its_own_savepoint(server: Server) {
     let bench = bench(server).await;
     let handler =
         Careless(&["SAVEPOINT mine", AWARD, "ROLLBACK TO SAVEPOINT mine", "RELEASE SAVEPOINT mine", AWARD]);

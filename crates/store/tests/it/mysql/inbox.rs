@@ -1,4 +1,4 @@
-//! Markers and records beyond the suites.
+//! Marker, conflict and dead-letter behaviour that the conformance suites do not cover.
 
 use bytes::Bytes;
 use consign_core::delivery::Message;
@@ -11,19 +11,19 @@ use consign_store::mysql::PayloadColumn;
 use crate::mysql::server::{Bench, Server};
 
 on_both_servers!(
-    a_loose_collation_never_passes_one_key_for_another,
-    a_taken_marker_can_not_be_committed,
+    a_loose_collation_never_confuses_two_keys,
+    a_duplicate_marker_cannot_be_committed,
     values_are_bound_exactly,
-    values_a_column_would_change_are_refused,
+    values_a_column_would_change_are_rejected,
     a_fingerprint_without_its_column_names_the_fix,
     unknown_comparison_columns_are_named,
     the_marker_keeps_event_version_and_date,
     payloads_of_conflicts_are_bounded_and_their_length_is_kept,
     records_without_their_tables_name_the_fix,
     a_repeated_conflict_is_counted_and_reopened,
-    long_and_odd_texts_are_recorded,
+    long_and_unusual_texts_are_recorded,
     status_counts_markers_and_records,
-    a_refused_value_leaves_the_transaction_usable,
+    a_rejected_value_leaves_the_transaction_usable,
 );
 
 fn operation(key: &str, columns: &[(&str, Value)]) -> Operation {
@@ -53,8 +53,9 @@ async fn apply(bench: &Bench, operation: &Operation) -> Result<Mark, StoreError>
     Ok(mark)
 }
 
-/// `unkeyed/unkey#4091`: under the default collation two operations are one, and the second is lost in silence.
-async fn a_loose_collation_never_passes_one_key_for_another(server: Server) {
+/// `unkeyed/unkey#4091`: the default collation treats two different keys as equal, which silently loses the
+/// second operation.
+async fn a_loose_collation_never_confuses_two_keys(server: Server) {
     let bench = Bench::contract(server).await;
     assert_eq!(apply(&bench, &award("order:42:paid")).await, Ok(Mark::Inserted));
 
@@ -67,7 +68,7 @@ async fn a_loose_collation_never_passes_one_key_for_another(server: Server) {
     assert!(refused.contains("collation") && read.contains("collation"), "{refused}, {read}");
 }
 
-async fn a_taken_marker_can_not_be_committed(server: Server) {
+async fn a_duplicate_marker_cannot_be_committed(server: Server) {
     let bench = Bench::contract(server).await;
     assert_eq!(apply(&bench, &award("k")).await, Ok(Mark::Inserted));
     let mut tx = bench.inbox().begin().await.expect("a transaction");
@@ -111,7 +112,7 @@ async fn values_are_bound_exactly(server: Server) {
     assert_eq!(tx.execute(add, &values).await, Ok(1));
     tx.commit().await.expect("the commit succeeds");
 
-    let stored = bench.inbox().marker(&operation).await.expect("it can be read").expect("a marker");
+    let stored = bench.inbox().marker(&operation).await.expect("the row can be read").expect("a marker");
 
     assert!(operation.comparison.matches(&stored), "{stored:?}");
     let column = |name: &str| stored.columns[name].as_deref();
@@ -123,7 +124,7 @@ async fn values_are_bound_exactly(server: Server) {
     assert_eq!(bench.text("SELECT exact FROM sums").await.as_deref(), Some(sum.as_str()));
 }
 
-async fn values_a_column_would_change_are_refused(server: Server) {
+async fn values_a_column_would_change_are_rejected(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE consumed_operation ADD note VARCHAR(3)").await;
     for (column, value) in [
@@ -185,8 +186,11 @@ async fn payloads_of_conflicts_are_bounded_and_their_length_is_kept(server: Serv
     let message = message(vec![0xff; 300_000]);
     let dead = DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "too large" };
 
-    inbox.record_dead(&dead).await.expect("it is recorded");
-    inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await.expect("it is recorded");
+    inbox.record_dead(&dead).await.expect("the record is stored");
+    inbox
+        .record_conflict(&award("k"), &message, &StoredMarker::default())
+        .await
+        .expect("the record is stored");
 
     for (table, wanted) in [("consign_dead_delivery", "300000|300000"), ("consign_conflict", "65536|300000")]
     {
@@ -221,11 +225,11 @@ async fn a_repeated_conflict_is_counted_and_reopened(server: Server) {
     let existing = StoredMarker { columns: columns.into(), ..StoredMarker::default() };
     let (operation, message) = (award("k"), message(Vec::new()));
     let record = || inbox.record_conflict(&operation, &message, &existing);
-    record().await.expect("it is recorded");
+    record().await.expect("the record is stored");
     bench.run("UPDATE consign_conflict SET resolved_at = NOW(6), resolution = 'mine'").await;
     assert_eq!(inbox.status().await.expect("a status").conflicts, Some(0));
 
-    record().await.expect("it is recorded");
+    record().await.expect("the record is stored");
 
     assert_eq!(inbox.status().await.expect("a status").conflicts, Some(1));
     let row = "SELECT CONCAT_WS('|', `count`, comparison, existing, event_id) FROM consign_conflict";
@@ -233,8 +237,8 @@ async fn a_repeated_conflict_is_counted_and_reopened(server: Server) {
     assert_eq!(bench.text(row).await.as_deref(), Some(wanted));
 }
 
-/// `xibosignage/xibo#2702`: a record must not fail for its own text.
-async fn long_and_odd_texts_are_recorded(server: Server) {
+/// `xibosignage/xibo#2702`: the content of a record must not prevent storing it.
+async fn long_and_unusual_texts_are_recorded(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = bench.inbox();
     let long = "\u{1f600}".repeat(100_000);
@@ -247,25 +251,31 @@ async fn long_and_odd_texts_are_recorded(server: Server) {
     };
     let dead = DeadDelivery { consumer: "c", business_key: Some(&long), message: &message, reason: &long };
 
-    inbox.record_dead(&dead).await.expect("it is recorded");
-    inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await.expect("it is recorded");
+    inbox.record_dead(&dead).await.expect("the record is stored");
+    inbox
+        .record_conflict(&award("k"), &message, &StoredMarker::default())
+        .await
+        .expect("the record is stored");
     let endless = DeadDelivery { consumer: &long, ..dead };
     let refused = inbox.record_dead(&endless).await;
 
-    assert!(matches!(refused, Err(StoreError::Data(_))), "a cut consumer would be another one: {refused:?}");
+    assert!(
+        matches!(refused, Err(StoreError::Data(_))),
+        "a consumer name must not be truncated: {refused:?}"
+    );
 }
 
 async fn status_counts_markers_and_records(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let fingerprint = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
-    apply(&bench, &fingerprint).await.expect("it is applied");
+    apply(&bench, &fingerprint).await.expect("the operation is applied");
 
     let status = bench.inbox().status().await.expect("a status");
 
     assert_eq!((status.markers, status.conflicts, status.dead_deliveries), (Some(1), Some(0), Some(0)));
 }
 
-async fn a_refused_value_leaves_the_transaction_usable(server: Server) {
+async fn a_rejected_value_leaves_the_transaction_usable(server: Server) {
     let bench = Bench::contract(server).await;
     let mut tx = bench.inbox().begin().await.expect("a transaction");
     assert_eq!(tx.mark(&award("k")).await, Ok(Mark::Inserted));

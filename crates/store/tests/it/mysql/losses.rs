@@ -1,4 +1,4 @@
-//! One row or delivery that the database refuses for good stops none of the others.
+//! A row or delivery that the database permanently rejects does not block the others.
 
 use std::time::Duration;
 
@@ -18,28 +18,28 @@ use crate::losses::{award, first_step, process, refused};
 use crate::mysql::server::{Bench, Server, claim, ids, released, request, settle};
 
 on_both_servers!(
-    a_further_unique_key_refuses_one_delivery_and_the_others_of_the_batch_are_applied,
-    a_key_on_the_first_characters_refuses_one_delivery_and_the_others_are_applied,
-    a_collation_that_takes_two_keys_for_one_refuses_one_delivery_and_the_others_are_applied,
-    a_further_unique_key_on_the_progress_refuses_one_delivery_and_the_others_are_applied,
-    a_transaction_of_the_callers_own_is_told_of_the_other_key,
-    an_event_refused_by_another_key_of_the_outbox_does_not_count_as_appended,
-    keys_that_refuse_other_deliveries_are_errors_and_the_fix_works,
-    rows_whose_claim_is_refused_stop_none_of_the_others,
-    an_event_whose_claim_is_refused_holds_up_its_own_aggregate_only,
-    rows_whose_sweep_is_refused_stop_none_of_the_others,
-    the_words_that_a_status_column_lacks_are_named_and_the_fix_works,
+    an_extra_unique_key_fails_only_one_delivery_of_a_batch,
+    a_prefix_key_fails_only_one_delivery_of_a_batch,
+    a_loose_collation_fails_only_one_delivery_of_a_batch,
+    an_extra_unique_key_on_the_progress_table_fails_only_one_delivery,
+    the_callers_transaction_gets_an_error_that_names_the_violated_key,
+    an_event_that_violates_another_unique_key_does_not_count_as_appended,
+    keys_that_would_reject_deliveries_are_errors_and_the_fix_works,
+    rows_that_cannot_be_claimed_do_not_block_the_others,
+    an_event_that_cannot_be_claimed_blocks_only_its_aggregate,
+    rows_that_cannot_be_swept_do_not_block_the_others,
+    missing_status_values_are_reported_and_the_fix_works,
 );
 
-/// Markers compared by an amount, changed by `alter`.
+/// Creates a marker table that compares an amount, then applies `alter` to it.
 async fn markers(server: Server, alter: &str) -> Bench {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     bench.run(&format!("ALTER TABLE consumed_operation ADD amount INT{alter}")).await;
     bench
 }
 
-async fn a_further_unique_key_refuses_one_delivery_and_the_others_of_the_batch_are_applied(server: Server) {
-    // The second name has the characters that servers put around and into names.
+async fn an_extra_unique_key_fails_only_one_delivery_of_a_batch(server: Server) {
+    // The second name contains characters that servers use to quote and qualify names.
     for key in ["uq_event", "odd.na'me"] {
         let bench = markers(server, &format!(", ADD UNIQUE KEY `{key}` (event_id)")).await;
         assert_eq!(
@@ -47,7 +47,7 @@ async fn a_further_unique_key_refuses_one_delivery_and_the_others_of_the_batch_a
             [Ok(Processed::Applied)]
         );
 
-        // The fourth is a repeat in truth, so that the batch has both.
+        // The fourth is a true duplicate, so the batch has both kinds of key violation.
         let batch = ["order:1", "order:2", "order:3", "order:0"];
         let mut operations: Vec<_> =
             batch.iter().map(|key| award("points", key, &key.replace("order:", "e"))).collect();
@@ -65,7 +65,7 @@ async fn a_further_unique_key_refuses_one_delivery_and_the_others_of_the_batch_a
     }
 }
 
-async fn a_key_on_the_first_characters_refuses_one_delivery_and_the_others_are_applied(server: Server) {
+async fn a_prefix_key_fails_only_one_delivery_of_a_batch(server: Server) {
     let short = ", DROP PRIMARY KEY, ADD PRIMARY KEY (consumer_name, business_key(10))";
     let bench = markers(server, short).await;
     process(bench.inbox(), vec![award("points", "order:10001", "e1")]).await;
@@ -78,9 +78,7 @@ async fn a_key_on_the_first_characters_refuses_one_delivery_and_the_others_are_a
     assert_eq!((&results[0], &results[2]), (&Ok(Processed::Duplicate), &Ok(Processed::Applied)));
 }
 
-async fn a_collation_that_takes_two_keys_for_one_refuses_one_delivery_and_the_others_are_applied(
-    server: Server,
-) {
+async fn a_loose_collation_fails_only_one_delivery_of_a_batch(server: Server) {
     let bench =
         markers(server, ", MODIFY business_key VARCHAR(128) COLLATE utf8mb4_general_ci NOT NULL").await;
     process(bench.inbox(), vec![award("points", "order:a", "e1")]).await;
@@ -92,9 +90,7 @@ async fn a_collation_that_takes_two_keys_for_one_refuses_one_delivery_and_the_ot
     assert!(reason.contains("collation"), "{reason}");
 }
 
-async fn a_further_unique_key_on_the_progress_refuses_one_delivery_and_the_others_are_applied(
-    server: Server,
-) {
+async fn an_extra_unique_key_on_the_progress_table_fails_only_one_delivery(server: Server) {
     let bench = markers(server, "").await;
     bench.run("ALTER TABLE consign_progress ADD UNIQUE KEY uq_aggregate (aggregate)").await;
     process(bench.inbox(), vec![first_step(award("sms", "a", "e"), "order:2")]).await;
@@ -107,7 +103,7 @@ async fn a_further_unique_key_on_the_progress_refuses_one_delivery_and_the_other
     assert!(reason.contains("uq_aggregate"), "{reason}");
 }
 
-async fn a_transaction_of_the_callers_own_is_told_of_the_other_key(server: Server) {
+async fn the_callers_transaction_gets_an_error_that_names_the_violated_key(server: Server) {
     let bench = markers(server, ", ADD UNIQUE KEY uq_event (event_id)").await;
     bench.run("ALTER TABLE consign_progress ADD UNIQUE KEY uq_aggregate (aggregate)").await;
     let inbox = bench.inbox();
@@ -126,7 +122,7 @@ async fn a_transaction_of_the_callers_own_is_told_of_the_other_key(server: Serve
 }
 
 /// A producer that takes "already appended" for success would lose the event.
-async fn an_event_refused_by_another_key_of_the_outbox_does_not_count_as_appended(server: Server) {
+async fn an_event_that_violates_another_unique_key_does_not_count_as_appended(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     bench.run("ALTER TABLE outbox_event ADD UNIQUE KEY uq_business (business_key)").await;
     let outbox = bench.outbox();
@@ -136,7 +132,7 @@ async fn an_event_refused_by_another_key_of_the_outbox_does_not_count_as_appende
         ..NewEvent::new("OrderPaid", 1, "{}")
     };
     let mut tx = bench.begin().await;
-    outbox.append(&mut tx, event("e1")).await.expect("the first one is appended");
+    outbox.append(&mut tx, event("e1")).await.expect("the first event is appended");
 
     let again = outbox.append(&mut tx, event("e1")).await;
     let other = outbox.append(&mut tx, event("e2")).await;
@@ -146,7 +142,7 @@ async fn an_event_refused_by_another_key_of_the_outbox_does_not_count_as_appende
     assert!(refusal.to_string().contains("uq_business"), "{refusal}");
 }
 
-async fn keys_that_refuse_other_deliveries_are_errors_and_the_fix_works(server: Server) {
+async fn keys_that_would_reject_deliveries_are_errors_and_the_fix_works(server: Server) {
     async fn faults(bench: &Bench) -> Vec<Finding> {
         let findings = bench.inbox().findings().await.expect("findings");
         findings.into_iter().filter(|finding| finding.severity == Severity::Error).collect()
@@ -167,16 +163,16 @@ async fn keys_that_refuse_other_deliveries_are_errors_and_the_fix_works(server: 
         assert_eq!(faults(&bench).await, [], "{alter}");
     }
 
-    // These refuse nothing that the markers' own key would take.
+    // These keys reject nothing that the markers' own key would accept.
     let harmless = ", ADD id BIGINT AUTO_INCREMENT, ADD UNIQUE KEY (id), ADD UNIQUE KEY (business_key, amount, consumer_name)";
     let bench = markers(server, harmless).await;
     assert_eq!(faults(&bench).await, []);
 }
 
-/// Six of them at the head of the line are more than a claim takes.
-async fn rows_whose_claim_is_refused_stop_none_of_the_others(server: Server) {
+/// Six rejected rows at the head of the queue are more than one claim takes.
+async fn rows_that_cannot_be_claimed_do_not_block_the_others(server: Server) {
     for refusal in [
-        // The claim counts an attempt.
+        // A claim increments `attempts`.
         "ALTER TABLE outbox_event ADD CHECK (event_id >= 'b' OR attempts = 0)",
         "CREATE TRIGGER frozen BEFORE UPDATE ON outbox_event FOR EACH ROW IF OLD.event_id < 'b' THEN \
          SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'this event is frozen'; END IF",
@@ -196,7 +192,7 @@ async fn rows_whose_claim_is_refused_stop_none_of_the_others(server: Server) {
     }
 }
 
-async fn an_event_whose_claim_is_refused_holds_up_its_own_aggregate_only(server: Server) {
+async fn an_event_that_cannot_be_claimed_blocks_only_its_aggregate(server: Server) {
     let bench = Bench::migrated_for_order(server, PayloadColumn::LongBlob).await;
     for (id, aggregate) in [("x1", 1), ("x2", 1), ("x3", 1), ("y1", 2)] {
         bench.insert(id).await;
@@ -215,7 +211,7 @@ async fn an_event_whose_claim_is_refused_holds_up_its_own_aggregate_only(server:
     assert_eq!(taken, ["x1", "y1"]);
 }
 
-async fn rows_whose_sweep_is_refused_stop_none_of_the_others(server: Server) {
+async fn rows_that_cannot_be_swept_do_not_block_the_others(server: Server) {
     let bench = Bench::contract(server).await;
     for id in ["a1", "a2", "a3", "b1", "b2"] {
         bench.insert(id).await;
@@ -234,7 +230,7 @@ async fn rows_whose_sweep_is_refused_stop_none_of_the_others(server: Server) {
     assert_eq!(outbox.sweep(sweeping(2, Duration::ZERO)).await, Ok(Swept::default()));
 }
 
-async fn the_words_that_a_status_column_lacks_are_named_and_the_fix_works(server: Server) {
+async fn missing_status_values_are_reported_and_the_fix_works(server: Server) {
     let bench = Bench::contract(server).await;
     for (status, text) in [
         ("ENUM('NEW','SENDING','SENT','FAILED') NOT NULL DEFAULT 'NEW'", "lacks DEAD, DISCARDED"),
@@ -254,6 +250,6 @@ async fn the_words_that_a_status_column_lacks_are_named_and_the_fix_works(server
         bench.run(&finding.fix).await;
         let found = bench.outbox().findings().await.expect("findings");
         assert!(found.iter().all(|finding| finding.severity != Severity::Error), "{found:#?}");
-        assert_eq!(bench.text(table).await, before, "nothing else about the column has changed");
+        assert_eq!(bench.text(table).await, before, "the fix must change nothing else about the column");
     }
 }

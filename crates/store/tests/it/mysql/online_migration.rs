@@ -1,4 +1,4 @@
-//! What a migration does to a table that an application is using.
+//! Migrating a table that an application is using.
 
 use consign_store::Rebuilds;
 use consign_store::mapping::OutboxMapping;
@@ -13,7 +13,7 @@ on_both_servers!(
     a_row_that_would_be_too_large_is_explained,
 );
 
-/// The outbox of Debezium's documentation, under the contract's names.
+/// The outbox table from Debezium's documentation, with consign's column names.
 const CREATE: &str =
     "CREATE TABLE outbox_event (event_id VARCHAR(255) PRIMARY KEY, aggregate_type VARCHAR(255),
     aggregate_id VARCHAR(255), event_type VARCHAR(255), payload JSON) CHARSET utf8mb4";
@@ -27,7 +27,7 @@ async fn adopting_a_table_rebuilds_nothing_and_breaks_no_statement(server: Serve
     bench.run(CREATE).await;
     let mut values = "'e-1', 'order', '1', 'T', '{}'".to_owned();
     if server == Server::MySql {
-        // Without these, see the test about dates below.
+        // A test below covers tables that lack these timestamp columns.
         bench.run("ALTER TABLE outbox_event ADD available_at DATETIME(6), ADD created_at DATETIME(6)").await;
         values += ", NOW(6), NOW(6)";
     }
@@ -59,7 +59,7 @@ async fn a_rebuild_is_announced_and_can_be_refused(server: Server) {
             true,
             "MyISAM",
         ),
-        // The index leaves a hidden column behind, which only the server's refusal reveals.
+        // The index leaves a hidden column behind, which shows only when the server rejects the change.
         (
             "ADD FULLTEXT words (event_type); ALTER TABLE outbox_event DROP KEY words",
             false,
@@ -81,7 +81,7 @@ async fn a_rebuild_is_announced_and_can_be_refused(server: Server) {
         let refusal = schema.apply_with(Rebuilds::Refused).await.unwrap_err().to_string();
 
         assert!(refusal.contains(reason) && refusal.contains("--yes"), "{refusal}");
-        assert_eq!(schema.migration().await.unwrap(), planned, "nothing was changed");
+        assert_eq!(schema.migration().await.unwrap(), planned, "the table must be unchanged");
         schema.apply().await.unwrap();
         assert_eq!(schema.plan().await, Ok(Vec::new()), "{change}");
     }
@@ -101,9 +101,10 @@ async fn a_row_that_would_be_too_large_is_explained(server: Server) {
     schema(bench.database()).apply().await.unwrap();
 }
 
-/// MySQL would give invisible dates no default in such an INSERT, and the event would never be due.
+/// In such an INSERT, MySQL gives invisible timestamp columns no default, so the event would never become
+/// due.
 #[tokio::test]
-async fn dates_that_mysql_must_fill_in_stay_visible_and_the_statements_that_break_are_named() {
+async fn timestamps_with_defaults_stay_visible_and_the_statements_that_break_are_named() {
     let bench = Bench::new(Server::MySql).await;
     bench.run(CREATE).await;
     let schema = schema(bench.database());
@@ -118,9 +119,9 @@ async fn dates_that_mysql_must_fill_in_stay_visible_and_the_statements_that_brea
     assert_eq!(ids(&claim(&bench.outbox(), 9).await), ["e-2"]);
 }
 
-/// A proxy makes the server skip what only MySQL 8.0.23 and later run.
+/// A proxy makes the server skip the syntax that requires MySQL 8.0.23.
 #[tokio::test]
-async fn a_server_without_invisible_columns_gets_no_column_that_it_can_do_without() {
+async fn a_server_without_invisible_columns_gets_no_optional_columns() {
     let bench = Bench::new(Server::MySql).await;
     bench.run(CREATE).await;
     let older = |sql: &str| sql.contains("/*!80023").then(|| sql.replace("/*!80023", "/*!99999"));

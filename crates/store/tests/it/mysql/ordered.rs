@@ -1,4 +1,4 @@
-//! How ordered claims read a server's tables, and what they rest on there.
+//! Ordered claims on MySQL and MariaDB: locks, indexes and findings.
 
 use consign_conformance::ordered::OrderedRow;
 use consign_conformance::store::request;
@@ -13,17 +13,17 @@ use crate::ordered::BLOCK;
 use crate::site::Site;
 
 on_both_servers!(
-    a_locked_row_ends_its_chain_and_no_other,
+    a_locked_row_blocks_only_later_rows_of_its_aggregate,
     the_contracts_table_gains_an_index_and_is_claimed_by_it,
-    what_partitions_and_types_do_to_the_order_is_reported,
+    partitions_and_column_types_that_affect_the_order_are_reported,
 );
 
 fn rows(aggregate: u32, count: u32) -> Vec<OrderedRow> {
     (0..count).map(|step| OrderedRow::new(format!("{aggregate}-{step:05}"), aggregate.to_string())).collect()
 }
 
-/// As when an operator, or a claimer that is just committing, has a row of the chain.
-async fn a_locked_row_ends_its_chain_and_no_other(server: Server) {
+/// An operator, or a relay that is committing, may hold a lock on one of an aggregate's rows.
+async fn a_locked_row_blocks_only_later_rows_of_its_aggregate(server: Server) {
     let site = Site::Server(Bench::migrated_for_order(server, PayloadColumn::Json).await);
     site.append(&[rows(1, 3), rows(2, 2)].concat(), 0, true).await;
     let bench = site.into_bench();
@@ -38,7 +38,6 @@ async fn a_locked_row_ends_its_chain_and_no_other(server: Server) {
     assert_eq!(bench.status_of("1-00002").await, "NEW");
 }
 
-/// The table people have, after `consign migrate`.
 async fn the_contracts_table_gains_an_index_and_is_claimed_by_it(server: Server) {
     let site = Site::Server(Bench::contract(server).await);
     site.append(&rows(1, 3), 0, false).await;
@@ -66,10 +65,10 @@ async fn the_contracts_table_gains_an_index_and_is_claimed_by_it(server: Server)
     bench.insert("another").await;
     let refused = fast.claim(request::request(10)).await;
     assert!(matches!(refused, Err(StoreError::Schema(_))), "{refused:?}");
-    assert_eq!(ids(&request::claim(&fast, 10).await), ["another"], "it looks again");
+    assert_eq!(ids(&request::claim(&fast, 10).await), ["another"], "the relay must inspect the table again");
 }
 
-async fn what_partitions_and_types_do_to_the_order_is_reported(server: Server) {
+async fn partitions_and_column_types_that_affect_the_order_are_reported(server: Server) {
     let shared = OrderSettings { partitions: 8, ..BLOCK };
     let severities = |findings: Vec<consign_core::finding::Finding>| -> Vec<_> {
         findings.into_iter().map(|finding| (finding.code, finding.severity)).collect()

@@ -1,4 +1,5 @@
-//! What the suites cannot see: statements' row counts, lost answers, records, names.
+//! Outbox behaviour that the conformance suites cannot observe: row counts, lost responses, records and
+//! names.
 
 use std::time::Duration;
 
@@ -17,21 +18,21 @@ use crate::mysql::server::{Bench, Server, claim, ids, released, request, request
 on_both_servers!(
     dead_events_with_large_payloads_are_listed_without_an_index,
     a_claim_that_would_change_more_rows_than_it_read_changes_none,
-    a_claim_under_an_unknown_commit_is_healed_by_a_sweep,
-    a_settle_whose_commit_got_no_answer_is_repeated_and_never_fenced,
+    a_claim_with_an_unknown_commit_is_recovered_by_a_sweep,
+    a_settle_with_a_lost_commit_response_is_retried_and_never_fenced,
     a_fenced_settle_is_recorded_and_counted,
     fenced_settles_are_not_counted_without_their_table,
-    a_swept_row_is_claimed_alone_and_a_retried_one_is_not_where_no_column_tells_outcomes,
+    without_an_outcome_column_only_swept_rows_are_claimed_alone,
     the_byte_limit_counts_payload_bytes_and_leaves_the_rest_new,
     every_name_can_be_mapped,
     a_table_added_later_is_found_without_a_restart,
-    a_dropped_column_is_a_schema_error_once_and_then_done_without,
-    a_lease_ends_by_the_servers_clock,
+    a_dropped_column_causes_one_schema_error_and_is_then_skipped,
+    a_lease_expires_by_the_servers_clock,
     claimed_rows_without_a_lease_end_are_swept,
     status_counts_rows_by_state,
 );
 
-/// Row counts are guards, not decoration: a table without a unique key holds two rows under one id.
+/// Without a unique key, two rows can share an id. The row count check catches that.
 async fn a_claim_that_would_change_more_rows_than_it_read_changes_none(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event DROP PRIMARY KEY, ADD KEY (event_id)").await;
@@ -45,14 +46,14 @@ async fn a_claim_that_would_change_more_rows_than_it_read_changes_none(server: S
     assert_eq!(bench.number(untouched).await, 2);
 }
 
-/// After how many bytes to cut the answers of a unit of work that are `total` long: here and there, and closely around
-/// the last one, which is COMMIT's.
+/// Returns byte offsets at which to cut `total` bytes of responses: sparse at first, dense around the COMMIT
+/// response.
 fn cuts(total: u64) -> impl Iterator<Item = u64> {
     let last = total.saturating_sub(120);
     (0..last).step_by(usize::try_from(last / 8 + 1).expect("a small number")).chain((last..total).step_by(4))
 }
 
-/// A store of its own behind the proxy, with one open connection per kind of work: the next unit begins with BEGIN.
+/// Returns a new store behind the proxy with its connections already open, so the next statement is BEGIN.
 async fn warm(options: &Options) -> Outbox {
     let database = Database::open(options).expect("valid options");
     let outbox = Outbox::new(database, OutboxMapping::default(), "relay-proxied");
@@ -61,8 +62,9 @@ async fn warm(options: &Options) -> Outbox {
     outbox
 }
 
-/// An unknown claim is not owned: whether it was applied or not, the lease ends and the row comes again.
-async fn a_claim_under_an_unknown_commit_is_healed_by_a_sweep(server: Server) {
+/// The relay discards a claim whose commit is in doubt. If the commit succeeded, the lease expires and the
+/// row is claimed again.
+async fn a_claim_with_an_unknown_commit_is_recovered_by_a_sweep(server: Server) {
     let bench = Bench::contract(server).await;
     let (proxy, options) = bench.proxied().await;
     let direct = bench.outbox();
@@ -95,12 +97,12 @@ async fn a_claim_under_an_unknown_commit_is_healed_by_a_sweep(server: Server) {
         assert_eq!(ids(&claim(&direct, 10).await), [id.as_str()]);
         bench.run("DELETE FROM outbox_event").await;
     }
-    assert!(unknown > 0, "no cut hit the answer to COMMIT");
+    assert!(unknown > 0, "no cut hit the response to COMMIT");
     assert!(applied > 0, "no claim was applied");
 }
 
-/// A settle may be repeated after a lost answer: the repeat finds the row where the first try put it.
-async fn a_settle_whose_commit_got_no_answer_is_repeated_and_never_fenced(server: Server) {
+/// A settle may be retried after a lost response. The retry finds the row as the first attempt left it.
+async fn a_settle_with_a_lost_commit_response_is_retried_and_never_fenced(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let (proxy, options) = bench.proxied().await;
     let direct = bench.outbox();
@@ -138,14 +140,14 @@ async fn a_settle_whose_commit_got_no_answer_is_repeated_and_never_fenced(server
         if batch.repeat {
             // The server may still have to notice that the session is gone.
             eventually(Duration::from_secs(20), || async { bench.open_transactions().await == 0 }).await;
-            let answers = direct.settle(&batch).await.expect("the repeat succeeds");
+            let answers = direct.settle(&batch).await.expect("the retry succeeds");
             assert_ne!(answers, [Settled::Fenced], "cut after {cut} bytes");
             already += i32::from(answers == [Settled::AlreadyApplied]);
         }
         assert_eq!(bench.status_of(&id).await, "DEAD");
     }
-    assert!(unknown > 0, "no cut hit the answer to COMMIT");
-    assert!(already > 0, "no lost settle had been applied");
+    assert!(unknown > 0, "no cut hit the response to COMMIT");
+    assert!(already > 0, "no settle was applied before its response was lost");
 }
 
 /// `xavierjohn/Trellis#644`: the late settle of a slow relay changes nothing and is visible.
@@ -183,9 +185,7 @@ async fn fenced_settles_are_not_counted_without_their_table(server: Server) {
     assert_eq!(outbox.status().await.expect("a status").fenced, None);
 }
 
-async fn a_swept_row_is_claimed_alone_and_a_retried_one_is_not_where_no_column_tells_outcomes(
-    server: Server,
-) {
+async fn without_an_outcome_column_only_swept_rows_are_claimed_alone(server: Server) {
     let bench = Bench::contract(server).await;
     for id in ["a", "b", "c"] {
         bench.insert(id).await;
@@ -217,7 +217,7 @@ async fn the_byte_limit_counts_payload_bytes_and_leaves_the_rest_new(server: Ser
     assert_eq!(bench.status_of("c").await, "NEW");
 }
 
-/// `namastack/namastack-outbox#404`: configured names, among them names that hold or swap default ones.
+/// `namastack/namastack-outbox#404`: includes configured names that contain or swap the default names.
 async fn every_name_can_be_mapped(server: Server) {
     let bench = Bench::new(server).await;
     let renamed = [
@@ -267,7 +267,7 @@ async fn a_table_added_later_is_found_without_a_restart(server: Server) {
     assert!(claim(&outbox, 1).await.claims.is_empty());
 }
 
-async fn a_dropped_column_is_a_schema_error_once_and_then_done_without(server: Server) {
+async fn a_dropped_column_causes_one_schema_error_and_is_then_skipped(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let outbox = bench.outbox();
     bench.insert("a").await;
@@ -280,7 +280,7 @@ async fn a_dropped_column_is_a_schema_error_once_and_then_done_without(server: S
     assert_eq!(ids(&claim(&outbox, 1).await), ["a"]);
 }
 
-async fn a_lease_ends_by_the_servers_clock(server: Server) {
+async fn a_lease_expires_by_the_servers_clock(server: Server) {
     let bench = Bench::contract(server).await;
     bench.insert("a").await;
 

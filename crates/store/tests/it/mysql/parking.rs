@@ -1,4 +1,4 @@
-//! How deliveries that wait are found, and what no packet takes.
+//! Finding parked deliveries, and messages that exceed the packet limit.
 
 use std::time::Duration;
 
@@ -13,13 +13,14 @@ use crate::operators::parked::{advance, message, parked};
 const LEASE: Duration = Duration::from_mins(1);
 
 on_both_servers!(
-    rows_somebody_holds_are_skipped,
+    locked_rows_are_skipped,
     due_deliveries_are_found_by_their_index,
-    a_message_that_no_packet_takes_cannot_wait_and_is_recorded_in_parts,
+    an_oversized_message_cannot_be_parked_and_is_dead_lettered_in_parts,
 );
 
-/// Neither due rows nor gaps that are next make a consumer wait for the one that just takes them.
-async fn rows_somebody_holds_are_skipped(server: Server) {
+/// A consumer never waits for rows that another consumer is claiming, whether they are due by time or by
+/// version.
+async fn locked_rows_are_skipped(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = bench.inbox();
     advance(&inbox, 2, true).await;
@@ -31,7 +32,7 @@ async fn rows_somebody_holds_are_skipped(server: Server) {
         inbox.park(&gap).await.unwrap();
     }
     let mut holder = bench.begin().await;
-    // The level holds from the next transaction on, and lets rows go that do not match.
+    // The isolation level applies from the next transaction, and releases locks on rows that do not match.
     let level = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; ROLLBACK; BEGIN";
     sqlx::raw_sql(level).execute(&mut *holder).await.unwrap();
     sqlx::query("SELECT id FROM consign_parked_delivery WHERE message_id LIKE 'held%' FOR UPDATE")
@@ -47,7 +48,7 @@ async fn rows_somebody_holds_are_skipped(server: Server) {
     assert_eq!(inbox.due("points-award", 10, LEASE).await.unwrap().len(), 2);
 }
 
-/// A look that read the whole table would cost more the more there is parked, and lock it, too.
+/// A full table scan would slow down as more messages are parked, and would lock them all.
 async fn due_deliveries_are_found_by_their_index(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = bench.inbox();
@@ -92,15 +93,17 @@ async fn due_deliveries_are_found_by_their_index(server: Server) {
     }
 }
 
-/// `matomo-org/matomo#1781`: the server hangs up on a packet it does not take, and nobody knows why.
-async fn a_message_that_no_packet_takes_cannot_wait_and_is_recorded_in_parts(server: Server) {
+/// `matomo-org/matomo#1781`: on an oversized packet the server closes the connection without an explanation.
+async fn an_oversized_message_cannot_be_parked_and_is_dead_lettered_in_parts(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = bench.inbox();
     let _lock = bench.packet_limit_lock().await;
     let limit = usize::try_from(bench.number("SELECT @@GLOBAL.max_allowed_packet").await).unwrap();
     let large = Message { body: vec![b'x'; limit - 32 * 1024].into(), ..message("large") };
     inbox.park(&parked(&large)).await.unwrap();
-    let [due] = &inbox.due("points-award", 1, LEASE).await.unwrap()[..] else { panic!("it is due") };
+    let [due] = &inbox.due("points-award", 1, LEASE).await.unwrap()[..] else {
+        panic!("expected one due delivery")
+    };
     assert_eq!(due.message.body, large.body);
 
     let larger = Message { body: vec![b'x'; limit].into(), ..message("larger") };

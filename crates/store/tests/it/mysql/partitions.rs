@@ -1,4 +1,4 @@
-//! Partitions: who claims what, and that nobody claims what is no longer theirs.
+//! Partition leases: a relay claims rows only from the partitions that it currently holds.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,13 +14,13 @@ use crate::mysql::server::{Bench, Server, ids};
 
 on_both_servers!(
     nothing_is_claimed_before_partitions_are_held,
-    two_relays_share_and_claim_each_its_own,
-    two_four_and_one_relays_reach_their_shares_within_two_looks,
-    a_holder_whose_partitions_were_taken_gets_no_rows_of_them,
+    two_relays_claim_only_from_their_own_partitions,
+    partitions_rebalance_within_two_rounds_when_relays_join_or_leave,
+    a_relay_claims_nothing_from_partitions_it_has_lost,
     a_killed_relays_partitions_are_taken_when_its_lease_ends,
-    a_partition_does_not_change_hands_during_a_claim,
+    a_partition_is_not_reassigned_during_a_claim,
     relays_that_start_together_make_the_partitions_once,
-    a_database_without_the_tables_says_to_migrate,
+    missing_partition_tables_suggest_a_migration,
 );
 
 const PARTITIONS: u16 = 16;
@@ -32,10 +32,10 @@ fn ordered(bench: &Bench) -> OrderedOutbox {
 }
 
 async fn hold(outbox: &OrderedOutbox, relay: &str) -> usize {
-    outbox.hold_partitions(relay, LONG).await.expect("the look succeeds").partitions.len()
+    outbox.hold_partitions(relay, LONG).await.expect("the query succeeds").partitions.len()
 }
 
-/// One event each of so many aggregates.
+/// Inserts one event for each of `aggregates` aggregates.
 async fn fill(bench: &Bench, aggregates: u32) {
     let values: Vec<String> = (0..aggregates)
         .map(|number| format!("('{number}', '{number}', 'T', '{{}}', NOW(6) - INTERVAL 1 SECOND)"))
@@ -54,7 +54,7 @@ async fn nothing_is_claimed_before_partitions_are_held(server: Server) {
     assert_eq!(claim(&outbox, 100).await.claims.len(), 20);
 }
 
-async fn two_relays_share_and_claim_each_its_own(server: Server) {
+async fn two_relays_claim_only_from_their_own_partitions(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     fill(&bench, 200).await;
     let (first, second) = (ordered(&bench), ordered(&bench));
@@ -62,7 +62,7 @@ async fn two_relays_share_and_claim_each_its_own(server: Server) {
         hold(&first, "a").await;
         hold(&second, "b").await;
     }
-    let holdings = first.hold_partitions("a", LONG).await.expect("the look succeeds");
+    let holdings = first.hold_partitions("a", LONG).await.expect("the query succeeds");
     assert_eq!((holdings.partitions.len(), holdings.taken, holdings.gone, holdings.relays), (8, 0, 0, 2));
 
     let (mine, theirs) = (claim(&first, 500).await, claim(&second, 500).await);
@@ -81,7 +81,7 @@ async fn two_relays_share_and_claim_each_its_own(server: Server) {
     assert_eq!((shares, status.free), (vec![("a", 8), ("b", 8)], 0));
 }
 
-async fn two_four_and_one_relays_reach_their_shares_within_two_looks(server: Server) {
+async fn partitions_rebalance_within_two_rounds_when_relays_join_or_leave(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let relays: Vec<_> = ["a", "b", "c", "d"].into_iter().map(|name| (name, ordered(&bench))).collect();
     let look = async |count: usize| {
@@ -92,50 +92,55 @@ async fn two_four_and_one_relays_reach_their_shares_within_two_looks(server: Ser
                 held.push(hold(outbox, name).await);
             }
         }
-        // What was given up in the last round's beginning is taken at its end; the first ones see it the next time.
+        // Partitions released early in a round are taken later in it, and the earlier relays see that in the
+        // next round.
         held
     };
 
     assert_eq!(look(2).await, [8, 8]);
     assert_eq!(look(4).await, [4, 4, 4, 4]);
     for (_, outbox) in &relays[1..] {
-        outbox.release_partitions().await.expect("they take leave");
+        outbox.release_partitions().await.expect("the relay leaves");
     }
     assert_eq!(look(1).await, [16]);
     fill(&bench, 10).await;
-    assert!(ids(&claim(&relays[1].1, 10).await).is_empty(), "it took leave");
+    assert!(ids(&claim(&relays[1].1, 10).await).is_empty(), "a relay that has left must claim nothing");
 }
 
-/// The fence: what a relay believes does not count.
-async fn a_holder_whose_partitions_were_taken_gets_no_rows_of_them(server: Server) {
+/// The database decides who holds a partition, not the relay's own state.
+async fn a_relay_claims_nothing_from_partitions_it_has_lost(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     fill(&bench, 100).await;
     let (paused, other) = (ordered(&bench), ordered(&bench));
     hold(&paused, "paused").await;
 
-    // It sleeps for longer than its lease, and another one takes what is free.
+    // Simulate a pause longer than the lease, during which another relay takes the partitions.
     bench.run("UPDATE consign_partition SET lease_until = NOW(6) - INTERVAL 1 SECOND").await;
     bench.run("UPDATE consign_relay SET seen_until = NOW(6) - INTERVAL 1 SECOND").await;
-    assert!(ids(&claim(&paused, 100).await).is_empty(), "its lease is over");
+    assert!(ids(&claim(&paused, 100).await).is_empty(), "the lease has expired");
     assert_eq!(hold(&other, "other").await, 16);
 
-    assert!(ids(&claim(&paused, 100).await).is_empty(), "they are another one's");
-    // The same name under another token is not its own either.
+    assert!(ids(&claim(&paused, 100).await).is_empty(), "another relay holds the partitions");
+    // The same relay name with a different lease token does not count.
     bench.run("UPDATE consign_partition SET relay = 'paused' WHERE partition_number < 15").await;
-    assert!(ids(&claim(&paused, 100).await).is_empty(), "the token is another one's");
-    let held = paused.hold_partitions("paused", LONG).await.expect("the look succeeds");
-    assert_eq!((held.gone, held.taken), (8, 8), "half of them again, under a new token");
+    assert!(ids(&claim(&paused, 100).await).is_empty(), "the lease token differs");
+    let held = paused.hold_partitions("paused", LONG).await.expect("the query succeeds");
+    assert_eq!(
+        (held.gone, held.taken),
+        (8, 8),
+        "the relay must take half of the partitions again, with a new token"
+    );
 }
 
 async fn a_killed_relays_partitions_are_taken_when_its_lease_ends(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let (killed, other) = (ordered(&bench), ordered(&bench));
-    killed.hold_partitions("killed", Duration::from_secs(45)).await.expect("the look succeeds");
+    killed.hold_partitions("killed", Duration::from_secs(45)).await.expect("the query succeeds");
 
     assert_eq!(hold(&other, "other").await, 0);
     let status = other.order_status().await.expect("a status");
     assert_eq!(status.free, 0);
-    // As much time passes as the lease was asked for.
+    // Simulate the passing of one lease duration.
     for (table, end) in [("consign_partition", "lease_until"), ("consign_relay", "seen_until")] {
         let earlier = format!("UPDATE {table} SET {end} = {end} - INTERVAL 45 SECOND WHERE relay = 'killed'");
         bench.run(&earlier).await;
@@ -143,8 +148,8 @@ async fn a_killed_relays_partitions_are_taken_when_its_lease_ends(server: Server
     eventually(PATIENCE, || async { hold(&other, "other").await == 16 }).await;
 }
 
-/// The look of another relay waits until a claim that began before it has committed.
-async fn a_partition_does_not_change_hands_during_a_claim(server: Server) {
+/// Another relay's rebalance waits until a claim in progress has committed.
+async fn a_partition_is_not_reassigned_during_a_claim(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let (holder, other) = (ordered(&bench), ordered(&bench));
     hold(&holder, "holder").await;
@@ -187,7 +192,7 @@ async fn relays_that_start_together_make_the_partitions_once(server: Server) {
     assert_eq!(bench.number("SELECT COUNT(*) FROM consign_partition WHERE relay IS NULL").await, 0);
 }
 
-async fn a_database_without_the_tables_says_to_migrate(server: Server) {
+async fn missing_partition_tables_suggest_a_migration(server: Server) {
     let bench = Bench::contract(server).await;
     let outbox = ordered(&bench);
 
@@ -197,7 +202,7 @@ async fn a_database_without_the_tables_says_to_migrate(server: Server) {
     assert!(text.contains("consign migrate"), "{text}");
     let without = bench.outbox().ordered(OrderSettings { partitions: 0, dead: DeadHead::Block });
     assert_eq!(
-        without.hold_partitions("a", LONG).await.expect("nothing to do").partitions,
+        without.hold_partitions("a", LONG).await.expect("the call succeeds without partitions").partitions,
         Vec::<u16>::new()
     );
     bench.insert("event").await;

@@ -1,4 +1,4 @@
-//! How old markers are found, and what a purge waits for.
+//! Index use and locking of the marker purge.
 
 use consign_core::ports::StoreError;
 use consign_store::mysql::PayloadColumn;
@@ -7,13 +7,13 @@ use crate::mysql::server::{Bench, Server};
 use crate::operators::purge::beyond_a_week;
 
 on_both_servers!(
-    markers_under_way_make_no_purge_wait,
+    uncommitted_markers_do_not_block_a_purge,
     every_page_is_found_by_the_primary_key,
-    a_date_that_is_a_number_is_refused,
+    a_numeric_timestamp_column_is_rejected,
 );
 
-/// The markers of operations under way lie anywhere between old ones.
-async fn markers_under_way_make_no_purge_wait(server: Server) {
+/// Uncommitted markers can lie between old ones in key order.
+async fn uncommitted_markers_do_not_block_a_purge(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     bench
         .run(
@@ -65,7 +65,7 @@ async fn every_page_is_found_by_the_primary_key(server: Server) {
     }
 }
 
-async fn a_date_that_is_a_number_is_refused(server: Server) {
+async fn a_numeric_timestamp_column_is_rejected(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE consumed_operation ADD applied_at BIGINT").await;
     bench

@@ -1,4 +1,4 @@
-//! Many at once: claimers, settlers, consumers, and callers that lose patience.
+//! Concurrent claims, settles and consumers, and cancelled calls.
 
 use std::time::Duration;
 
@@ -19,8 +19,8 @@ on_both_servers!(
     every_worker_gets_its_share_in_one_round,
     shuffled_settles_of_eight_relays_never_deadlock,
     fresh_markers_of_sixteen_consumers_never_deadlock,
-    a_lock_wait_timeout_can_not_be_committed_as_half,
-    impatient_callers_leave_no_transaction_open,
+    a_lock_wait_timeout_prevents_a_partial_commit,
+    cancelled_calls_leave_no_transaction_open,
     settles_do_not_starve_behind_claims,
     claimers_settlers_and_producers_never_fail_each_other,
 );
@@ -56,13 +56,13 @@ async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
     taken.sort_unstable();
     let claimed_by_nobody_else = taken.windows(2).all(|pair| pair[0] != pair[1]);
     assert!(claimed_by_nobody_else, "a row was claimed twice");
-    // A claimer that met only locked rows stopped early; what it left, a later claim takes.
+    // A claimer that found only locked rows stopped early, so claim the rest.
     let left = bench.outbox().claim(request(200)).await.expect("the claim succeeds").claims.len();
     assert_eq!(taken.len() + left, 200);
     assert!(taken.len() > 100, "the claimers took only {}", taken.len());
 }
 
-/// `cockroachdb/cockroach#121917`: a sort above the lock takes more rows than it gives.
+/// `cockroachdb/cockroach#121917`: sorting after locking locks more rows than the query returns.
 async fn every_worker_gets_its_share_in_one_round(server: Server) {
     let bench = Bench::contract(server).await;
     fill(&bench, 40).await;
@@ -71,9 +71,9 @@ async fn every_worker_gets_its_share_in_one_round(server: Server) {
     for _ in 0..4 {
         let mut tx = bench.begin().await;
         let level = "ROLLBACK; SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN";
-        sqlx::raw_sql(level).execute(&mut *tx).await.expect("it begins");
+        sqlx::raw_sql(level).execute(&mut *tx).await.expect("the transaction begins");
 
-        let rows = sqlx::query(select).bind(10).fetch_all(&mut *tx).await.expect("it reads");
+        let rows = sqlx::query(select).bind(10).fetch_all(&mut *tx).await.expect("the query succeeds");
 
         assert_eq!(rows.len(), 10);
         open.push(tx);
@@ -163,8 +163,9 @@ async fn fresh_markers_of_sixteen_consumers_never_deadlock(server: Server) {
     assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 640);
 }
 
-/// `zodb/relstorage#313`: a lock wait timeout undoes one statement; what came before is still there to commit.
-async fn a_lock_wait_timeout_can_not_be_committed_as_half(server: Server) {
+/// `zodb/relstorage#313`: a lock wait timeout rolls back only one statement, so earlier ones could still
+/// commit.
+async fn a_lock_wait_timeout_prevents_a_partial_commit(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
     bench.run("INSERT INTO points_account VALUES (1, 0), (2, 0)").await;
@@ -192,7 +193,7 @@ async fn a_lock_wait_timeout_can_not_be_committed_as_half(server: Server) {
 
 /// `transact-rs/sqlx#4385`: a cancelled BEGIN leaves its transaction open on a pooled connection, and the next
 /// user's writes are lost in it.
-async fn impatient_callers_leave_no_transaction_open(server: Server) {
+async fn cancelled_calls_leave_no_transaction_open(server: Server) {
     let bench = Bench::contract(server).await;
     fill(&bench, 60).await;
     let (proxy, options) = bench.proxied().await;
@@ -219,9 +220,9 @@ async fn impatient_callers_leave_no_transaction_open(server: Server) {
     }
     proxy.heal();
 
-    assert!(cut_short > 50, "only {cut_short} calls were cut short");
+    assert!(cut_short > 50, "only {cut_short} calls were cancelled");
     eventually(Duration::from_secs(30), || async { bench.open_transactions().await == 0 }).await;
-    // A busy machine may not connect anew within the limit of one call.
+    // On a busy machine, reconnecting can take longer than one call's timeout.
     eventually(Duration::from_secs(30), || async { inbox.begin().await.is_ok() }).await;
     let mut tx = inbox.begin().await.expect("a transaction");
     assert_eq!(tx.mark(&operation("afterwards")).await, Ok(Mark::Inserted));
@@ -232,7 +233,7 @@ async fn impatient_callers_leave_no_transaction_open(server: Server) {
     assert_eq!(bench.number(half).await, 0);
 }
 
-/// Claims that hang on a locked table definition must not keep settles from their connections.
+/// Claims that wait for a metadata lock must not use up the connections that settles need.
 async fn settles_do_not_starve_behind_claims(server: Server) {
     let bench = Bench::contract(server).await;
     bench.insert("a").await;
@@ -254,8 +255,8 @@ async fn settles_do_not_starve_behind_claims(server: Server) {
     }
 }
 
-/// `TencentBlueKing/bk-ci#11779`, `cenkalti/dalga#25`: rows locked in different orders deadlock. Settles
-/// arrive shuffled here and must still lock in key order; whatever loses a race is contended and succeeds later.
+/// `TencentBlueKing/bk-ci#11779`, `cenkalti/dalga#25`: locking rows in different orders deadlocks. Shuffled
+/// settles must still lock in key order. A call that loses a race reports contention and succeeds later.
 async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
     const ROWS: usize = 600;
     let bench = Bench::contract(server).await;
@@ -302,7 +303,7 @@ async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
         settled += worker.await.expect("no worker panics");
     }
 
-    // What was inserted after the last worker had gone home is claimed here.
+    // Claim the rows that were inserted after the last worker stopped.
     let rest = claim(&outbox, 500).await;
     let late = ids(&rest).len();
     let _ = settle(&outbox, released(rest.claims)).await;

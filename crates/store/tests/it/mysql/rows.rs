@@ -1,4 +1,4 @@
-//! Odd rows, as people and other programs write them.
+//! Unusual outbox rows, written by hand or by other programs.
 
 use bytes::Bytes;
 use consign_core::event::{EventId, NewEvent};
@@ -10,26 +10,26 @@ use consign_store::mysql::PayloadColumn;
 use crate::mysql::server::{Bench, Server, claim, ids, released, request, settle};
 
 on_both_servers!(
-    odd_payloads_arrive_as_the_column_gives_them,
-    empty_long_and_absent_types_are_told_apart_from_impossible_ones,
+    unusual_payloads_are_claimed_as_stored,
+    empty_long_and_absent_event_types_are_distinguished_from_invalid_ones,
     rows_with_nulls_where_the_table_allows_them_are_claimed,
     rows_due_in_the_future_wait_and_rows_without_a_due_date_stay,
-    unreadable_headers_end_the_row_and_spare_its_neighbours,
-    ids_longer_than_a_broker_takes_end_the_row,
+    unreadable_headers_dead_letter_only_their_own_row,
+    ids_too_long_for_a_broker_are_dead_lettered,
     negative_and_exhausted_attempts_do_not_stop_a_claim,
     a_json_column_keeps_the_value_and_a_blob_keeps_the_bytes,
     payload_columns_of_every_text_type_work,
     a_claim_reads_a_payload_larger_than_the_servers_packet,
-    a_claim_that_must_sort_does_not_carry_payloads_along,
+    a_claim_that_must_sort_does_not_sort_payloads,
     short_and_long_rows_come_in_one_claim_in_order,
-    claims_go_on_when_their_index_is_dropped_under_them,
+    claims_continue_after_their_index_is_dropped,
 );
 
 async fn set(bench: &Bench, id: &str, assignment: &str) {
     bench.run(&format!("UPDATE outbox_event SET {assignment} WHERE event_id = '{id}'")).await;
 }
 
-async fn odd_payloads_arrive_as_the_column_gives_them(server: Server) {
+async fn unusual_payloads_are_claimed_as_stored(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let outbox = bench.outbox();
     let payloads: [&[u8]; 5] =
@@ -50,7 +50,7 @@ async fn odd_payloads_arrive_as_the_column_gives_them(server: Server) {
     assert_eq!(found, payloads);
 }
 
-async fn empty_long_and_absent_types_are_told_apart_from_impossible_ones(server: Server) {
+async fn empty_long_and_absent_event_types_are_distinguished_from_invalid_ones(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event MODIFY event_type VARCHAR(1000)").await;
     for (id, event_type) in [
@@ -96,7 +96,7 @@ async fn rows_due_in_the_future_wait_and_rows_without_a_due_date_stay(server: Se
     assert_eq!(ids(&claim(&bench.outbox(), 10).await), ["c"]);
 }
 
-async fn unreadable_headers_end_the_row_and_spare_its_neighbours(server: Server) {
+async fn unreadable_headers_dead_letter_only_their_own_row(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event ADD headers LONGBLOB").await;
     for (id, headers) in [
@@ -120,7 +120,7 @@ async fn unreadable_headers_end_the_row_and_spare_its_neighbours(server: Server)
     assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await, 3);
 }
 
-async fn ids_longer_than_a_broker_takes_end_the_row(server: Server) {
+async fn ids_too_long_for_a_broker_are_dead_lettered(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event MODIFY event_id VARCHAR(400)").await;
     let id = "x".repeat(300);
@@ -194,8 +194,8 @@ async fn payload_columns_of_every_text_type_work(server: Server) {
     }
 }
 
-/// `mysql-net/MySqlConnector#214`: a row larger than a packet must not break every claim that meets it. It is
-/// delivered: the servers send a row whatever its length, and sqlx takes it.
+/// `mysql-net/MySqlConnector#214`: a row larger than the packet limit must not break claims. The servers send
+/// rows of any length and sqlx accepts them, so the event is delivered.
 async fn a_claim_reads_a_payload_larger_than_the_servers_packet(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     bench.insert("small").await;
@@ -225,9 +225,9 @@ async fn a_claim_reads_a_payload_larger_than_the_servers_packet(server: Server) 
     assert_eq!(found.len(), 2);
 }
 
-/// MySQL's sort takes a JSON column a query reads with it, and gives up with "out of sort memory" (1038) on a value
-/// larger than its buffer.
-async fn a_claim_that_must_sort_does_not_carry_payloads_along(server: Server) {
+/// MySQL copies selected JSON columns into the sort buffer, and fails with error 1038 if a value does not
+/// fit.
+async fn a_claim_that_must_sort_does_not_sort_payloads(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     bench.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
     for id in ["a", "b", "c"] {
@@ -240,7 +240,7 @@ async fn a_claim_that_must_sort_does_not_carry_payloads_along(server: Server) {
     assert_eq!(claimed.claims.len(), 3);
 }
 
-/// Short rows are read by the statement that finds them, long ones later.
+/// Short rows are read by the query that finds them, and long rows by a later query.
 async fn short_and_long_rows_come_in_one_claim_in_order(server: Server) {
     for payload in [PayloadColumn::Json, PayloadColumn::LongBlob] {
         let bench = Bench::migrated(server, payload).await;
@@ -270,7 +270,7 @@ async fn short_and_long_rows_come_in_one_claim_in_order(server: Server) {
     }
 }
 
-async fn claims_go_on_when_their_index_is_dropped_under_them(server: Server) {
+async fn claims_continue_after_their_index_is_dropped(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let outbox = bench.outbox();
     assert_eq!(claim(&outbox, 10).await.claims.len(), 0);
@@ -280,7 +280,7 @@ async fn claims_go_on_when_their_index_is_dropped_under_them(server: Server) {
         set(&bench, id, "payload = JSON_QUOTE(REPEAT('x', 3000000))").await;
     }
 
-    // The first one may find out that the table has changed.
+    // The first claim may fail when it discovers that the table has changed.
     let first = outbox.claim(request(10)).await.map_or(0, |claimed| claimed.claims.len());
     let second = claim(&outbox, 10).await.claims.len();
 

@@ -8,19 +8,19 @@ use consign_store::mysql::{Database, PayloadColumn, Schema};
 use crate::mysql::server::{Bench, CONTRACT_OUTBOX, Server, claim, ids};
 
 on_both_servers!(
-    a_plan_changes_nothing_and_is_what_applying_runs,
+    a_plan_changes_nothing_and_matches_the_applied_statements,
     a_second_migration_finds_nothing_to_do,
-    migrations_side_by_side_do_not_collide,
+    concurrent_migrations_do_not_collide,
     an_existing_table_keeps_its_rows_and_gains_nullable_columns,
-    producers_that_name_their_columns_go_on_after_a_migration,
-    a_table_that_is_something_else_is_refused,
-    key_columns_tell_case_accents_and_spaces_apart,
-    the_payload_column_is_as_asked,
+    producers_that_name_their_columns_still_work_after_a_migration,
+    an_unrelated_table_is_rejected,
+    key_columns_distinguish_case_accents_and_spaces,
+    the_payload_column_has_the_requested_type,
     comparison_columns_are_added_once,
     records_of_an_earlier_version_are_extended,
 );
 
-/// The outbox, the markers, and consign's own.
+/// The outbox table, the marker table and consign's internal tables.
 const TABLES: usize = 11;
 
 fn schema(database: Database) -> Schema {
@@ -29,7 +29,7 @@ fn schema(database: Database) -> Schema {
         .with_markers(MarkerMapping::default())
 }
 
-async fn a_plan_changes_nothing_and_is_what_applying_runs(server: Server) {
+async fn a_plan_changes_nothing_and_matches_the_applied_statements(server: Server) {
     let bench = Bench::new(server).await;
     let schema = schema(bench.database());
 
@@ -40,7 +40,7 @@ async fn a_plan_changes_nothing_and_is_what_applying_runs(server: Server) {
         format!("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = '{}'", bench.name);
     assert_eq!(bench.number(&tables).await, 0);
     assert_eq!(schema.apply().await.expect("the migration succeeds"), planned);
-    assert_eq!(bench.number(&tables).await, i64::try_from(TABLES).expect("few"));
+    assert_eq!(bench.number(&tables).await, i64::try_from(TABLES).expect("a small number"));
 }
 
 async fn a_second_migration_finds_nothing_to_do(server: Server) {
@@ -49,7 +49,7 @@ async fn a_second_migration_finds_nothing_to_do(server: Server) {
     assert_eq!(bench.migrate(PayloadColumn::Json).await, Vec::<String>::new());
 }
 
-async fn migrations_side_by_side_do_not_collide(server: Server) {
+async fn concurrent_migrations_do_not_collide(server: Server) {
     let bench = Bench::contract(server).await;
     let migrations = (0..4).map(|_| {
         let schema = schema(bench.database());
@@ -60,7 +60,7 @@ async fn migrations_side_by_side_do_not_collide(server: Server) {
         statements += migration.await.expect("no panic").expect("the migration succeeds").len();
     }
 
-    assert_eq!(statements, TABLES, "each statement ran once");
+    assert_eq!(statements, TABLES, "each statement must run once");
 }
 
 async fn an_existing_table_keeps_its_rows_and_gains_nullable_columns(server: Server) {
@@ -71,17 +71,17 @@ async fn an_existing_table_keeps_its_rows_and_gains_nullable_columns(server: Ser
     let statements = bench.migrate(PayloadColumn::Json).await;
 
     let altered = statements.iter().filter(|statement| statement.starts_with("ALTER TABLE")).count();
-    assert_eq!(altered, 3, "the columns of each table, and the index apart: {statements:#?}");
-    let shape = bench.outbox().shape().await.expect("a shape");
+    assert_eq!(altered, 3, "expected one ALTER per table and one for the index: {statements:#?}");
+    let shape = bench.outbox().shape().await.expect("the table can be inspected");
     for added in ["headers", "route_key", "last_error", "last_outcome", "sent_at", "business_key"] {
         assert!(shape.column(added).is_some_and(|column| column.nullable), "{added}");
     }
-    assert!(!shape.has("sequence"), "existing rows would be numbered in no order");
+    assert!(!shape.has("sequence"), "existing rows would be numbered in arbitrary order");
     assert_eq!(ids(&claim(&bench.outbox(), 1).await), ["old"]);
     assert_eq!(bench.migrate(PayloadColumn::Json).await, Vec::<String>::new());
 }
 
-async fn producers_that_name_their_columns_go_on_after_a_migration(server: Server) {
+async fn producers_that_name_their_columns_still_work_after_a_migration(server: Server) {
     let bench = Bench::contract(server).await;
     bench.migrate(PayloadColumn::Json).await;
 
@@ -90,7 +90,7 @@ async fn producers_that_name_their_columns_go_on_after_a_migration(server: Serve
     assert_eq!(ids(&claim(&bench.outbox(), 1).await), ["new"]);
 }
 
-async fn a_table_that_is_something_else_is_refused(server: Server) {
+async fn an_unrelated_table_is_rejected(server: Server) {
     let bench = Bench::new(server).await;
     bench.run("CREATE TABLE outbox_event (id INT PRIMARY KEY)").await;
 
@@ -103,8 +103,8 @@ async fn a_table_that_is_something_else_is_refused(server: Server) {
     assert_eq!(bench.number(&columns).await, 1);
 }
 
-/// `unkeyed/unkey#4091` and `matrixorigin/matrixone#28164`: collations that take different keys for the same.
-async fn key_columns_tell_case_accents_and_spaces_apart(server: Server) {
+/// `unkeyed/unkey#4091` and `matrixorigin/matrixone#28164`: some collations treat different keys as equal.
+async fn key_columns_distinguish_case_accents_and_spaces(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     for key in ["Order:42", "order:42", "\u{d6}rder:42", "order:42 "] {
         bench.insert(key).await;
@@ -123,7 +123,7 @@ async fn key_columns_tell_case_accents_and_spaces_apart(server: Server) {
     assert_eq!(claim(&bench.outbox(), 10).await.claims.len(), 4);
 }
 
-async fn the_payload_column_is_as_asked(server: Server) {
+async fn the_payload_column_has_the_requested_type(server: Server) {
     let bench = Bench::new(server).await;
     let table = Identifier::table("other_outbox").expect("a valid name");
     let mapping = OutboxMapping::new(table);
@@ -167,7 +167,7 @@ async fn comparison_columns_are_added_once(server: Server) {
     assert_eq!(bench.number("SELECT COUNT(price) FROM consumed_operation").await, 0);
 }
 
-/// The records as consign made them before they had ids.
+/// The conflict and dead-letter tables from before they had id columns.
 const EARLIER_RECORDS: [&str; 2] = [
     "CREATE TABLE consign_conflict (
         consumer_name VARCHAR(128) NOT NULL, business_key VARCHAR(512) NOT NULL, content_digest CHAR(64) NOT NULL,
@@ -223,5 +223,5 @@ async fn records_of_an_earlier_version_are_extended(server: Server) {
         assert_eq!(bench.number(&ids).await, 2, "{table}");
     }
     let conflicts = bench.inbox().conflicts(&consign_store::record::ConflictFilter::default()).await;
-    assert_eq!(conflicts.expect("they can be listed").len(), 2);
+    assert_eq!(conflicts.expect("the rows can be listed").len(), 2);
 }

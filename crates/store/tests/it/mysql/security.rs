@@ -1,4 +1,4 @@
-//! Who can read connections, and what an account may do.
+//! TLS verification and account privileges.
 
 mod strangers {
     use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
@@ -13,12 +13,9 @@ mod strangers {
 
     use crate::mysql::server::{Bench, Server};
 
-    on_both_servers!(
-        an_account_hears_of_rights_that_it_has_too_many_and_of_the_one_it_lacks,
-        a_server_gets_no_file_of_this_machine,
-    );
+    on_both_servers!(excess_and_missing_privileges_are_reported, a_server_cannot_read_local_files,);
 
-    /// Another host, as far as anybody can tell, that leads to this machine.
+    /// An address that counts as remote but reaches this machine.
     const ELSEWHERE: &str = "0.0.0.0";
 
     fn variable(name: &str) -> String {
@@ -29,7 +26,7 @@ mod strangers {
         })
     }
 
-    /// MySQL under another host name, verified by an authority.
+    /// Returns options that connect to MySQL as `host` and verify its certificate against `authority`.
     fn verified(host: &str, port: u16, authority: &str) -> Options {
         let url = variable("CONSIGN_TEST_MYSQL_TLS_URL");
         let (user, rest) = url.split_once('@').expect("a user in the url");
@@ -44,7 +41,11 @@ mod strangers {
     fn address(url: &str) -> SocketAddr {
         let (_, rest) = url.split_once('@').expect("a user in the url");
         let (address, _) = rest.split_once('/').expect("a database in the url");
-        address.to_socket_addrs().expect("it resolves").find(SocketAddr::is_ipv4).expect("an address")
+        address
+            .to_socket_addrs()
+            .expect("the address resolves")
+            .find(SocketAddr::is_ipv4)
+            .expect("an address")
     }
 
     async fn cipher(options: &Options) -> Result<String, StoreError> {
@@ -55,12 +56,12 @@ mod strangers {
 
     async fn encryption(options: &Options) -> Finding {
         let findings = Database::open(options).expect("valid options").findings(0).await.expect("findings");
-        findings.into_iter().find(|finding| finding.code == "session-encryption").expect("it is looked at")
+        findings.into_iter().find(|finding| finding.code == "session-encryption").expect("the finding exists")
     }
 
-    /// X1: `MySqlSslMode::VerifyIdentity` and `tls_ca_file` had no test on a server.
+    /// Covers `MySqlSslMode::VerifyIdentity` and `tls_ca_file`.
     #[test]
-    fn only_the_server_itself_is_connected_to_when_it_is_verified() {
+    fn tls_verification_accepts_only_the_genuine_server() {
         consign_conformance::waiting::run(async {
             const OWN: &str = "CONSIGN_TEST_MYSQL_TLS_CA";
             let server = address(&variable("CONSIGN_TEST_MYSQL_TLS_URL"));
@@ -83,9 +84,9 @@ mod strangers {
         });
     }
 
-    /// X1: what connected yesterday still connects, and is told.
+    /// Existing insecure configurations must still connect, but get a finding.
     #[test]
-    fn a_connection_that_others_can_read_is_found_until_the_server_is_verified() {
+    fn an_insecure_connection_is_reported_until_the_server_is_verified() {
         consign_conformance::waiting::run(async {
             let port = address(&variable("CONSIGN_TEST_MYSQL_TLS_URL")).port();
             let verified = verified(ELSEWHERE, port, "CONSIGN_TEST_MYSQL_TLS_CA");
@@ -107,8 +108,9 @@ mod strangers {
         });
     }
 
-    /// Threat 17: a server may ask a client for any file when a statement has the word LOCAL, whatever file that names.
-    async fn a_server_gets_no_file_of_this_machine(server: Server) {
+    /// If a statement contains LOCAL, the server may request any file from the client, not just the one
+    /// named.
+    async fn a_server_cannot_read_local_files(server: Server) {
         let bench = Bench::new(server).await;
         bench.run("CREATE TABLE loot (line TEXT)").await;
         let load = raw_sql("LOAD DATA LOCAL INFILE '/etc/hostname' INTO TABLE loot");
@@ -119,8 +121,8 @@ mod strangers {
         assert_eq!(bench.number("SELECT COUNT(*) FROM loot").await, 0);
     }
 
-    /// X8: without TRIGGER the server shows no triggers, as if there were none.
-    async fn an_account_hears_of_rights_that_it_has_too_many_and_of_the_one_it_lacks(server: Server) {
+    /// Without the TRIGGER privilege, the server shows no triggers even if some exist.
+    async fn excess_and_missing_privileges_are_reported(server: Server) {
         let bench = Bench::migrated(server, PayloadColumn::Json).await;
         let (user, schema) = (format!("u{}", &bench.name[8..28]), bench.name.clone());
         bench.run(&format!("CREATE USER '{user}'@'%'")).await;
@@ -139,7 +141,7 @@ mod strangers {
         let enough = severity("account-triggers").await;
         bench.run(&format!("GRANT SELECT ON *.* TO '{user}'@'%'")).await;
         let wide = severity("account-rights").await;
-        // As the page that the finding names says.
+        // Follow the documentation page that the finding links to.
         bench.run(&format!("REVOKE SELECT ON *.* FROM '{user}'@'%'")).await;
         let narrow_again = severity("account-rights").await;
 

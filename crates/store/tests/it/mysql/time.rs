@@ -1,4 +1,4 @@
-//! Time zones and date columns.
+//! Time zones and timestamp columns.
 
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ on_both_servers!(
     rows_written_by_plain_sql_are_due_in_the_configured_time_zone,
     a_row_keeps_its_age_and_its_date_in_every_time_zone,
     whole_second_dates_still_work_and_are_reported,
-    a_time_zone_that_could_carry_sql_is_refused,
-    a_configured_time_zone_is_the_sessions,
+    a_time_zone_that_could_inject_sql_is_rejected,
+    the_session_uses_the_configured_time_zone,
 );
 
 fn in_zone(bench: &Bench, zone: &str) -> Outbox {
@@ -25,7 +25,8 @@ fn in_zone(bench: &Bench, zone: &str) -> Outbox {
     Outbox::new(database, OutboxMapping::default(), "relay-test")
 }
 
-/// `humanmade/Cavalcade#55` and `kestra-io/kestra#13006`: writer and reader in different zones, hours late.
+/// `humanmade/Cavalcade#55` and `kestra-io/kestra#13006`: events run hours late if writer and reader use
+/// different zones.
 async fn an_event_appended_in_any_time_zone_is_due_at_once(server: Server) {
     for relay in [None, Some("-05:00"), Some("+13:00")] {
         for producer in ["+09:00", "-11:00", "+00:00"] {
@@ -75,7 +76,7 @@ async fn a_row_keeps_its_age_and_its_date_in_every_time_zone(server: Server) {
     }
 }
 
-/// `Effect-TS/effect#8126`: dates without a fraction are rounded (MySQL) or cut (MariaDB).
+/// `Effect-TS/effect#8126`: whole-second columns round (MySQL) or truncate (MariaDB) the fraction.
 async fn whole_second_dates_still_work_and_are_reported(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event MODIFY available_at DATETIME, MODIFY locked_until DATETIME").await;
@@ -87,19 +88,19 @@ async fn whole_second_dates_still_work_and_are_reported(server: Server) {
     let findings = outbox.findings().await.expect("findings");
 
     assert_eq!(ids(&claimed), ["a"]);
-    assert_eq!(swept.returned, 0, "the lease is live");
+    assert_eq!(swept.returned, 0, "the lease has not expired");
     let reported = findings.iter().filter(|finding| finding.code == "outbox-date-precision");
     assert_eq!(reported.count(), 2);
 }
 
-async fn a_time_zone_that_could_carry_sql_is_refused(server: Server) {
+async fn a_time_zone_that_could_inject_sql_is_rejected(server: Server) {
     let bench = Bench::new(server).await;
     let options = Options { time_zone: Some("+00:00', sql_mode='".into()), ..bench.options() };
 
     assert!(Database::open(&options).is_err());
 }
 
-async fn a_configured_time_zone_is_the_sessions(server: Server) {
+async fn the_session_uses_the_configured_time_zone(server: Server) {
     let bench = Bench::new(server).await;
     let options = Options { time_zone: Some("+05:30".into()), ..bench.options() };
     let database = Database::open(&options).expect("valid options");

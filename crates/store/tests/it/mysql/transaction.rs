@@ -1,4 +1,4 @@
-//! Markers of transaction messages: the fence against local transactions that are open, late, or see an old snapshot.
+//! Markers of transaction messages, with local transactions that are open, late, or reading an old snapshot.
 
 use std::time::Duration;
 
@@ -18,12 +18,12 @@ on_both_servers!(
     a_late_local_transaction_cannot_commit_behind_a_rollback_marker,
     an_open_local_transaction_makes_the_answer_unknown_and_then_commits,
     an_old_snapshot_does_not_hide_the_rollback_marker,
-    a_server_that_does_not_answer_is_unknown,
-    keys_tell_case_and_spaces_apart,
-    a_committed_transaction_is_handed_out_once_per_pause_until_it_is_confirmed,
-    a_transaction_is_put_off_for_longer_every_time_and_grows_old,
-    a_broken_row_keeps_no_other_transaction_waiting,
-    nothing_is_forgotten_that_the_broker_may_still_ask_about,
+    an_unresponsive_server_makes_the_answer_unknown,
+    keys_distinguish_case_and_spaces,
+    a_committed_transaction_is_returned_once_per_interval_until_it_is_confirmed,
+    an_unconfirmed_transaction_backs_off_and_keeps_its_age,
+    a_broken_row_does_not_block_other_transactions,
+    markers_that_the_broker_may_still_check_are_not_purged,
 );
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -48,7 +48,7 @@ async fn question(markers: &TransactionMarkers, number: u32, age: Duration) -> Q
         key: key(number),
         topic: "orders".into(),
         store: Some("orders".into()),
-        begun_at_micros: Some(now - i64::try_from(age.as_micros()).expect("a short time")),
+        begun_at_micros: Some(now - i64::try_from(age.as_micros()).expect("a short duration")),
     }
 }
 
@@ -69,8 +69,11 @@ async fn a_late_local_transaction_cannot_commit_behind_a_rollback_marker(server:
     assert_eq!(markers.mark(&mut tx, &key(1), &order()).await, Ok(Mark::Taken));
     tx.rollback().await.expect("the rollback succeeds");
     assert_eq!(bench.number("SELECT COUNT(*) FROM purchase_order").await, 0);
-    assert_eq!(markers.look(&key(1)).await.expect("a look").marker, Some(Marker::RolledBack));
-    assert!(matches!(answer(&markers, 1, HOUR).await, Verdict::Rollback(_)), "asked again");
+    assert_eq!(markers.look(&key(1)).await.expect("the query succeeds").marker, Some(Marker::RolledBack));
+    assert!(
+        matches!(answer(&markers, 1, HOUR).await, Verdict::Rollback(_)),
+        "a second check must also return rollback"
+    );
 }
 
 async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits(server: Server) {
@@ -82,7 +85,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits(ser
     let verdict = answer(&markers, 1, HOUR).await;
     assert!(
         matches!(verdict, Verdict::Unknown(UnknownReason::Store(StoreError::Contended(_)))),
-        "the fence waits for the open transaction: {verdict:?}"
+        "the check must wait for the open transaction: {verdict:?}"
     );
 
     assert_eq!(markers.commit(tx).await, Ok(()));
@@ -90,7 +93,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits(ser
     assert_eq!(markers.fence(&key(1), "orders").await, Ok(Fence::Taken));
 }
 
-/// A producer's REPEATABLE READ snapshot may be older than the rollback marker. The key is checked all the same.
+/// A producer's REPEATABLE READ snapshot may predate the rollback marker, but the unique key still applies.
 async fn an_old_snapshot_does_not_hide_the_rollback_marker(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let markers = markers(&bench, HOUR, MessageCopy::UntilConfirmed);
@@ -100,14 +103,14 @@ async fn an_old_snapshot_does_not_hide_the_rollback_marker(server: Server) {
     assert_eq!(markers.fence(&key(1), "orders").await, Ok(Fence::Inserted));
     let seen = raw_sql(look).fetch_one(&mut *tx).await.expect("a row");
     let seen: String = sqlx::Row::try_get_unchecked(&seen, 0).expect("text");
-    assert_eq!(seen, "0", "the snapshot does not show it");
+    assert_eq!(seen, "0", "the snapshot must not show the marker");
 
-    // MariaDB may say that the row changed since the snapshot instead; both refuse the mark.
+    // MariaDB may instead report that the row changed since the snapshot. Either error rejects the marker.
     let marked = markers.mark(&mut tx, &key(1), &order()).await;
     assert!(matches!(marked, Ok(Mark::Taken) | Err(StoreError::Contended(_))), "{marked:?}");
 }
 
-async fn a_server_that_does_not_answer_is_unknown(server: Server) {
+async fn an_unresponsive_server_makes_the_answer_unknown(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let asked = question(&markers(&bench, HOUR, MessageCopy::Digest), 1, HOUR).await;
     let (proxy, options) = bench.proxied().await;
@@ -125,7 +128,7 @@ async fn a_server_that_does_not_answer_is_unknown(server: Server) {
     assert_eq!(bench.number("SELECT COUNT(*) FROM consign_transaction").await, 0);
 }
 
-async fn keys_tell_case_and_spaces_apart(server: Server) {
+async fn keys_distinguish_case_and_spaces(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let markers = markers(&bench, HOUR, MessageCopy::Digest);
     for text in ["a", "A", "a ", "\u{e1}"] {
@@ -134,7 +137,7 @@ async fn keys_tell_case_and_spaces_apart(server: Server) {
     }
 }
 
-async fn a_committed_transaction_is_handed_out_once_per_pause_until_it_is_confirmed(server: Server) {
+async fn a_committed_transaction_is_returned_once_per_interval_until_it_is_confirmed(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     for (number, copy) in [(1, MessageCopy::UntilConfirmed), (2, MessageCopy::Digest)] {
         let markers = markers(&bench, Duration::ZERO, copy);
@@ -147,7 +150,7 @@ async fn a_committed_transaction_is_handed_out_once_per_pause_until_it_is_confir
         assert_eq!((&due[0].key, &*due[0].topic, due[0].attempts), (&key(number), "orders", 1));
         let message = (copy == MessageCopy::UntilConfirmed).then(order);
         assert_eq!((&due[0].message, &due[0].digest), (&message, &order().digest()));
-        assert_eq!(markers.unconfirmed(10, PAUSE).await, Ok(Vec::new()), "it is put off");
+        assert_eq!(markers.unconfirmed(10, PAUSE).await, Ok(Vec::new()), "the transaction must be postponed");
 
         assert_eq!(markers.standing().await.expect("counts").unconfirmed, 1);
         assert_eq!(markers.confirm(&[key(number)], Evidence::Stored).await, Ok(1));
@@ -158,11 +161,11 @@ async fn a_committed_transaction_is_handed_out_once_per_pause_until_it_is_confir
     let markers = markers(&bench, HOUR, MessageCopy::Digest);
     assert_eq!(markers.unconfirmed(10, PAUSE).await, Ok(Vec::new()));
     let kept = "SELECT COUNT(payload) FROM consign_transaction";
-    assert_eq!(bench.number(kept).await, 0, "the copy is dropped with the evidence");
+    assert_eq!(bench.number(kept).await, 0, "confirmation must delete the stored message");
 }
 
-/// What is never found must not be looked for every minute, and its age is counted from the local transaction.
-async fn a_transaction_is_put_off_for_longer_every_time_and_grows_old(server: Server) {
+/// The interval between checks grows, and the age is measured from the local transaction.
+async fn an_unconfirmed_transaction_backs_off_and_keeps_its_age(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let markers = markers(&bench, Duration::ZERO, MessageCopy::Digest);
     let mut tx = bench.begin().await;
@@ -186,13 +189,13 @@ async fn a_transaction_is_put_off_for_longer_every_time_and_grows_old(server: Se
     assert_eq!((old[0].attempts, first, second), (2, 59, 119));
 }
 
-/// The transactions of a page, all of whose rows can be read.
+/// Unwraps a page in which every row is readable.
 fn readable(page: Result<Vec<Result<Unconfirmed, StoreError>>, StoreError>) -> Vec<Unconfirmed> {
     page.expect("a page").into_iter().collect::<Result<_, _>>().expect("readable rows")
 }
 
-/// What people wrote into a row is reported under its key, put off with the rest, and keeps no other transaction waiting.
-async fn a_broken_row_keeps_no_other_transaction_waiting(server: Server) {
+/// A row corrupted by hand is reported with its key and postponed like the others.
+async fn a_broken_row_does_not_block_other_transactions(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let markers = markers(&bench, Duration::ZERO, MessageCopy::UntilConfirmed);
     for number in [1, 2, 3] {
@@ -214,11 +217,15 @@ async fn a_broken_row_keeps_no_other_transaction_waiting(server: Server) {
         matches!(problems[..], [StoreError::Data(text)] if text.contains(broken.as_str()) && text.contains("headers")),
         "{problems:?}"
     );
-    assert_eq!(markers.unconfirmed(10, PAUSE).await, Ok(Vec::new()), "it is put off with the others");
+    assert_eq!(
+        markers.unconfirmed(10, PAUSE).await,
+        Ok(Vec::new()),
+        "the broken row must be postponed with the others"
+    );
     assert_eq!(markers.standing().await.expect("counts").unconfirmed, 3);
 }
 
-async fn nothing_is_forgotten_that_the_broker_may_still_ask_about(server: Server) {
+async fn markers_that_the_broker_may_still_check_are_not_purged(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let markers = markers(&bench, HOUR, MessageCopy::Digest);
     let spans = Spans::default();
@@ -246,7 +253,7 @@ async fn nothing_is_forgotten_that_the_broker_may_still_ask_about(server: Server
 
     let (mut ended, mut unconfirmed) = (0, 0);
     loop {
-        let step = markers.forget(&spans, 1).await.expect("a step");
+        let step = markers.forget(&spans, 1).await.expect("the purge step succeeds");
         ended += step.ended;
         unconfirmed += step.unconfirmed;
         if !step.more {

@@ -1,4 +1,4 @@
-//! Deliveries that differ from what was applied under their key.
+//! Conflicts: deliveries whose content differs from the operation already applied under their business key.
 
 use std::time::Duration;
 
@@ -17,11 +17,11 @@ const HOUR: Duration = Duration::from_hours(1);
 
 on_every_database!(
     a_conflict_is_shown_with_both_payloads,
-    an_outbox_elsewhere_costs_only_the_existing_payload,
+    a_conflict_is_shown_without_the_existing_payload_if_the_outbox_is_elsewhere,
     conflicts_are_filtered,
-    a_kept_conflict_is_decided_once_until_it_comes_again,
+    a_kept_conflict_stays_resolved_until_it_recurs,
     a_reprocessed_conflict_is_delivered_and_applied,
-    two_people_reprocess_a_conflict_once,
+    two_operators_reprocess_a_conflict_only_once,
     an_action_that_cannot_be_audited_does_nothing,
 );
 
@@ -38,7 +38,7 @@ fn paid(key: &str, event: &str, amount: i128) -> Operation {
     }
 }
 
-/// Applies one operation and records that another came under its key.
+/// Applies one operation and records a conflicting delivery for its key.
 async fn conflict(inbox: &Inbox, body: Vec<u8>) {
     let (first, second) = (paid("order:1", "event-1", 100), paid("order:1", "event-2", 250));
     let mut tx = inbox.begin().await.unwrap();
@@ -85,7 +85,7 @@ async fn a_conflict_is_shown_with_both_payloads(place: Place) {
     assert!(audits(&site).await.is_empty());
 }
 
-async fn an_outbox_elsewhere_costs_only_the_existing_payload(place: Place) {
+async fn a_conflict_is_shown_without_the_existing_payload_if_the_outbox_is_elsewhere(place: Place) {
     let site = Site::migrated(place).await;
     site.run("DROP TABLE outbox_event").await;
     let inbox = site.inbox().await.with_outbox(OutboxMapping::default());
@@ -111,12 +111,12 @@ async fn conflicts_are_filtered(place: Place) {
     }
 }
 
-async fn a_kept_conflict_is_decided_once_until_it_comes_again(place: Place) {
+async fn a_kept_conflict_stays_resolved_until_it_recurs(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     conflict(&inbox, vec![1]).await;
 
-    assert_eq!(inbox.keep_conflict(2, &ada()).await, Ok(false), "there is none");
+    assert_eq!(inbox.keep_conflict(2, &ada()).await, Ok(false), "conflict 2 does not exist");
     assert_eq!(inbox.keep_conflict(1, &ada()).await, Ok(true));
     assert_eq!(inbox.keep_conflict(1, &ada()).await, Ok(false));
     assert_eq!(inbox.reprocess_conflict(1, &ada()).await, Ok(false));
@@ -131,7 +131,7 @@ async fn a_kept_conflict_is_decided_once_until_it_comes_again(place: Place) {
     assert_eq!(audits(&site).await, ["ada|conflict_keep|conflict 1: points-award order:1|ticket 7"]);
 }
 
-/// The other message wins: its marker makes room, and it waits for the consumer, due at once.
+/// Reprocessing deletes the marker and parks the conflicting message, due immediately.
 async fn a_reprocessed_conflict_is_delivered_and_applied(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
@@ -140,7 +140,9 @@ async fn a_reprocessed_conflict_is_delivered_and_applied(place: Place) {
     assert_eq!(inbox.reprocess_conflict(1, &ada()).await, Ok(true));
 
     assert_eq!(inbox.marker(&paid("order:1", "event-2", 250)).await, Ok(None));
-    let [due] = &inbox.due("points-award", 10, HOUR).await.unwrap()[..] else { panic!("it is due") };
+    let [due] = &inbox.due("points-award", 10, HOUR).await.unwrap()[..] else {
+        panic!("expected one due delivery")
+    };
     assert_eq!((due.reason, due.message.delivery_count), (ParkReason::Requeued, 1));
     assert_eq!((due.message.id.as_deref(), &due.message.body[..]), (Some("event-2"), &[1_u8, 2][..]));
     assert_eq!(
@@ -152,8 +154,8 @@ async fn a_reprocessed_conflict_is_delivered_and_applied(place: Place) {
     assert_eq!(audits(&site).await.len(), 1);
 }
 
-/// The second of them must not take the marker away that the first one's message has put there since.
-async fn two_people_reprocess_a_conflict_once(place: Place) {
+/// The second operator must not delete the marker that the reprocessed message has written since.
+async fn two_operators_reprocess_a_conflict_only_once(place: Place) {
     let site = Site::migrated(place).await;
     let inboxes = [site.inbox().await, site.inbox().await, site.inbox().await, site.inbox().await];
     conflict(&inboxes[0], vec![1, 2]).await;

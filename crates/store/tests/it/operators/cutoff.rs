@@ -16,7 +16,7 @@ use crate::site::{Place, Site};
 
 on_every_database!(
     a_running_consumer_sees_the_cutoff_of_its_own_markers_which_never_moves_back,
-    a_requeue_releases_an_old_message_and_a_callers_own_loop_refuses_it_until_then,
+    the_callers_own_loop_rejects_an_old_message_until_it_is_requeued,
     consumers_and_purges_work_without_the_table_of_cutoffs,
 );
 
@@ -54,7 +54,7 @@ async fn a_running_consumer_sees_the_cutoff_of_its_own_markers_which_never_moves
     assert_eq!(cutoff(&running, "points").await, Some(first));
 }
 
-async fn a_requeue_releases_an_old_message_and_a_callers_own_loop_refuses_it_until_then(place: Place) {
+async fn the_callers_own_loop_rejects_an_old_message_until_it_is_requeued(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     add_old_marker(&site, "points").await;

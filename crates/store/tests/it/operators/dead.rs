@@ -1,4 +1,4 @@
-//! Deliveries and events that nobody tries any more.
+//! Dead-lettered deliveries and events.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::{ada, audits, message};
 use crate::site::{Place, Site};
 
 const HOUR: Duration = Duration::from_hours(1);
-/// Two days long ago.
+/// Two dates in the past.
 const FIRST: &str = "'2026-01-01 00:00:00.000000'";
 const SECOND: &str = "'2026-01-02 00:00:00.000000'";
 
@@ -44,7 +44,9 @@ async fn a_dead_delivery_is_kept_whole_and_requeued_once(place: Place) {
     assert_eq!(inbox.discard_dead_delivery(listed.id, &ada()).await, Ok(false));
     assert_eq!(inbox.requeue_dead_delivery(77, &ada()).await, Ok(false));
 
-    let [due] = &inbox.due("points-award", 10, HOUR).await.unwrap()[..] else { panic!("it is due") };
+    let [due] = &inbox.due("points-award", 10, HOUR).await.unwrap()[..] else {
+        panic!("expected one due delivery")
+    };
     let Message { delivery_count, body, .. } = &due.message;
     assert_eq!((due.reason, *delivery_count, body.len()), (ParkReason::Requeued, 1, 100_000));
     assert_eq!(audits(&site).await.len(), 1);
@@ -113,9 +115,9 @@ async fn dead_events_are_listed_requeued_and_discarded(place: Place) {
         assert_eq!(outbox.dead_event(&id("none")).await, Ok(None));
 
         assert_eq!(outbox.requeue_dead(&[id("e1"), id("e3"), id("none")], &ada()).await, Ok(vec![id("e1")]));
-        assert_eq!(outbox.requeue_dead(&[id("e1")], &ada()).await, Ok(vec![]), "it is new now");
+        assert_eq!(outbox.requeue_dead(&[id("e1")], &ada()).await, Ok(vec![]), "e1 is already NEW");
         let discarded = outbox.discard(&[id("e4"), id("e3"), id("e2")], &ada()).await;
-        assert_eq!(discarded, Ok(vec![id("e2"), id("e3")]), "e4 is on its way");
+        assert_eq!(discarded, Ok(vec![id("e2"), id("e3")]), "e4 is not DEAD");
 
         let now = site.ago(Duration::ZERO);
         let due = format!(

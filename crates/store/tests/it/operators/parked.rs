@@ -1,4 +1,4 @@
-//! Deliveries that wait in the database.
+//! Deliveries parked in the database for a later retry.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ const PATIENCE: Duration = Duration::from_mins(1);
 on_every_database!(
     a_parked_message_comes_back_whole_and_once,
     parking_again_replaces_and_ends_the_lease,
-    a_lease_that_ended_lets_another_one_begin,
-    the_oldest_come_first_and_only_so_many,
-    a_gap_is_due_when_the_step_before_it_was_applied,
-    tables_that_are_missing_say_what_to_do,
-    headers_that_are_none_make_the_message_undecodable,
+    an_expired_lease_allows_a_new_claim,
+    the_oldest_are_returned_first_up_to_the_limit,
+    an_early_version_is_due_when_its_predecessor_was_applied,
+    missing_tables_name_the_fix,
+    invalid_headers_make_the_message_undecodable,
 );
 
 pub fn message(id: &str) -> Message {
@@ -64,10 +64,15 @@ async fn a_parked_message_comes_back_whole_and_once(place: Place) {
     inbox.park(&parked(&message)).await.unwrap();
     assert_eq!(inbox.status().await.unwrap().parked, Some(1));
     for another in ["sms", "Points-award", "points-award "] {
-        assert!(inbox.due(another, 10, LEASE).await.unwrap().is_empty(), "another consumer's");
+        assert!(
+            inbox.due(another, 10, LEASE).await.unwrap().is_empty(),
+            "the message belongs to another consumer"
+        );
     }
 
-    let [due] = &other.due("points-award", 10, LEASE).await.unwrap()[..] else { panic!("it is due") };
+    let [due] = &other.due("points-award", 10, LEASE).await.unwrap()[..] else {
+        panic!("expected one due delivery")
+    };
 
     assert_eq!((due.reason, due.overdue), (ParkReason::Retry, true));
     let Message { id, message_type, headers, body, delivery_count, source, undecodable, .. } = &due.message;
@@ -75,7 +80,7 @@ async fn a_parked_message_comes_back_whole_and_once(place: Place) {
     wanted.sort();
     assert_eq!((id, message_type, headers), (&message.id, &message.message_type, &wanted));
     assert_eq!((body, source, undecodable), (&message.body, &message.source, &None));
-    assert_eq!(*delivery_count, 4, "the attempts so far, and this one");
+    assert_eq!(*delivery_count, 4, "the count must include this attempt");
     assert!(inbox.due("points-award", 10, LEASE).await.unwrap().is_empty(), "leased");
     assert_eq!(inbox.unpark(due.id, "another").await, Ok(false));
     assert_eq!(inbox.unpark(due.id, &due.lease_token).await, Ok(true));
@@ -88,26 +93,30 @@ async fn parking_again_replaces_and_ends_the_lease(place: Place) {
     let inbox = site.inbox().await;
     let message = message("event-1");
     inbox.park(&parked(&message)).await.unwrap();
-    let [first] = &inbox.due("points-award", 10, LEASE).await.unwrap()[..] else { panic!("it is due") };
+    let [first] = &inbox.due("points-award", 10, LEASE).await.unwrap()[..] else {
+        panic!("expected one due delivery")
+    };
 
     inbox.park(&ParkDelivery { attempts: 4, delay: LEASE, ..parked(&message) }).await.unwrap();
     assert_eq!(inbox.unpark(first.id, &first.lease_token).await, Ok(false));
     assert!(inbox.due("points-award", 10, LEASE).await.unwrap().is_empty(), "not due yet");
 
     inbox.park(&ParkDelivery { attempts: 5, ..parked(&message) }).await.unwrap();
-    let [again] = &inbox.due("points-award", 10, LEASE).await.unwrap()[..] else { panic!("it is due") };
+    let [again] = &inbox.due("points-award", 10, LEASE).await.unwrap()[..] else {
+        panic!("expected one due delivery")
+    };
     assert_eq!((again.id, again.message.delivery_count), (first.id, 6));
     assert_ne!(again.lease_token, first.lease_token);
     assert_eq!(site.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 1);
 }
 
-async fn a_lease_that_ended_lets_another_one_begin(place: Place) {
+async fn an_expired_lease_allows_a_new_claim(place: Place) {
     let site = Site::migrated(place).await;
     let (inbox, other) = (site.inbox().await, site.inbox().await);
     let message = message("event-1");
     inbox.park(&parked(&message)).await.unwrap();
     let [first] = &inbox.due("points-award", 10, Duration::from_millis(1)).await.unwrap()[..] else {
-        panic!("it is due")
+        panic!("expected one due delivery")
     };
 
     let now = site.ago(Duration::ZERO);
@@ -119,7 +128,7 @@ async fn a_lease_that_ended_lets_another_one_begin(place: Place) {
     assert_eq!(other.unpark(second[0].id, &second[0].lease_token).await, Ok(true));
 }
 
-async fn the_oldest_come_first_and_only_so_many(place: Place) {
+async fn the_oldest_are_returned_first_up_to_the_limit(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     for number in 0..5 {
@@ -138,8 +147,8 @@ async fn the_oldest_come_first_and_only_so_many(place: Place) {
     assert_eq!(ids, ["event-4", "event-3", "event-2", "event-1", "event-0"]);
 }
 
-/// A gap waits for the step before it, and at the latest for its own time.
-async fn a_gap_is_due_when_the_step_before_it_was_applied(place: Place) {
+/// An early version becomes due when its predecessor is applied, or at the latest when its own delay expires.
+async fn an_early_version_is_due_when_its_predecessor_was_applied(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     for version in [3, 4] {
@@ -155,7 +164,7 @@ async fn a_gap_is_due_when_the_step_before_it_was_applied(place: Place) {
     let due = async || inbox.due("points-award", 10, LEASE).await.unwrap();
     assert!(due().await.is_empty());
     advance(&inbox, 1, true).await;
-    assert!(due().await.is_empty(), "2 is still missing");
+    assert!(due().await.is_empty(), "version 2 is still missing");
 
     advance(&inbox, 2, false).await;
     inbox.park(&parked(&message("event-due"))).await.unwrap();
@@ -163,17 +172,17 @@ async fn a_gap_is_due_when_the_step_before_it_was_applied(place: Place) {
         inbox.due("points-award", 1, LEASE).await.unwrap()[0].message.id.as_deref(),
         Some("event-due")
     );
-    let [third] = &due().await[..] else { panic!("3 is next") };
+    let [third] = &due().await[..] else { panic!("expected version 3 to be due") };
     assert_eq!((third.message.id.as_deref(), third.overdue), (Some("event-3"), false));
     assert_eq!(third.reason, ParkReason::Gap);
     assert!(due().await.is_empty(), "leased");
 
     site.run("UPDATE consign_parked_delivery SET due_at = '2026-01-01'").await;
-    let [fourth] = &due().await[..] else { panic!("its time is over") };
+    let [fourth] = &due().await[..] else { panic!("expected the delay to have expired") };
     assert_eq!((fourth.message.id.as_deref(), fourth.overdue), (Some("event-4"), true));
 }
 
-async fn tables_that_are_missing_say_what_to_do(place: Place) {
+async fn missing_tables_name_the_fix(place: Place) {
     let site = Site::contract(place).await;
     let inbox = site.inbox().await;
     let message = message("event-1");
@@ -188,14 +197,16 @@ async fn tables_that_are_missing_say_what_to_do(place: Place) {
     assert_eq!(inbox.status().await.unwrap().parked, None);
 }
 
-/// Somebody repaired the headers by hand, badly: the message is put aside, not processed without them.
-async fn headers_that_are_none_make_the_message_undecodable(place: Place) {
+/// After a bad manual edit, the message must be dead-lettered instead of processed without its headers.
+async fn invalid_headers_make_the_message_undecodable(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     inbox.park(&parked(&message("event-1"))).await.unwrap();
     site.run("UPDATE consign_parked_delivery SET headers = '[1'").await;
 
-    let [due] = &inbox.due("points-award", 1, LEASE).await.unwrap()[..] else { panic!("it is due") };
+    let [due] = &inbox.due("points-award", 1, LEASE).await.unwrap()[..] else {
+        panic!("expected one due delivery")
+    };
 
     assert!(due.message.undecodable.as_ref().is_some_and(|why| why.starts_with("headers: ")));
 }

@@ -11,18 +11,18 @@ use crate::site::{Place, Site};
 const DAY: Duration = Duration::from_hours(24);
 
 on_every_database!(
-    only_old_markers_go_whatever_the_page,
-    a_limit_ends_the_purge_and_the_next_one_goes_on,
-    a_purge_stops_when_it_is_told_to,
-    an_empty_table_and_those_without_dates,
+    only_old_markers_are_purged_at_any_page_size,
+    a_purge_stops_at_its_limit_and_the_next_one_continues,
+    a_purge_can_be_cancelled,
+    a_purge_handles_empty_tables_and_tables_without_timestamps,
 );
 
 pub fn beyond_a_week(page: u32) -> PurgeMarkers {
     PurgeMarkers { retention: 7 * DAY, page, limit: None }
 }
 
-/// Eleven old markers of three consumers between ten young ones; one without a date, and one with a date that is none.
-/// On servers keys compare without case, as in many tables.
+/// Creates eleven old markers of three consumers among ten recent ones, one without a timestamp and one with
+/// an invalid timestamp. On servers the keys are case-insensitive, as in many real tables.
 async fn filled(place: Place) -> Site {
     let site = Site::migrated(place).await;
     let (keys, none) = match place {
@@ -52,8 +52,8 @@ async fn filled(place: Place) -> Site {
     site
 }
 
-async fn only_old_markers_go_whatever_the_page(place: Place) {
-    // A number for a date is no missing one.
+async fn only_old_markers_are_purged_at_any_page_size(place: Place) {
+    // A numeric timestamp does not count as missing.
     let undated_rows = if place == Place::File { 1 } else { 2 };
     for page in [1, 2, 7, 22, 23, 24, 1000] {
         let site = filled(place).await;
@@ -73,7 +73,7 @@ async fn only_old_markers_go_whatever_the_page(place: Place) {
     }
 }
 
-async fn a_limit_ends_the_purge_and_the_next_one_goes_on(place: Place) {
+async fn a_purge_stops_at_its_limit_and_the_next_one_continues(place: Place) {
     for page in [1, 4, 100] {
         let site = filled(place).await;
         let inbox = site.inbox().await;
@@ -90,7 +90,7 @@ async fn a_limit_ends_the_purge_and_the_next_one_goes_on(place: Place) {
     }
 }
 
-async fn a_purge_stops_when_it_is_told_to(place: Place) {
+async fn a_purge_can_be_cancelled(place: Place) {
     let site = filled(place).await;
     let mut seen = Vec::new();
 
@@ -109,7 +109,7 @@ async fn a_purge_stops_when_it_is_told_to(place: Place) {
     assert_eq!(u64::try_from(kept).unwrap() + stopped.purged, 23);
 }
 
-async fn an_empty_table_and_those_without_dates(place: Place) {
+async fn a_purge_handles_empty_tables_and_tables_without_timestamps(place: Place) {
     let (migrated, contract) = (Site::migrated(place).await, Site::contract(place).await);
     let report = migrated.inbox().await.purge_markers(&beyond_a_week(10)).await;
     assert_eq!(report, Ok(PurgeReport { finished: true, ..PurgeReport::default() }));

@@ -1,4 +1,4 @@
-//! Forgetting sent rows and attempts, and the log of attempts itself.
+//! The attempt log, and purging of sent rows and attempts.
 
 use std::time::Duration;
 
@@ -16,19 +16,20 @@ use crate::site::{Place, Site};
 const DAY: Duration = Duration::from_hours(24);
 
 on_every_database!(
-    old_sent_rows_go_whatever_the_step_and_young_or_replayed_ones_stay,
-    a_table_without_a_sent_date_goes_by_when_rows_were_due,
-    every_attempt_that_ended_leaves_a_row_in_its_own_transaction,
-    attempts_go_from_the_oldest_on_as_far_as_they_are_old,
+    old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_stay,
+    a_table_without_a_sent_timestamp_is_purged_by_due_time,
+    every_finished_attempt_is_logged_in_the_same_transaction,
+    old_attempts_are_purged_oldest_first,
 );
 
 mod on_servers {
-    use super::a_row_records_its_success_where_it_can_and_the_log_where_it_cannot;
+    use super::a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log;
 
-    on_both_servers!(a_row_records_its_success_where_it_can_and_the_log_where_it_cannot);
+    on_both_servers!(a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log);
 }
 
-/// Twenty sent rows, every other one sent eight days ago; one of those was replayed, one is due before it was sent.
+/// Creates twenty sent rows, half of them sent eight days ago. One of those was replayed, and one was due
+/// before it was sent.
 async fn filled(site: &Site) {
     let (old, now) = (site.ago(8 * DAY), site.ago(Duration::ZERO));
     for number in 0..20 {
@@ -43,7 +44,7 @@ async fn filled(site: &Site) {
     site.run(&format!("UPDATE outbox_event SET sent_at = {now} WHERE event_id = 'e02'")).await;
 }
 
-async fn old_sent_rows_go_whatever_the_step_and_young_or_replayed_ones_stay(place: Place) {
+async fn old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_stay(place: Place) {
     for rows in [1, 3, 4, 100] {
         let site = Site::migrated(place).await;
         filled(&site).await;
@@ -63,7 +64,11 @@ async fn old_sent_rows_go_whatever_the_step_and_young_or_replayed_ones_stay(plac
             }
         }
 
-        assert_eq!((examined, purged), (9, 8), "rows {rows}: what became due later is not looked at");
+        assert_eq!(
+            (examined, purged),
+            (9, 8),
+            "rows {rows}: rows that became due later must not be examined"
+        );
         let young = site.ago(DAY);
         let kept = format!("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' OR sent_at > {young}");
         assert_eq!(
@@ -73,7 +78,7 @@ async fn old_sent_rows_go_whatever_the_step_and_young_or_replayed_ones_stay(plac
     }
 }
 
-async fn a_table_without_a_sent_date_goes_by_when_rows_were_due(place: Place) {
+async fn a_table_without_a_sent_timestamp_is_purged_by_due_time(place: Place) {
     let site = Site::migrated(place).await;
     filled(&site).await;
     site.run("ALTER TABLE outbox_event DROP COLUMN sent_at").await;
@@ -85,11 +90,11 @@ async fn a_table_without_a_sent_date_goes_by_when_rows_were_due(place: Place) {
     assert_eq!(
         (step.examined, step.purged, step.more),
         (9, 9, false),
-        "nothing tells that e02 was sent later"
+        "the table does not record that e02 was sent later"
     );
 }
 
-async fn every_attempt_that_ended_leaves_a_row_in_its_own_transaction(place: Place) {
+async fn every_finished_attempt_is_logged_in_the_same_transaction(place: Place) {
     let site = Site::migrated(place).await;
     let log = "SELECT CONCAT(event_id, ':', outcome) FROM consign_attempt ORDER BY event_id";
     for (attempts, wanted) in [
@@ -127,18 +132,22 @@ async fn every_attempt_that_ended_leaves_a_row_in_its_own_transaction(place: Pla
         assert_eq!(
             site.lines(log).await.join(","),
             wanted,
-            "each attempt once, and none of what was not tried"
+            "expected one row per attempt, and none for untried events"
         );
         let odd =
             "SELECT COUNT(*) FROM consign_attempt WHERE relay <> 'relay-test' OR LENGTH(lease_token) <> 32
                    OR started_at IS NULL OR started_at > recorded_at";
-        assert_eq!(site.number(odd).await, 0, "a lease of 30 s began before its attempt ended");
+        assert_eq!(
+            site.number(odd).await,
+            0,
+            "each attempt must start before it ends, despite the 30 s lease"
+        );
     }
 }
 
-async fn a_row_records_its_success_where_it_can_and_the_log_where_it_cannot(server: Server) {
+async fn a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log(server: Server) {
     let site = Site::migrated(Place::Server(server)).await;
-    // Gives how many attempts are told of the event, and how many rows the log has.
+    // Returns the number of attempts reported for the event and the number of rows in the log.
     let send = async |id: &str, on_sent| {
         let outbox = site.outbox_keeping(Keeping { on_sent, ..Keeping::default() }).await;
         let settlements = outbox.claim(request(1)).await.unwrap().claims.into_iter().map(sent).collect();
@@ -173,7 +182,7 @@ async fn a_row_records_its_success_where_it_can_and_the_log_where_it_cannot(serv
     assert_eq!(send("unmigrated", OnSent::Keep).await, (1, 3));
 }
 
-async fn attempts_go_from_the_oldest_on_as_far_as_they_are_old(place: Place) {
+async fn old_attempts_are_purged_oldest_first(place: Place) {
     let site = Site::migrated(place).await;
     for number in 0..10 {
         let at = site.ago(if number < 6 || number == 8 { 8 * DAY } else { Duration::ZERO });

@@ -1,4 +1,4 @@
-//! Numbers that are asked for all the time.
+//! Values that are sampled regularly for metrics.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,8 +11,8 @@ use crate::site::{Place, Site};
 
 on_every_database!(
     rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known,
-    the_oldest_row_is_seen_while_it_is_claimed_and_given_back,
-    deliveries_are_counted_by_consumer_until_they_are_done_with,
+    the_oldest_row_stays_visible_while_it_is_claimed_and_released,
+    deliveries_are_counted_by_consumer_until_they_are_resolved,
     an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_scheduled_events,
     without_an_error_column_the_error_comes_from_the_attempt_log,
     many_parked_messages_of_one_consumer_hide_none_of_another,
@@ -53,8 +53,8 @@ async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(pla
     }
 }
 
-/// A gauge that falls to zero for one look starts the wait of its alert anew.
-async fn the_oldest_row_is_seen_while_it_is_claimed_and_given_back(place: Place) {
+/// A gauge that drops to zero for one sample would restart its alert's timer.
+async fn the_oldest_row_stays_visible_while_it_is_claimed_and_released(place: Place) {
     let site = Site::migrated(place).await;
     site.insert("a").await;
     let (outbox, done) = (site.outbox().await, AtomicBool::new(false));
@@ -67,14 +67,14 @@ async fn the_oldest_row_is_seen_while_it_is_claimed_and_given_back(place: Place)
     };
     let sampler = async {
         for look in 0..50 {
-            assert!(outbox.oldest_pending().await.unwrap().is_some(), "look {look}");
+            assert!(outbox.oldest_pending().await.unwrap().is_some(), "poll {look}");
         }
         done.store(true, Ordering::Relaxed);
     };
     tokio::join!(relay, sampler);
 }
 
-async fn deliveries_are_counted_by_consumer_until_they_are_done_with(place: Place) {
+async fn deliveries_are_counted_by_consumer_until_they_are_resolved(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
     let (first, second) = (message("event-1"), message("event-2"));

@@ -1,4 +1,4 @@
-//! Following an event: by its id, its aggregate or its key, and its message into a consumer's database.
+//! Tracing an event by id, aggregate or key, and finding its message in a consumer's database.
 
 use std::time::Duration;
 
@@ -11,19 +11,19 @@ use super::message;
 use crate::site::{Place, Site};
 
 on_every_database!(
-    a_row_is_told_as_a_relay_reads_it_with_all_or_with_few_columns,
-    a_search_without_an_index_says_how_far_back_it_got,
+    a_row_is_reported_as_a_relay_reads_it_with_or_without_optional_columns,
+    a_search_without_an_index_reports_how_far_back_it_went,
     a_message_is_found_by_its_key_and_its_content,
-    tables_that_nobody_made_hold_nothing,
+    missing_tables_are_treated_as_empty,
 );
 
-async fn a_row_is_told_as_a_relay_reads_it_with_all_or_with_few_columns(place: Place) {
+async fn a_row_is_reported_as_a_relay_reads_it_with_or_without_optional_columns(place: Place) {
     for site in [Site::contract(place).await, Site::migrated(place).await] {
         site.insert("e-1").await;
         site.run("UPDATE outbox_event SET attempts = 2 WHERE event_id = 'e-1'").await;
         let outbox = site.outbox().await;
 
-        let traced = outbox.trace(&EventId::stored("e-1")).await.unwrap().expect("it is there");
+        let traced = outbox.trace(&EventId::stored("e-1")).await.unwrap().expect("the row exists");
         let absent = outbox.trace(&EventId::stored("E-1")).await.unwrap();
 
         let event = traced.event.expect("a relay can read it");
@@ -32,11 +32,11 @@ async fn a_row_is_told_as_a_relay_reads_it_with_all_or_with_few_columns(place: P
         assert_eq!((event.id.as_str(), event.aggregate.id.as_deref()), ("e-1", Some("42")));
         assert_eq!((traced.status.as_str(), traced.attempts, traced.sent_at), ("NEW", 2, None));
         assert!(traced.age >= Duration::from_secs(1) && traced.created_at.is_some(), "{:?}", traced.age);
-        assert!(absent.is_none(), "another id is another event");
+        assert!(absent.is_none(), "a different id must not match");
     }
 }
 
-async fn a_search_without_an_index_says_how_far_back_it_got(place: Place) {
+async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
     let site = Site::migrated(place).await;
     // 30,000 sent events, a microsecond apart.
     site.run(
@@ -54,7 +54,11 @@ async fn a_search_without_an_index_says_how_far_back_it_got(place: Place) {
 
     for sought in sought {
         let found = outbox.search(sought, SEARCHED_MAX, 20).await.unwrap();
-        assert_eq!(found.events, ["29987", "14997"], "{sought:?}: the third one is older");
+        assert_eq!(
+            found.events,
+            ["29987", "14997"],
+            "{sought:?}: the third match is older than the searched range"
+        );
         let oldest = 100_000 + 30_000 - SEARCHED_MAX;
         assert_eq!(found.back_to, Some(format!("2026-01-01 00:00:00.{oldest}")), "{sought:?}");
     }
@@ -89,7 +93,7 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
         "a".repeat(64)
     ))
     .await;
-    let marker = inbox.marker(&first).await.unwrap().expect("it is there");
+    let marker = inbox.marker(&first).await.unwrap().expect("the row exists");
     inbox.record_conflict(&other, &conflicting, &marker).await.unwrap();
     let waiting = ParkDelivery {
         consumer: CONSUMER,
@@ -111,15 +115,18 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
     assert_eq!((found.dated, found.applied_at.as_deref()), (true, Some("2026-01-01 00:00:00.000000")));
     assert!(found.conflict.is_none() && found.parked.is_none() && found.dead.is_none(), "{found:?}");
     let found = inbox.trace(CONSUMER, &conflicting, Some(&other)).await.unwrap();
-    assert_eq!(found.conflict.expect("it is recorded").id, Some(1));
+    assert_eq!(found.conflict.expect("the record is stored").id, Some(1));
     let found = inbox.trace(CONSUMER, &parked, None).await.unwrap();
-    let waits = found.parked.expect("it waits");
+    let waits = found.parked.expect("the message is parked");
     assert_eq!((waits.detail.as_str(), waits.attempts), ("no such account", 3));
     let found = inbox.trace(CONSUMER, &dead, None).await.unwrap();
-    assert_eq!(found.dead.expect("it was given up").reason.as_deref(), Some("too late"));
+    assert_eq!(found.dead.expect("the message was dead-lettered").reason.as_deref(), Some("too late"));
     let found =
         inbox.trace("sms", &dead, Some(&Operation { consumer: "sms".into(), ..first })).await.unwrap();
-    assert!(found.marker.is_none() && found.dead.is_none(), "another consumer has nothing of it: {found:?}");
+    assert!(
+        found.marker.is_none() && found.dead.is_none(),
+        "another consumer must have no records of the message: {found:?}"
+    );
 
     let key = inbox.trace_key(CONSUMER, "order:1").await.unwrap();
     assert_eq!((key.applied, key.event_id.as_deref()), (true, Some("e-1")));
@@ -127,8 +134,8 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
     assert_eq!(inbox.trace_key(CONSUMER, "order:2").await.unwrap(), TracedKey::default());
 }
 
-/// The contract's tables alone, as with the first release.
-async fn tables_that_nobody_made_hold_nothing(place: Place) {
+/// Only the outbox and marker tables exist, as in the first release.
+async fn missing_tables_are_treated_as_empty(place: Place) {
     let site = Site::contract(place).await;
     let operation = Operation { consumer: "sms".into(), key: "order:1".into(), ..Operation::default() };
     site.run("INSERT INTO consumed_operation (consumer_name, business_key) VALUES ('sms', 'order:1')").await;

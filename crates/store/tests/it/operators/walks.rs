@@ -1,4 +1,4 @@
-//! Whole tables page by page, and the turns that processes take to compare them.
+//! Paged table scans for reconciliation, and the lease that lets one process run them at a time.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use consign_store::walk::{Position, Rows};
 use crate::site::{Place, Site};
 
 on_every_database!(
-    every_row_comes_once_whatever_its_key_is_made_of,
-    a_subject_has_one_holder_and_a_failed_run_forgets_nothing,
+    every_row_is_returned_once_for_any_key_type,
+    a_subject_has_one_lease_holder_and_a_failed_run_keeps_the_earlier_state,
 );
 
-async fn every_row_comes_once_whatever_its_key_is_made_of(place: Place) {
+async fn every_row_is_returned_once_for_any_key_type(place: Place) {
     let site = Site::empty(place).await;
     let database = site.database().await;
     let bytes = [[0xff, 0], [0, 0xff], [b'a', b'b']].map(|bytes| Site::bytes(&bytes));
@@ -63,7 +63,7 @@ async fn every_row_comes_once_whatever_its_key_is_made_of(place: Place) {
     assert!(matches!(&refused, Err(StoreError::Schema(text)) if text.contains("no key")), "{refused:?}");
 }
 
-async fn a_subject_has_one_holder_and_a_failed_run_forgets_nothing(place: Place) {
+async fn a_subject_has_one_lease_holder_and_a_failed_run_keeps_the_earlier_state(place: Place) {
     const HOUR: Duration = Duration::from_hours(1);
     let site = Site::empty(place).await;
     let database = site.database().await;

@@ -11,7 +11,7 @@ fn paid(id: &str) -> NewEvent {
 }
 
 #[tokio::test]
-async fn what_the_table_cannot_hold_is_refused_and_never_cut() {
+async fn values_that_do_not_fit_are_rejected_not_truncated() {
     let file = File::contract().await;
     let outbox = file.outbox().await;
     let mut tx = outbox.database().begin().await.unwrap();

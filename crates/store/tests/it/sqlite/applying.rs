@@ -1,4 +1,4 @@
-//! An operation in a transaction of the caller's own.
+//! Applying an operation in the caller's transaction.
 
 use consign_conformance::waiting::drop_after;
 use consign_core::delivery::Message;
@@ -29,7 +29,7 @@ fn step(key: &str, version: i64) -> Operation {
     Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..paid(key, 1) }
 }
 
-/// A file with one account, an inbox on it, and the caller's own way to write.
+/// Creates a file with one account, and an inbox on that file.
 async fn points() -> (File, Inbox) {
     let file = File::migrated().await;
     file.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
@@ -52,7 +52,11 @@ async fn an_operation_that_is_dropped_half_way_leaves_nothing_in_the_transaction
         drop_after(polls, inbox.apply(&mut tx, &operation, &message)).await;
         let markers = query("SELECT 1 FROM consumed_operation").fetch_all(&mut *tx).await.unwrap();
         let progress = query("SELECT 1 FROM consign_progress").fetch_all(&mut *tx).await.unwrap();
-        assert_eq!(markers.len(), progress.len(), "{polls}: both or none");
+        assert_eq!(
+            markers.len(),
+            progress.len(),
+            "after {polls} polls: marker and progress must be written together"
+        );
         tx.rollback().await.unwrap();
     }
 }

@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use crate::sqlite::file::{File, PATIENCE};
 
 /// `Dictionarry-Hub/profilarr#519`, `vjt/grappa-irc#524`: eight relays claim and settle while a producer
-/// writes; nobody is told that the database is locked.
+/// writes.
 #[tokio::test(flavor = "multi_thread")]
 async fn relays_and_a_producer_never_meet_a_locked_database() {
     const RELAYS: usize = 8;
@@ -50,7 +50,7 @@ async fn relays_and_a_producer_never_meet_a_locked_database() {
     assert_eq!(file.number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1").await, EVENTS);
 }
 
-/// While a handler holds the file's lock, a claim says that it is contended; it neither hangs nor claims.
+/// While a handler holds the write lock, a claim must report contention instead of hanging.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_claim_beside_an_open_handler_is_contended_and_then_succeeds() {
     let file = File::migrated().await;
@@ -66,7 +66,6 @@ async fn a_claim_beside_an_open_handler_is_contended_and_then_succeeds() {
     assert_eq!(outbox.claim(request(1)).await.unwrap().claims.len(), 1);
 }
 
-/// Reads go on while somebody writes.
 #[tokio::test(flavor = "multi_thread")]
 async fn status_does_not_wait_for_a_writer() {
     let file = File::migrated().await;
@@ -74,14 +73,14 @@ async fn status_does_not_wait_for_a_writer() {
     let (outbox, inbox) = (file.outbox().await, file.inbox().await);
     let tx = inbox.begin().await.unwrap();
 
-    // Shorter than the wait for the lock, which the writer keeps until the end.
+    // Shorter than the lock timeout. The writer holds the lock until the test ends.
     let status = within(PATIENCE / 2, outbox.status()).await.unwrap();
 
     assert_eq!((status.new, status.sent), (Some(1), Some(0)));
     tx.rollback().await.unwrap();
 }
 
-/// An idle relay asks without the lock, so that it shuts out nobody.
+/// An idle relay polls without the write lock, so it blocks no writer.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_claim_and_an_idle_sweep_take_no_lock() {
     let file = File::migrated().await;

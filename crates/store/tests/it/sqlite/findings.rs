@@ -1,4 +1,4 @@
-//! What doctor reports.
+//! Findings that `doctor` reports for SQLite.
 
 use std::time::Duration;
 
@@ -20,11 +20,11 @@ async fn now_micros(file: &File) -> i64 {
 }
 
 #[tokio::test]
-async fn a_migrated_file_has_nothing_to_complain_about() {
+async fn a_migrated_file_has_no_problems() {
     let file = File::migrated().await;
     let (outbox, inbox) = (file.outbox().await, file.inbox().await);
 
-    // Clocks that are read two seconds apart count as different.
+    // Clocks that are read two seconds apart are reported as skewed.
     let look = async || outbox.database().findings(now_micros(&file).await).await.unwrap();
     let mut findings = promptly(Duration::from_millis(1900), look).await;
     findings.extend(outbox.findings().await.unwrap());
@@ -48,7 +48,7 @@ async fn the_contracts_tables_work_and_miss_only_what_is_optional() {
     assert!(findings.iter().all(|finding| finding.severity < Severity::Error), "{findings:#?}");
 }
 
-/// `OneUptime/oneuptime#3117`: a claim that sorts is found before it hurts.
+/// `OneUptime/oneuptime#3117`: a claim that has to sort is slow on a large table.
 #[tokio::test]
 async fn a_missing_index_and_a_sorting_claim_are_errors() {
     let file = File::contract().await;
@@ -93,7 +93,7 @@ async fn keys_that_compare_loosely_or_not_at_all_are_errors() {
     assert_eq!(severity(&open.inbox().await.findings().await.unwrap(), "marker-key"), Some(Severity::Error));
 }
 
-/// `humanmade/Cavalcade#55` and `Effect-TS/effect#8126`: dates of another zone or another form.
+/// `humanmade/Cavalcade#55` and `Effect-TS/effect#8126`: timestamps in another time zone or format.
 #[tokio::test]
 async fn rows_that_wait_for_long_or_for_ever_are_reported() {
     let file = File::contract().await;
@@ -115,7 +115,7 @@ async fn rows_that_wait_for_long_or_for_ever_are_reported() {
 }
 
 #[tokio::test]
-async fn a_clock_that_differs_is_reported() {
+async fn clock_skew_is_reported() {
     let file = File::migrated().await;
     let database = file.database().await;
 

@@ -1,4 +1,4 @@
-//! What SQLite adds to the inbox: affinities, statement counts, placeholders.
+//! SQLite-specific inbox behaviour: type affinity, row counts and placeholders.
 
 use consign_core::operation::{Compared, Comparison, Operation};
 use consign_core::ports::{CommitError, InboxStore, InboxTransaction, Mark, StoreError};
@@ -17,7 +17,7 @@ fn comparing(column: &str, value: Value) -> Operation {
     }
 }
 
-/// Inserts the marker and reads it back; gives whether it stands for the same operation.
+/// Inserts the marker, reads it back, and returns whether it matches the operation.
 async fn survives(inbox: &Inbox, operation: &Operation) -> Result<bool, StoreError> {
     let mut tx = inbox.begin().await?;
     match tx.mark(operation).await {
@@ -32,9 +32,9 @@ async fn survives(inbox: &Inbox, operation: &Operation) -> Result<bool, StoreErr
     Ok(operation.comparison.matches(&stored))
 }
 
-/// Whatever a column is declared as, a repeat finds the value it wrote, or the value is refused.
+/// For any declared column type, a duplicate must read back the value that was written.
 #[tokio::test]
-async fn a_value_comes_back_equal_or_is_refused() {
+async fn a_value_is_read_back_equal_or_is_rejected() {
     let values = [
         Value::Null,
         Value::Integer(i128::from(i64::MAX)),
@@ -64,7 +64,7 @@ async fn a_value_comes_back_equal_or_is_refused() {
             }
         }
     }
-    assert!(refused > 10, "numeric columns refuse text that looks like a number");
+    assert!(refused > 10, "numeric columns must reject text that looks like a number");
 }
 
 #[tokio::test]
@@ -79,7 +79,7 @@ async fn a_comparison_column_the_table_lacks_is_named() {
     tx.rollback().await.unwrap();
 }
 
-/// `unkeyed/unkey#4091`: a table whose key takes two keys for one must not answer for the wrong one.
+/// `unkeyed/unkey#4091`: a table that treats two keys as equal must not return the wrong marker.
 #[tokio::test]
 async fn a_marker_table_that_confuses_keys_is_an_error() {
     let file = File::empty().await;
@@ -103,7 +103,7 @@ async fn a_marker_table_that_confuses_keys_is_an_error() {
     }
 }
 
-/// SQLite goes on telling the count of the last change; a SELECT must count its own rows.
+/// SQLite keeps reporting the row count of the last write, so a SELECT must count its own rows.
 #[tokio::test]
 async fn every_kind_of_statement_counts_its_own_rows() {
     let file = File::contract().await;
@@ -128,7 +128,7 @@ async fn every_kind_of_statement_counts_its_own_rows() {
     tx.commit().await.unwrap();
 }
 
-/// SQLite would take a missing value for NULL.
+/// SQLite would bind a missing value as NULL.
 #[tokio::test]
 async fn a_missing_or_superfluous_value_is_an_error() {
     let file = File::contract().await;
@@ -145,9 +145,9 @@ async fn a_missing_or_superfluous_value_is_an_error() {
     assert_eq!(file.number("SELECT COUNT(*) FROM item").await, 0);
 }
 
-/// A refused value leaves the transaction as it was; the handler decides.
+/// A rejected value leaves the transaction usable, so the handler decides what to do.
 #[tokio::test]
-async fn a_refused_value_is_told_from_a_broken_statement() {
+async fn a_rejected_value_is_distinguished_from_an_invalid_statement() {
     let file = File::contract().await;
     file.run("CREATE TABLE item (id INTEGER PRIMARY KEY, name TEXT NOT NULL CHECK (name <> 'x'))").await;
     let inbox = file.inbox().await;
@@ -162,9 +162,9 @@ async fn a_refused_value_is_told_from_a_broken_statement() {
     tx.rollback().await.unwrap();
 }
 
-/// A handler that ends the transaction itself costs the connection, never a later one's work.
+/// If a handler ends the transaction itself, its connection is discarded.
 #[tokio::test]
-async fn a_statement_that_ends_the_transaction_harms_nobody_else() {
+async fn a_statement_that_ends_the_transaction_does_not_affect_later_ones() {
     let file = File::contract().await;
     let inbox = file.inbox().await;
     let operation = comparing("amount", Value::Integer(1));

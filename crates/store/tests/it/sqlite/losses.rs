@@ -1,4 +1,4 @@
-//! One row or delivery that the database refuses for good stops none of the others.
+//! A row or delivery that the database permanently rejects does not block the others.
 
 use std::time::Duration;
 
@@ -14,8 +14,8 @@ use crate::losses::{award, first_step, process, refused};
 use crate::sqlite::file::File;
 
 #[tokio::test]
-async fn a_further_unique_key_refuses_one_delivery_and_the_others_of_the_batch_are_applied() {
-    // The second one has a column of the markers' own key, and its message names it.
+async fn an_extra_unique_key_fails_only_one_delivery_of_a_batch() {
+    // The second index shares a column with the markers' own key, and SQLite's error names that column.
     for key in ["event_id", "business_key"] {
         let file = File::migrated().await;
         file.run(&format!("CREATE UNIQUE INDEX uq ON consumed_operation ({key})")).await;
@@ -33,7 +33,7 @@ async fn a_further_unique_key_refuses_one_delivery_and_the_others_of_the_batch_a
 }
 
 #[tokio::test]
-async fn a_collation_that_takes_two_keys_for_one_refuses_one_delivery_and_the_others_are_applied() {
+async fn a_loose_collation_fails_only_one_delivery_of_a_batch() {
     let file = File::migrated().await;
     file.run(
         "DROP TABLE consumed_operation; CREATE TABLE consumed_operation (consumer_name TEXT, business_key TEXT \
@@ -51,7 +51,7 @@ async fn a_collation_that_takes_two_keys_for_one_refuses_one_delivery_and_the_ot
 }
 
 #[tokio::test]
-async fn a_further_unique_key_on_the_progress_refuses_one_delivery_and_the_others_are_applied() {
+async fn an_extra_unique_key_on_the_progress_table_fails_only_one_delivery() {
     let file = File::migrated().await;
     file.run("CREATE UNIQUE INDEX uq ON consign_progress (aggregate)").await;
     process(file.inbox().await, vec![first_step(award("sms", "a", "e"), "order:2")]).await;
@@ -65,7 +65,7 @@ async fn a_further_unique_key_on_the_progress_refuses_one_delivery_and_the_other
 }
 
 #[tokio::test]
-async fn a_key_that_refuses_other_deliveries_is_an_error_and_the_fix_works() {
+async fn a_key_that_would_reject_deliveries_is_an_error_and_the_fix_works() {
     let file = File::migrated().await;
     file.run("CREATE UNIQUE INDEX \"odd\"\"name\" ON consumed_operation (event_id)").await;
     let faults = async || {
@@ -83,7 +83,7 @@ async fn a_key_that_refuses_other_deliveries_is_an_error_and_the_fix_works() {
 
 const REFUSALS: [&str; 2] = ["ABORT", "ROLLBACK"];
 
-/// A file with these due events, whose updates are refused when `condition` holds.
+/// Creates a file with these due events and a trigger that rejects updates when `condition` holds.
 async fn outbox(ids: &[&str], condition: &str, refusal: &str) -> File {
     let file = File::migrated_for_order().await;
     for id in ids {
@@ -102,7 +102,7 @@ async fn outbox(ids: &[&str], condition: &str, refusal: &str) -> File {
 }
 
 #[tokio::test]
-async fn rows_whose_claim_is_refused_stop_none_of_the_others() {
+async fn rows_that_cannot_be_claimed_do_not_block_the_others() {
     for refusal in REFUSALS {
         let rows = ["a1", "a2", "a3", "a4", "b1", "b2", "b3"];
         let file = outbox(&rows, "OLD.event_id < 'b'", refusal).await;
@@ -121,7 +121,7 @@ async fn rows_whose_claim_is_refused_stop_none_of_the_others() {
 }
 
 #[tokio::test]
-async fn an_event_whose_claim_is_refused_holds_up_its_own_aggregate_only() {
+async fn an_event_that_cannot_be_claimed_blocks_only_its_aggregate() {
     let file = outbox(&["x1", "x2", "x3", "y1"], "OLD.event_id = 'x2'", "ABORT").await;
     let ordered = file.outbox().await.ordered(OrderSettings { partitions: 0, dead: DeadHead::Block });
 
@@ -133,7 +133,7 @@ async fn an_event_whose_claim_is_refused_holds_up_its_own_aggregate_only() {
 }
 
 #[tokio::test]
-async fn rows_whose_sweep_is_refused_stop_none_of_the_others() {
+async fn rows_that_cannot_be_swept_do_not_block_the_others() {
     for refusal in REFUSALS {
         let condition = "OLD.event_id < 'b' AND OLD.status = 'SENDING' AND NEW.status = 'NEW'";
         let file = outbox(&["a1", "a2", "a3", "b1", "b2"], condition, refusal).await;

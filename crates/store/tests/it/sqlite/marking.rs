@@ -1,4 +1,4 @@
-//! What SQLite adds to marking: many rows in one statement, versions of a comparison, the end of the transaction.
+//! Writing markers on SQLite: multi-row inserts, comparison versions, and handlers that end the transaction.
 
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::guard::Progress;
@@ -44,7 +44,7 @@ async fn any_number_of_markers_is_inserted_and_read_in_order() {
         asked.push(&operations[0]);
         let markers = inbox.markers(&asked).await.unwrap();
 
-        assert_eq!(markers[0], None, "nobody wrote that one");
+        assert_eq!(markers[0], None, "this marker was never written");
         for (operation, marker) in asked.iter().zip(&markers).skip(1) {
             assert_eq!(operation.same_as(marker.as_ref().unwrap()), Ok(true), "{}", operation.key);
         }
@@ -52,7 +52,7 @@ async fn any_number_of_markers_is_inserted_and_read_in_order() {
 }
 
 #[tokio::test]
-async fn one_taken_key_among_many_takes_back_all() {
+async fn one_duplicate_key_rolls_back_the_whole_insert() {
     let file = File::migrated().await;
     let inbox = file.inbox().await;
     let operations: Vec<_> =
@@ -83,9 +83,9 @@ async fn operations_that_compare_differently_share_a_transaction() {
     }
 }
 
-/// A field that is compared from now on does not turn the markers written before into conflicts.
+/// Adding a field to the comparison must not turn existing markers into conflicts.
 #[tokio::test]
-async fn a_marker_remembers_the_version_that_compared_it() {
+async fn a_marker_stores_its_comparison_version() {
     let file = File::migrated().await;
     let inbox = file.inbox().await;
     let first = comparing("order:1", &[("amount", 100)]);
@@ -108,7 +108,7 @@ async fn a_marker_remembers_the_version_that_compared_it() {
     assert_eq!((marker.comparison_version, new.same_as(&marker)), (Some(2), Ok(true)));
 }
 
-/// Without the column a second version would be taken for the first.
+/// Without the column, version 2 would be mistaken for version 1.
 #[tokio::test]
 async fn a_second_version_needs_its_column_and_finds_it_once_it_is_there() {
     let file = File::contract().await;
@@ -151,7 +151,7 @@ async fn progress_is_kept_per_consumer_and_aggregate() {
 }
 
 #[tokio::test]
-async fn a_step_that_somebody_else_took_is_contended() {
+async fn a_version_applied_concurrently_is_contended() {
     let file = File::migrated().await;
     let inbox = file.inbox().await;
     let first = [Advance { aggregate: "order:1", progress: Progress::default(), first: true }];
@@ -168,7 +168,7 @@ async fn a_step_that_somebody_else_took_is_contended() {
 }
 
 #[tokio::test]
-async fn an_aggregate_that_its_column_would_cut_is_refused() {
+async fn an_aggregate_too_long_for_its_column_is_rejected() {
     let file = File::migrated().await;
     let mut tx = file.inbox().await.begin().await.unwrap();
 
@@ -178,9 +178,9 @@ async fn an_aggregate_that_its_column_would_cut_is_refused() {
     tx.rollback().await.unwrap();
 }
 
-/// What comes after the end would commit by itself, the marker apart from its effect.
+/// Statements after the end of the transaction would autocommit, separating the marker from its effect.
 #[tokio::test]
-async fn a_handler_that_ends_the_transaction_is_found_out() {
+async fn a_handler_that_ends_the_transaction_is_detected() {
     let endings: [&[&str]; 5] = [
         &["COMMIT"],
         &["ROLLBACK"],
@@ -215,7 +215,7 @@ async fn a_handler_that_ends_the_transaction_is_found_out() {
         assert_eq!(
             file.number("SELECT COUNT(*) FROM item").await,
             1,
-            "{ending:?}: nothing commits by itself"
+            "{ending:?}: nothing may be autocommitted"
         );
         let next = comparing("order:2", &[("amount", 1)]);
         apply(&inbox, &[&next]).await;
@@ -223,7 +223,7 @@ async fn a_handler_that_ends_the_transaction_is_found_out() {
 }
 
 #[tokio::test]
-async fn a_handler_ends_its_own_transaction_inside_and_is_none_the_wiser() {
+async fn a_handler_may_use_a_nested_transaction() {
     let file = File::migrated().await;
     file.run("CREATE TABLE item (id INTEGER PRIMARY KEY)").await;
     let inbox = file.inbox().await;
@@ -242,7 +242,7 @@ fn declared(sql: &str) -> Statement {
     Statement::parse(sql, ["id", "amount"], ExpectRows::Any).unwrap()
 }
 
-/// Each run is the statement it would have been alone, in order.
+/// Each run must behave as a separate statement would, in order.
 #[tokio::test]
 async fn a_statement_runs_once_for_each_operation() {
     let file = File::migrated().await;
@@ -259,7 +259,7 @@ async fn a_statement_runs_once_for_each_operation() {
         file.run("UPDATE account SET points = 0, seen = ''").await;
         let values: Vec<_> = (0..number)
             .map(|at| {
-                // The concatenation shows the order, and takes the amount a second time.
+                // The concatenation records the order, and uses the amount a second time.
                 let amount = Value::Integer(i128::try_from(at).unwrap());
                 [amount.clone(), amount, Value::Integer(i128::try_from(at % 5).unwrap())]
             })
@@ -280,7 +280,7 @@ async fn a_statement_runs_once_for_each_operation() {
 }
 
 #[tokio::test]
-async fn a_run_that_fails_is_named() {
+async fn the_failing_operation_is_identified() {
     let file = File::migrated().await;
     file.run("CREATE TABLE item (id INTEGER PRIMARY KEY, amount BIGINT NOT NULL)").await;
     let inbox = file.inbox().await;

@@ -1,4 +1,4 @@
-//! Opening files, and files that fail.
+//! Opening SQLite files, including missing and invalid ones.
 
 use consign_conformance::store::request::request;
 use consign_conformance::waiting::within;
@@ -31,7 +31,7 @@ async fn a_file_that_is_no_database_is_unavailable() {
     assert!(matches!(&error, StoreError::Unavailable(text) if text.contains("not a database")), "{error}");
 }
 
-/// Processes that start together find the file new: one of them makes it a WAL file and the others wait.
+/// When processes start together, one switches the new file to WAL mode and the others wait.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_file_can_be_opened_by_many_at_once() {
     let directory = tempfile::tempdir().unwrap();
@@ -56,7 +56,7 @@ async fn an_outbox_without_its_table_says_how_to_make_it() {
     assert!(matches!(&error, StoreError::Schema(text) if text.contains("consign migrate")), "{error}");
 }
 
-/// The table is looked at again after it did not fit: `consign migrate` needs no restart of the relays.
+/// The table is inspected again after a schema error, so relays need no restart after `consign migrate`.
 #[tokio::test]
 async fn a_table_made_later_is_found() {
     let file = File::empty().await;
@@ -69,18 +69,18 @@ async fn a_table_made_later_is_found() {
 }
 
 #[tokio::test]
-async fn a_table_of_an_attached_database_is_refused() {
+async fn a_table_of_an_attached_database_is_rejected() {
     let file = File::contract().await;
     let mapping = OutboxMapping::new(Identifier::table("shop.outbox_event").unwrap());
 
     let error = Outbox::new(file.database().await, mapping, "test").claim(request(1)).await.unwrap_err();
 
     assert!(matches!(&error, StoreError::Schema(text) if text.contains("write outbox_event")), "{error}");
-    assert!(file.outbox().await.claim(request(1)).await.is_ok(), "by its own name, in its own file");
+    assert!(file.outbox().await.claim(request(1)).await.is_ok(), "the unqualified name must work");
 }
 
 #[tokio::test]
-async fn an_id_column_that_would_turn_ids_into_numbers_is_refused() {
+async fn an_id_column_that_would_turn_ids_into_numbers_is_rejected() {
     let file = File::empty().await;
     file.run(
         &crate::sqlite::file::CONTRACT.replace("event_id VARCHAR(64) PRIMARY", "event_id DECIMAL PRIMARY"),
@@ -92,9 +92,9 @@ async fn an_id_column_that_would_turn_ids_into_numbers_is_refused() {
     assert!(matches!(&error, StoreError::Schema(text) if text.contains("column is TEXT")), "{error}");
 }
 
-/// `watt-mind/factory#1479`: what cannot be settled is left alone, and the rows behind it are claimed.
+/// `watt-mind/factory#1479`: rows that cannot be settled are skipped, and later rows are claimed.
 #[tokio::test]
-async fn rows_whose_id_is_no_text_hinder_nobody() {
+async fn rows_with_a_non_text_id_do_not_block_others() {
     let file = File::contract().await;
     file.run(
         "INSERT INTO outbox_event (event_id, event_type, status, available_at, created_at) VALUES

@@ -1,6 +1,5 @@
-//! Several processes on one file, each of which may be killed at any moment.
-//!
-//! A worker is this very test binary, told by the environment to run [`worker`] alone.
+//! Several processes share one file and are killed at arbitrary moments. Each worker is this test binary,
+//! started to run only [`worker`].
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -24,13 +23,13 @@ use crate::sqlite::file::{File, PATIENCE};
 
 const ROLE: &str = "CONSIGN_TEST_SQLITE_ROLE";
 const PATH: &str = "CONSIGN_TEST_SQLITE_PATH";
-/// Events, and operations.
+/// The number of events or operations per test.
 const TOTAL: i64 = 240;
 const WORKERS: usize = 3;
-/// A key whose operation is refused.
+/// A key whose operation always fails.
 const POISON: &str = "poison";
 
-/// Does a role's work until it is killed; without a role there is nothing to do.
+/// Runs the role named in the environment until killed. Does nothing if no role is set.
 #[tokio::test]
 async fn worker() {
     let (Ok(role), Ok(path)) = (std::env::var(ROLE), std::env::var(PATH)) else { return };
@@ -49,7 +48,7 @@ async fn relay(outbox: Outbox) {
         let mut bits = [0; 16];
         getrandom::fill(&mut bits).expect("random bits");
         let request = ClaimRequest::new(5, 1 << 20, Duration::from_millis(300), bits, Monotonic::default());
-        // Errors are what a busy file gives now and then; the next round asks again.
+        // A busy file causes occasional errors. The next iteration retries.
         if let Ok(claimed) = outbox.claim(request).await {
             settle(&outbox, claimed.claims.into_iter().map(sent).collect()).await;
         }
@@ -74,7 +73,7 @@ struct Award;
 impl<Tx: InboxTransaction> Handler<Tx> for Award {
     async fn apply(&self, tx: &mut Tx, operation: &Operation, _: &Message) -> Result<(), HandlerError> {
         if operation.key == POISON {
-            return Err(HandlerError::Refused("nobody can apply that".into()));
+            return Err(HandlerError::Refused("this operation always fails".into()));
         }
         match tx.execute("UPDATE points_account SET points = points + 1 WHERE user_id = 7", &[]).await? {
             1 => Ok(()),
@@ -104,7 +103,7 @@ async fn consume(inbox: Inbox) {
     }
 }
 
-/// The same in batches that overlap, each with one operation that is refused every time.
+/// Processes every key in overlapping batches, each with one operation that always fails.
 async fn consume_batches(inbox: Inbox) {
     let process = Process::new(inbox);
     for first in (0..TOTAL).step_by(7).cycle() {
@@ -145,22 +144,22 @@ impl Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // It may be gone already, which is as good.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// Kills workers one after the other, each time when the total came a step further.
+/// Kills one worker after another, each time the `progress` count has advanced.
 async fn torture(file: &File, role: &str, progress: &str) {
     const STEP: i64 = 20;
-    // Starting processes takes its time on a busy machine.
+    // Starting processes is slow on a busy machine.
     const TORTURE_PATIENCE: Duration = Duration::from_mins(2);
     let mut workers: Vec<Worker> = (0..WORKERS).map(|_| Worker::spawn(role, &file.path())).collect();
     for step in 1..=TOTAL / STEP {
         let reached = async || file.number(progress).await >= step * STEP;
         eventually(TORTURE_PATIENCE, reached).await;
-        assert!(workers.iter_mut().all(Worker::lives), "a worker ended by itself");
+        assert!(workers.iter_mut().all(Worker::lives), "a worker exited unexpectedly");
         workers.remove(0);
         workers.push(Worker::spawn(role, &file.path()));
         let wrong = "SELECT COUNT(*) FROM pragma_quick_check WHERE quick_check <> 'ok'";
@@ -168,7 +167,7 @@ async fn torture(file: &File, role: &str, progress: &str) {
     }
 }
 
-/// No event is lost or stuck, whenever its relay was killed, while a producer goes on writing.
+/// A producer keeps writing while the relays are killed.
 #[tokio::test(flavor = "multi_thread")]
 async fn relays_that_are_killed_lose_no_event() {
     let file = File::migrated().await;
@@ -193,15 +192,13 @@ async fn relays_that_are_killed_lose_no_event() {
     );
 }
 
-/// One effect per operation, whenever its consumers were killed.
 #[tokio::test(flavor = "multi_thread")]
-async fn consumers_that_are_killed_double_no_effect() {
+async fn killed_consumers_apply_each_operation_once() {
     kill_consumers("consumer").await;
 }
 
-/// The same for many operations in one transaction.
 #[tokio::test(flavor = "multi_thread")]
-async fn batches_that_are_killed_double_no_effect() {
+async fn killed_batch_consumers_apply_each_operation_once() {
     kill_consumers("batches").await;
 }
 

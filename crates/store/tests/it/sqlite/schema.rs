@@ -86,7 +86,7 @@ async fn comparison_columns_are_added_once() {
 }
 
 #[tokio::test]
-async fn a_table_that_lacks_what_cannot_be_added_is_refused_whole() {
+async fn a_table_that_cannot_be_extended_is_rejected_unchanged() {
     let file = File::empty().await;
     file.run("CREATE TABLE outbox_event (event_id TEXT PRIMARY KEY)").await;
 
@@ -96,7 +96,7 @@ async fn a_table_that_lacks_what_cannot_be_added_is_refused_whole() {
     assert_eq!(file.number("SELECT COUNT(*) FROM sqlite_schema WHERE type = 'table'").await, 1);
 }
 
-/// The records of a version that gave them no ids.
+/// The conflict and dead-letter tables from before they had id columns.
 const WITHOUT_IDS: &str = "
 CREATE TABLE consign_conflict (
     consumer_name VARCHAR(64) NOT NULL, business_key VARCHAR(128) NOT NULL, content_digest CHAR(64) NOT NULL,
@@ -134,7 +134,7 @@ async fn records_without_ids_are_moved_into_tables_with_ids() {
     assert_eq!((older.id, older.event_id.as_deref(), older.count), (1, Some("e3"), 4));
     assert_eq!((newer.id, newer.event_id.as_deref(), newer.count), (2, Some("e2"), 3));
     assert_eq!((&newer.payload[..], newer.message_id.as_deref()), (&[2_u8][..], None));
-    let dead = inbox.dead_delivery(1).await.unwrap().expect("it is moved");
+    let dead = inbox.dead_delivery(1).await.unwrap().expect("the record was migrated");
     assert_eq!((dead.reason.as_str(), dead.payload_bytes, dead.attempts), ("no such account", 100_000, None));
     assert_eq!(dead.headers, [("a".to_owned(), "b".to_owned())]);
     assert_eq!(file.number("SELECT COUNT(*) FROM sqlite_schema WHERE name LIKE '%next%'").await, 0);
@@ -146,7 +146,6 @@ async fn records_without_ids_are_moved_into_tables_with_ids() {
     );
 }
 
-/// Two deployments that migrate at once do the work once.
 #[tokio::test(flavor = "multi_thread")]
 async fn migrations_at_the_same_time_run_one_after_the_other() {
     let file = File::empty().await;

@@ -1,13 +1,13 @@
-//! Who can read a file.
+//! File permissions.
 
 mod strangers {
     use std::os::unix::fs::PermissionsExt;
 
     use crate::sqlite::file::File;
 
-    /// X6: the umask of most systems lets everybody read new files, payloads included.
+    /// With the usual umask, any user could read a new file and its payloads.
     #[tokio::test]
-    async fn a_new_file_and_its_log_are_the_owners_alone() {
+    async fn a_new_file_and_its_wal_are_accessible_only_to_their_owner() {
         let file = File::migrated().await;
         file.run("INSERT INTO consumed_operation (consumer_name, business_key) VALUES ('c', 'k')").await;
 

@@ -21,7 +21,7 @@ fn read(name: &str) -> String {
     std::fs::read_to_string(folder().join(name)).unwrap()
 }
 
-/// The text of one row's list, as a SQL client takes it.
+/// Returns the SQL file with one row in each list, as a SQL client could run it.
 fn plain(name: &str) -> String {
     read(name).lines().filter(|line| !line.starts_with("--")).collect::<Vec<_>>().join("\n")
 }
@@ -115,7 +115,7 @@ async fn markers_are_purged_along_their_key() {
 }
 
 #[tokio::test]
-async fn parked_deliveries_are_found_by_their_time_or_their_step() {
+async fn parked_deliveries_are_found_by_due_time_or_version() {
     let plan = plan(&File::migrated().await, "parked_look.sql").await;
 
     for index in ["consign_parked_due", "consign_parked_step", "sqlite_autoindex_consign_progress_1"] {
@@ -125,7 +125,7 @@ async fn parked_deliveries_are_found_by_their_time_or_their_step() {
 }
 
 #[tokio::test]
-async fn what_became_of_a_message_is_found_by_unique_keys() {
+async fn the_records_of_a_message_are_found_by_unique_keys() {
     let file = File::migrated().await;
     for (name, index) in [
         ("attempt_find.sql", "consign_attempt_event"),

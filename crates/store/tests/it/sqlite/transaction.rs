@@ -1,4 +1,4 @@
-//! Markers of transaction messages in a file.
+//! Markers of transaction messages on SQLite.
 
 use std::time::Duration;
 
@@ -68,7 +68,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits_and
     let verdict = check(&hasty, &question(&markers).await, &Spans::default()).await;
     assert!(
         matches!(verdict, Verdict::Unknown(UnknownReason::Store(StoreError::Contended(_)))),
-        "the fence waits for the open transaction: {verdict:?}"
+        "the check must wait for the open transaction: {verdict:?}"
     );
 
     assert_eq!(markers.commit(tx).await, Ok(()));
@@ -76,7 +76,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits_and
     let due: Vec<_> =
         markers.unconfirmed(10, PAUSE).await.unwrap().into_iter().collect::<Result<_, _>>().unwrap();
     assert_eq!((due.len(), &due[0].message, due[0].attempts), (1, &Some(order()), 1));
-    assert_eq!(markers.unconfirmed(10, PAUSE).await, Ok(Vec::new()), "it is put off");
+    assert_eq!(markers.unconfirmed(10, PAUSE).await, Ok(Vec::new()), "the transaction must be postponed");
     assert_eq!(markers.standing().await.unwrap().unconfirmed, 1);
     assert_eq!(markers.confirm(&[key()], Evidence::Stored).await, Ok(1));
     assert_eq!(markers.confirm(&[key()], Evidence::Stored).await, Ok(0), "once");
@@ -84,7 +84,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits_and
 }
 
 #[tokio::test]
-async fn nothing_is_forgotten_that_the_broker_may_still_ask_about() {
+async fn markers_that_the_broker_may_still_check_are_not_purged() {
     let file = File::migrated().await;
     let markers = markers(&file).await;
     let date = |hours: u32| format!("strftime('%Y-%m-%d %H:%M:%f000', 'now', '-{hours} hours')");

@@ -1,4 +1,4 @@
-//! Ids as people have them: numbers, UUIDs in 16 bytes, and texts that compare otherwise than ours.
+//! Id types in existing tables: numbers, 16-byte UUIDs, and text with other collations.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -30,26 +30,26 @@ use crate::site::{Held, Place, Site};
 mod owner;
 
 on_every_database!(
-    an_event_lives_its_whole_life_under_any_kind_of_id,
-    an_ordered_relay_takes_any_kind_of_id,
+    the_event_lifecycle_works_with_every_id_type,
+    an_ordered_relay_works_with_every_id_type,
     producers_append_under_any_kind_of_id,
-    numbers_need_a_prefix_and_other_types_a_text,
-    bytes_in_another_order_are_noticed,
+    numeric_ids_need_a_prefix_and_other_types_need_a_text_column,
+    a_wrong_uuid_byte_order_is_reported,
     ids_are_found_by_their_index,
 );
 
-/// More than one statement takes.
+/// More events than fit into one statement.
 const EVENTS: usize = 300;
 
-/// A column for ids.
+/// The type of the id column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
     Number,
-    /// As `UUID_TO_BIN` or others write them.
+    /// A UUID in 16 bytes, as written by `UUID_TO_BIN` or similar.
     Bytes(UuidBytes),
-    /// MariaDB's own type.
+    /// MariaDB's `UUID` type.
     Uuid,
-    /// In the collation that most databases have.
+    /// Text in the usual default collation.
     Char,
 }
 
@@ -74,7 +74,7 @@ impl Form {
         }
     }
 
-    /// The id of an event, by its number from 1 on, as everybody names it.
+    /// Returns the textual id of the event with this number, counting from 1.
     fn name(self, number: usize) -> String {
         match self {
             Self::Number => format!("orders-{number}"),
@@ -84,7 +84,7 @@ impl Form {
         }
     }
 
-    /// The same as the application writes it.
+    /// Returns that id as the application writes it in SQL.
     fn written(self, number: usize) -> String {
         let name = self.name(number);
         let last = &name[name.len().saturating_sub(17)..].replace('-', "");
@@ -106,7 +106,7 @@ impl Form {
     }
 }
 
-/// The second table of the report, with ids of one form.
+/// An application's outbox table with one type of id.
 struct Shop {
     site: Site,
     form: Form,
@@ -149,7 +149,7 @@ impl Shop {
         Self { site, form, mapping, outbox }
     }
 
-    /// Each of the events has one attempt, a success, whether its row or the log records that.
+    /// Asserts that each event has one successful attempt, recorded in its row or in the attempt log.
     async fn assert_confirmed(&self, numbers: [usize; 2]) {
         for id in events(&self.names(numbers)) {
             let attempts = self.outbox.attempts(&id, 9).await.unwrap().unwrap();
@@ -159,7 +159,7 @@ impl Shop {
         }
     }
 
-    /// Events from 1 on, all due at one time; those of `aggregates` take turns.
+    /// Inserts events numbered from 1, all due at the same time, round-robin over `aggregates`.
     async fn insert(&self, events: usize, aggregates: usize) {
         let due = self.site.ago(Duration::from_mins(1));
         let rows = (1..=events).map(|number| {
@@ -209,7 +209,7 @@ impl Form {
         }
     }
 
-    /// The word for it in the files.
+    /// The keyword that selects this id type in the SQL files.
     fn word(self) -> Option<&'static str> {
         match self {
             Self::Number => Some("id_number"),
@@ -228,14 +228,14 @@ fn events(names: &[String]) -> Vec<EventId> {
     names.iter().map(|name| EventId::stored(name.as_str())).collect()
 }
 
-/// T05, beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor: ids were refused, with a fix that nobody could follow.
-async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
+/// Modelled on beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor.
+async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
     for form in Form::all(place) {
         let shop = Shop::open(place, form).await;
         let outbox = &shop.outbox;
         shop.insert(EVENTS, 7).await;
 
-        // Claims: a full look, and those that go on from its end.
+        // Claim with a full scan, then from its bookmark.
         let mut claims = claim(outbox, 290).await.claims;
         let next = claim(outbox, 5).await;
         assert_eq!(names(&next), shop.names(291..=295), "{form:?}");
@@ -243,7 +243,7 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
         let claimed = claims.iter().map(|claim| claim.event().id.as_str().to_owned()).collect::<Vec<_>>();
         assert_eq!(claimed, shop.names(1..=295), "{form:?}");
 
-        // Settles, whole lists and all ways; the first event stays behind.
+        // Settle in batches with every outcome, except for the first event.
         let mut claims = claims.into_iter();
         drop(claims.next());
         let mut settlements: Vec<Settlement> = vec![
@@ -259,7 +259,7 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
         let again = settle_batch(outbox, &SettleBatch { settlements, repeat: true }).await;
         assert_eq!(again, [Settled::AlreadyApplied; 294], "{form:?}");
 
-        // The sweep brings the first event back, and its relay's word comes too late.
+        // The sweep recovers the first event, so its relay settles too late.
         let late = claim(outbox, 5).await.claims.pop().unwrap();
         let ago = shop.site.ago(Duration::from_secs(1));
         shop.site
@@ -272,7 +272,7 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
         for (outcome, numbers) in [
             ("dead", vec![4, 5]),
             ("retry", vec![2]),
-            // On a server the rows record these themselves.
+            // On a server, the outbox rows record these attempts themselves.
             ("confirmed", if place == Place::File { (6..=295).collect() } else { Vec::new() }),
             ("fenced", vec![300]),
             ("swept", vec![1, 296, 297, 298, 299, 300]),
@@ -282,7 +282,7 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
             assert_eq!(logged, shop.names(numbers).into_iter().collect(), "{form:?} {outcome}");
         }
 
-        // Operators.
+        // Operator actions.
         let audit = Audit { actor: "ada".into(), detail: None };
         let dead = outbox.dead(&DeadFilter::default()).await.unwrap();
         let listed: Vec<_> = dead.into_iter().map(|event| event.event_id).collect();
@@ -311,7 +311,7 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
             shop.site.lines("SELECT subject FROM consign_audit WHERE action = 'event_replay' ORDER BY id");
         assert_eq!(subjects.await, shop.names([10, 11]), "{form:?}");
 
-        // A walk in pages, and a purge in steps.
+        // A paged scan, and a purge in steps.
         let (mut walked, mut after) = (0, None);
         loop {
             let page = outbox.replay_page(&ReplayFilter::default(), after.as_deref(), 90).await.unwrap();
@@ -340,7 +340,7 @@ async fn an_event_lives_its_whole_life_under_any_kind_of_id(place: Place) {
     }
 }
 
-async fn an_ordered_relay_takes_any_kind_of_id(place: Place) {
+async fn an_ordered_relay_works_with_every_id_type(place: Place) {
     for form in Form::all(place) {
         // With the index of aggregates, and without it.
         for shop in [Shop::open(place, form).await, Shop::unmigrated(place, form).await] {
@@ -348,7 +348,7 @@ async fn an_ordered_relay_takes_any_kind_of_id(place: Place) {
             let outbox = shop.outbox.ordered(OrderSettings { partitions: 0, dead: DeadHead::Block });
 
             let claimed = claim(&outbox, 40).await;
-            // Every aggregate gives its first four.
+            // The claim takes the first four events of each aggregate.
             assert_eq!(names(&claimed), shop.names(1..=40), "{form:?}");
             assert!(claim(&outbox, 40).await.claims.is_empty(), "{form:?}: their aggregates are busy");
             settle(&outbox, claimed.claims.into_iter().map(sent).collect()).await;
@@ -406,7 +406,9 @@ async fn append(shop: &Shop, events: Vec<NewEvent>) -> Result<Vec<EventId>, Appe
         (Held::File(tx), Site::File(file)) => {
             Outbox::new(file.database().await, mapping, "producer").append_all(tx, events).await
         }
-        (Held::Server(_), Site::File(_)) | (Held::File(_), Site::Server(_)) => panic!("another database"),
+        (Held::Server(_), Site::File(_)) | (Held::File(_), Site::Server(_)) => {
+            panic!("the transaction and the site use different databases")
+        }
     };
     match &appended {
         Ok(_) => held.commit().await,
@@ -415,8 +417,8 @@ async fn append(shop: &Shop, events: Vec<NewEvent>) -> Result<Vec<EventId>, Appe
     appended
 }
 
-/// Two tables have a row 1 each, and consumers would take the second event for a repeat of the first.
-async fn numbers_need_a_prefix_and_other_types_a_text(place: Place) {
+/// Two tables can both have a row 1, and consumers would treat the second event as a duplicate.
+async fn numeric_ids_need_a_prefix_and_other_types_need_a_text_column(place: Place) {
     let shop = Shop::open(place, Form::Number).await;
     let with_prefix = async |prefix: Option<&str>| {
         let ids = IdSettings { prefix: prefix.map(str::to_owned), ..IdSettings::default() };
@@ -440,12 +442,12 @@ async fn numbers_need_a_prefix_and_other_types_a_text(place: Place) {
     assert_eq!(severity(&shop.outbox).await, None);
 
     let Site::Server(bench) = &shop.site else { return };
-    // An id that has no text of its own gets one beside it, and the application writes on as before.
+    // An id type with no text form gets an extra text column, and the application's INSERT still works.
     bench.run("DELETE FROM outbox_events").await;
     bench.run("ALTER TABLE outbox_events MODIFY id DECIMAL(20, 0) NOT NULL").await;
     let refused = with_prefix(None).await.shape().await.unwrap_err().to_string();
     let (_, fix) = refused.split_once("ALTER TABLE").expect("a statement");
-    let (statement, rest) = fix.split_once("; then write").expect("and what to write");
+    let (statement, rest) = fix.split_once("; then write").expect("the fix includes a config change");
     assert!(rest.contains("columns = { event_id = \"event_name\" }"), "{rest}");
     bench.run(&format!("ALTER TABLE{statement}")).await;
     shop.insert(2, 1).await;
@@ -457,10 +459,10 @@ async fn numbers_need_a_prefix_and_other_types_a_text(place: Place) {
     assert_eq!(settle(&named, claimed.claims.into_iter().map(sent).collect()).await, [Settled::Applied; 2]);
 }
 
-async fn bytes_in_another_order_are_noticed(place: Place) {
+async fn a_wrong_uuid_byte_order_is_reported(place: Place) {
     for order in UuidBytes::ALL {
         let shop = Shop::open(place, Form::Bytes(order)).await;
-        // Of several moments, as an application writes them.
+        // Time-based UUIDs from different moments, as an application writes them.
         for id in ["1a2b3c4d-5e6f", "2a3c1b4d-5e70", "3a4d9b4d-5e71", "4a5e7f01-5e72"] {
             let [first, second] = [&id[..8], &id[9..]];
             let written = match order {
@@ -495,23 +497,24 @@ async fn bytes_in_another_order_are_noticed(place: Place) {
     }
 }
 
-/// Every statement that names events, on 3,000 of them.
+/// Checks every statement that selects events by id, in a table of 3,000 rows.
 async fn ids_are_found_by_their_index(place: Place) {
     const ROWS: usize = 3_000;
     for form in Form::all(place) {
         let shop = Shop::open(place, form).await;
         shop.insert(ROWS, 100).await;
         let Site::Server(bench) = &shop.site else {
-            for (name, plan) in plans_in_a_file(&shop).await {
+            for (name, plan) in plans_on_sqlite(&shop).await {
                 let by_id = plan.contains("(id=?)") || plan.contains("INTEGER PRIMARY KEY (rowid=?)");
                 assert!(by_id && !plan.contains("SCAN outbox_events"), "{form:?} {name}: {plan}");
             }
             continue;
         };
-        // No status and no date is rare enough to be found by.
+        // Make status and timestamps too common for their index to be chosen.
         let status = "ELT(1 + CRC32(id) % 4, 'NEW', 'SENDING', 'SENT', 'DEAD')";
         bench.run(&format!("UPDATE outbox_events SET status = {status}")).await;
-        // Built anew: the plans' numbers are estimates from pages, which the purge of that UPDATE would be changing meanwhile.
+        // Rebuild the table. Row estimates come from pages, which the background purge of that UPDATE would still
+        // be changing.
         bench.run("ALTER TABLE outbox_events FORCE").await;
         bench.run("ANALYZE TABLE outbox_events").await;
         for (name, file) in files::files().into_iter().filter(|(_, file)| file.contains("`outbox_event`")) {
@@ -537,7 +540,7 @@ async fn ids_are_found_by_their_index(place: Place) {
             let most = plan.iter().map(rows_read).max();
             assert!(most.is_some_and(|rows| rows < 100), "{form:?} {name} reads {most:?} rows");
         }
-        // Claims go on from an id among those of one date.
+        // A claim resumes from an id among rows with the same timestamp.
         let words = ["from"].into_iter().chain(form.word()).collect::<Vec<_>>();
         let claim = rendered(&shop, &files::files()["claim_select"], &words);
         let place =
@@ -552,27 +555,27 @@ async fn ids_are_found_by_their_index(place: Place) {
         };
         let plan = claim.bind(&place).bind(100_i64).fetch_all(&bench.pool).await.expect("a plan");
         let read = rows_read(&plan[0]);
-        assert!(read < 100, "{form:?}: the claim reads {read} rows of the date");
+        assert!(read < 100, "{form:?}: the claim reads {read} rows with the same timestamp");
     }
 }
 
-/// MariaDB tells the number as text.
+/// Returns the plan's row estimate, which MariaDB reports as text.
 fn rows_read(step: &MySqlRow) -> u64 {
     let number = step.try_get::<Option<u64>, _>("rows").or_else(|_| {
         let text = step.try_get_unchecked::<Option<String>, _>("rows")?;
         Ok::<_, sqlx::Error>(text.map(|text| text.parse().expect("a number")))
     });
-    number.expect("a plan tells its rows").unwrap_or(0)
+    number.expect("the plan has a row estimate").unwrap_or(0)
 }
 
-/// The file for the shop's table.
+/// Renders a SQL file for the shop's table.
 fn rendered(shop: &Shop, file: &str, words: &[&str]) -> String {
     let present: BTreeSet<String> = words.iter().map(|&word| word.to_owned()).collect();
     let quote = if matches!(shop.site, Site::File(_)) { '"' } else { '`' };
     Rendering::new(quote).names(shop.mapping.names()).present(&present).render(file)
 }
 
-async fn plans_in_a_file(shop: &Shop) -> Vec<(String, String)> {
+async fn plans_on_sqlite(shop: &Shop) -> Vec<(String, String)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/sqlite/sql");
     let mut plans = Vec::new();
     for entry in std::fs::read_dir(folder).expect("the folder is there") {
@@ -587,6 +590,6 @@ async fn plans_in_a_file(shop: &Shop) -> Vec<(String, String)> {
             plans.push((path.display().to_string(), steps.join("; ")));
         }
     }
-    assert!(plans.len() > 10, "the files name events");
+    assert!(plans.len() > 10, "too few statements select events by id");
     plans
 }

@@ -1,4 +1,4 @@
-//! Outboxes as people have them: whatever is in the table is sent, counted or named, and what is said to do about it works.
+//! Existing outbox tables: every row is sent, counted or reported, and the suggested fixes work.
 
 use std::time::Duration;
 
@@ -15,16 +15,16 @@ use crate::mysql::server::request;
 use crate::site::{Place, Site};
 
 on_every_database!(
-    waiting_rows_under_another_word_are_named_until_it_is_mapped,
-    rows_that_no_claim_takes_are_named_and_the_fix_works,
-    operators_work_on_mapped_words,
-    what_a_table_lacks_is_added,
-    a_table_that_calls_its_content_otherwise_is_mapped_and_not_extended,
+    rows_with_an_unknown_status_are_reported_until_it_is_mapped,
+    unclaimable_rows_are_reported_and_the_fix_works,
+    operator_commands_work_with_mapped_statuses,
+    missing_columns_are_added,
+    a_table_with_other_column_names_is_mapped_not_extended,
 );
 
-/// The outbox with these words.
+/// Returns the outbox with these status values mapped.
 async fn outbox(site: &Site, words: &[(&str, &str)]) -> Outbox {
-    let statuses = Statuses::new(words.iter().copied()).expect("words");
+    let statuses = Statuses::new(words.iter().copied()).expect("valid statuses");
     Outbox::new(site.database().await, OutboxMapping::default().with_statuses(statuses), "relay-test")
 }
 
@@ -45,8 +45,8 @@ async fn claimed(outbox: &Outbox) -> Vec<String> {
     ids
 }
 
-/// T03, `TryGhost/Ghost#25286` and `#30691`.
-async fn waiting_rows_under_another_word_are_named_until_it_is_mapped(place: Place) {
+/// `TryGhost/Ghost#25286` and `#30691`.
+async fn rows_with_an_unknown_status_are_reported_until_it_is_mapped(place: Place) {
     let site = Site::migrated(place).await;
     for id in ["m-1", "m-2", "m-3"] {
         site.insert(id).await;
@@ -61,7 +61,7 @@ async fn waiting_rows_under_another_word_are_named_until_it_is_mapped(place: Pla
     assert_eq!((pending.rows, pending.example.as_deref()), (2, Some("m-1")));
     assert!(pending.finding.text.contains("2 rows with the status \"pending\""), "{pending:#?}");
     assert!(pending.finding.fix.contains("statuses = { NEW = \"pending\" }"), "{pending:#?}");
-    // Another spelling of a known word is a mistake; another word may be somebody's way to put rows aside.
+    // A misspelled known status is an error. An unknown status may be a deliberate way to hold rows back.
     assert_eq!((new.finding.severity, pending.finding.severity), (Severity::Error, Severity::Warning));
     assert_eq!(named(&plain).await, found.into_iter().map(|rows| rows.finding).collect::<Vec<_>>());
     assert_eq!(claimed(&plain).await, Vec::<String>::new());
@@ -72,10 +72,10 @@ async fn waiting_rows_under_another_word_are_named_until_it_is_mapped(place: Pla
     assert_eq!(claimed(&mapped).await, ["m-1", "m-2", "m-3"]);
 }
 
-async fn rows_that_no_claim_takes_are_named_and_the_fix_works(place: Place) {
+async fn unclaimable_rows_are_reported_and_the_fix_works(place: Place) {
     let site = Site::migrated(place).await;
     if let Place::Server(_) = place {
-        // As people forget to restrict columns.
+        // Real tables often lack column constraints.
         site.run(
             "ALTER TABLE outbox_event DROP PRIMARY KEY, ADD UNIQUE KEY (event_id), \
              MODIFY event_id VARCHAR(64) COLLATE utf8mb4_bin NULL, MODIFY status VARCHAR(16) NULL, \
@@ -98,7 +98,7 @@ async fn rows_that_no_claim_takes_are_named_and_the_fix_works(place: Place) {
     .into_iter()
     .enumerate()
     {
-        // SQLite's own table refuses NULL, and servers what is not of a column's type.
+        // consign's SQLite table rejects NULL, and servers reject values of the wrong type.
         let refused = match place {
             Place::File => broken.ends_with("NULL"),
             Place::Server(_) => broken.contains("strftime") || broken.contains("BLOB"),
@@ -129,8 +129,8 @@ async fn rows_that_no_claim_takes_are_named_and_the_fix_works(place: Place) {
     }
 }
 
-/// The commands `dead`, `replay`, `purge` and `status` on a column of the application's own words.
-async fn operators_work_on_mapped_words(place: Place) {
+/// Covers `dead`, `replay`, `purge` and `status`.
+async fn operator_commands_work_with_mapped_statuses(place: Place) {
     let numbers = [("NEW", "0"), ("SENDING", "1"), ("SENT", "2"), ("DEAD", "3"), ("DISCARDED", "4")];
     let texts = [("NEW", "pending"), ("SENDING", "processing"), ("SENT", "done"), ("DEAD", "failed")];
     for (kind, words) in [("TINYINT", &numbers[..]), ("ENUM", &texts[..]), ("", &texts[..])] {
@@ -176,8 +176,8 @@ async fn operators_work_on_mapped_words(place: Place) {
     }
 }
 
-/// T06, `TryGhost/Ghost#25286`: `migrate` and `status` sent people to each other.
-async fn what_a_table_lacks_is_added(place: Place) {
+/// `TryGhost/Ghost#25286`.
+async fn missing_columns_are_added(place: Place) {
     let site = Site::empty(place).await;
     site.run(
         "CREATE TABLE outbox_event (event_id VARCHAR(24) NOT NULL PRIMARY KEY, event_type VARCHAR(50) NOT NULL,
@@ -195,7 +195,7 @@ async fn what_a_table_lacks_is_added(place: Place) {
     assert_eq!(schema.plan().await, Ok(Vec::new()));
     site.run("INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('after', 'T', '{}')").await;
 
-    // Nothing tells whether a row was published that had no status.
+    // A row that had no status may or may not have been published.
     let found = untaken(&outbox).await;
     let [row] = &found[..] else { panic!("{found:#?}") };
     assert_eq!((row.finding.code, row.example.as_deref()), ("outbox-status-null", Some("before")));
@@ -205,7 +205,7 @@ async fn what_a_table_lacks_is_added(place: Place) {
     assert_eq!(claimed(&outbox).await, ["before"]);
 }
 
-async fn a_table_that_calls_its_content_otherwise_is_mapped_and_not_extended(place: Place) {
+async fn a_table_with_other_column_names_is_mapped_not_extended(place: Place) {
     let site = Site::contract(place).await;
     site.run("ALTER TABLE outbox_event RENAME COLUMN event_type TO kind").await;
     let remedy = "in `columns` of this outbox, set the table's own column names for: event_type";
@@ -224,9 +224,8 @@ async fn a_table_that_calls_its_content_otherwise_is_mapped_and_not_extended(pla
     assert!(Outbox::new(site.database().await, mapping, "relay-test").status().await.is_ok());
 }
 
-/// The number of rows is not counted to its end.
 #[test]
-fn as_many_rows_as_are_counted_may_stand_for_more() {
+fn the_count_of_unclaimable_rows_is_capped() {
     consign_conformance::waiting::run(async {
         let site = Site::migrated(Place::SQLITE).await;
         site.run(
@@ -235,7 +234,7 @@ fn as_many_rows_as_are_counted_may_stand_for_more() {
         )
         .await;
 
-        let [rows] = &untaken(&site.outbox().await).await[..] else { panic!("one reason") };
+        let [rows] = &untaken(&site.outbox().await).await[..] else { panic!("expected one reason") };
 
         assert_eq!(rows.rows, u64::from(UNTAKEN_MAX));
         assert!(rows.finding.text.contains("1000 rows or more"), "{rows:#?}");

@@ -1,4 +1,4 @@
-//! M12: clusters that refuse named locks.
+//! Clusters that reject named locks.
 
 use consign_core::ports::StoreError;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
@@ -7,16 +7,16 @@ use consign_store::mysql::{PayloadColumn, Schema};
 use crate::mysql::server::{Bench, Server};
 use crate::mysql::strangers::impostor;
 
-on_both_servers!(a_cluster_without_named_locks_is_migrated, other_refusals_of_the_lock_are_errors);
+on_both_servers!(a_cluster_without_named_locks_is_migrated, other_lock_errors_fail_the_migration);
 
-/// What the servers say to the functions: Percona XtraDB Cluster under `pxc_strict_mode = ENFORCING`, MariaDB's Galera before
+/// The errors of Percona XtraDB Cluster with `pxc_strict_mode = ENFORCING`, and of MariaDB Galera before
 /// 10.5.
 const REFUSALS: [(&str, u16, &str); 2] = [
     ("HY000", 1105, "Percona-XtraDB-Cluster prohibits use of GET_LOCK with pxc_strict_mode = ENFORCING"),
     ("42000", 1235, "This version of MariaDB doesn''t yet support ''GET_LOCK in cluster (WSREP_ON=ON)''"),
 ];
 
-/// The tables on a server that answers so to every statement with a named lock.
+/// Returns a schema whose server fails every named-lock statement with this error.
 async fn schema(bench: &Bench, (state, number, text): (&str, u16, &str)) -> Schema {
     let signal = format!("SIGNAL SQLSTATE '{state}' SET MYSQL_ERRNO = {number}, MESSAGE_TEXT = '{text}'");
     let refuse = move |statement: &str| statement.contains("_LOCK(").then(|| signal.clone());
@@ -30,14 +30,14 @@ async fn a_cluster_without_named_locks_is_migrated(server: Server) {
         let bench = Bench::new(server).await;
         let schema = schema(&bench, refusal).await;
 
-        let ran = schema.apply().await.expect("the migration goes on without the lock");
+        let ran = schema.apply().await.expect("the migration succeeds without the lock");
 
         assert!(!ran.is_empty());
-        assert_eq!(schema.apply().await, Ok(Vec::new()), "nothing is missing");
+        assert_eq!(schema.apply().await, Ok(Vec::new()), "the migration must be complete");
     }
 }
 
-async fn other_refusals_of_the_lock_are_errors(server: Server) {
+async fn other_lock_errors_fail_the_migration(server: Server) {
     let bench = Bench::new(server).await;
 
     let migrated = schema(&bench, ("HY000", 1105, "Unknown error")).await.apply().await;

@@ -1,4 +1,4 @@
-//! A server that seems to be set up otherwise: statements are changed on their way to the one that all tests share.
+//! A proxy that rewrites statements, so that the shared test server appears to be configured differently.
 
 use std::sync::Arc;
 
@@ -8,10 +8,10 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::mysql::server::Bench;
 
-/// What a statement becomes; `None` leaves it as it is.
+/// Rewrites a statement, or returns `None` to leave it unchanged.
 type Change = dyn Fn(&str) -> Option<String> + Send + Sync;
 
-/// The test's database through such a server.
+/// Connects to the test's database through the rewriting proxy.
 pub async fn database(
     bench: &Bench,
     change: impl Fn(&str) -> Option<String> + Send + Sync + 'static,
@@ -20,7 +20,7 @@ pub async fn database(
     let (user, rest) = options.url.split_once('@').expect("a user in the url");
     let (upstream, name) = rest.split_once('/').expect("a database in the url");
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-    let address = listener.local_addr().expect("it listens");
+    let address = listener.local_addr().expect("the listener starts");
     let (upstream, url) = (upstream.to_owned(), format!("{user}@{address}/{name}"));
     options.url = url;
     let change: Arc<Change> = Arc::new(change);
@@ -34,13 +34,13 @@ pub async fn database(
 }
 
 async fn relay(client: TcpStream, server: TcpStream, change: Arc<Change>) {
-    /// Run at once, or prepared.
+    /// The command bytes of `COM_QUERY` and `COM_STMT_PREPARE`.
     const STATEMENTS: [u8; 2] = [3, 22];
     let (mut from_client, mut to_client) = client.into_split();
     let (mut from_server, mut to_server) = server.into_split();
     tokio::spawn(async move { tokio::io::copy(&mut from_server, &mut to_client).await });
     loop {
-        // Three bytes of length and the packet's number.
+        // The packet header: three length bytes and a sequence number.
         let mut head = [0; 4];
         if from_client.read_exact(&mut head).await.is_err() {
             return;
@@ -55,7 +55,7 @@ async fn relay(client: TcpStream, server: TcpStream, change: Arc<Change>) {
             && let Some(changed) = change(&String::from_utf8_lossy(text))
         {
             body = [&[kind], changed.as_bytes()].concat();
-            let length = u32::try_from(body.len()).expect("it is short").to_le_bytes();
+            let length = u32::try_from(body.len()).expect("the length fits").to_le_bytes();
             head[..3].copy_from_slice(&length[..3]);
         }
         if to_server.write_all(&[&head[..], &body].concat()).await.is_err() {

@@ -1,4 +1,4 @@
-//! Marker tables that people had before, and the way out that each finding about them names: done as it says, it is gone.
+//! Existing marker tables: applying a finding's fix removes the finding.
 
 use consign_core::finding::{Finding, Severity};
 use consign_core::value::ValueType;
@@ -9,9 +9,9 @@ use consign_store::mysql::Schema;
 use crate::mysql::server::{Bench, Server};
 
 on_both_servers!(
-    what_is_found_about_a_marker_table_is_gone_when_its_fix_was_followed,
-    what_is_found_for_a_consumer_is_gone_when_its_fix_was_followed,
-    what_migrate_is_said_to_mend_it_mends,
+    marker_table_findings_disappear_after_their_fix,
+    consumer_findings_disappear_after_their_fix,
+    migrate_fixes_every_finding_that_recommends_it,
 );
 
 fn coded<'f>(findings: &'f [Finding], code: &str) -> Vec<&'f Finding> {
@@ -22,7 +22,7 @@ async fn found(bench: &Bench) -> Vec<Finding> {
     bench.inbox().findings().await.expect("findings")
 }
 
-async fn what_is_found_about_a_marker_table_is_gone_when_its_fix_was_followed(server: Server) {
+async fn marker_table_findings_disappear_after_their_fix(server: Server) {
     let exact = server.exact_collation();
     let keys = |collation: &str| {
         format!(
@@ -59,7 +59,7 @@ async fn what_is_found_about_a_marker_table_is_gone_when_its_fix_was_followed(se
     }
 }
 
-async fn what_is_found_for_a_consumer_is_gone_when_its_fix_was_followed(server: Server) {
+async fn consumer_findings_disappear_after_their_fix(server: Server) {
     let bench = Bench::contract(server).await;
     for (strange, kind, code, fix, followed) in [
         (
@@ -128,7 +128,7 @@ async fn what_is_found_for_a_consumer_is_gone_when_its_fix_was_followed(server: 
     }
 }
 
-async fn what_migrate_is_said_to_mend_it_mends(server: Server) {
+async fn migrate_fixes_every_finding_that_recommends_it(server: Server) {
     let bench = Bench::contract(server).await;
     let demand =
         MarkerDemand { fingerprint: true, comparison_version: 2, ..demand("paid", ValueType::Timestamp) };

@@ -1,4 +1,4 @@
-//! Servers that are set up otherwise: clocks that are put forward and back, limits, proxies.
+//! Unusual server configurations: daylight saving time, limits and proxies.
 
 use std::time::Duration;
 
@@ -13,13 +13,13 @@ use crate::mysql::strangers::impostor;
 use crate::operators::parked::{message, parked};
 
 on_both_servers!(
-    a_clock_that_is_put_forward_and_back_is_reported_until_the_session_has_utc,
-    what_waits_keeps_its_date_when_the_server_is_switched_to_utc,
-    a_server_without_room_for_statements_is_away_and_its_schema_fits,
-    a_server_that_logs_statements_is_named_by_its_setting,
-    what_is_found_about_a_server_is_gone_when_its_fix_was_followed,
-    a_proxy_that_resets_sessions_is_told_until_it_is_gone,
-    rows_that_take_too_long_to_look_for_are_found_by_the_index_that_migrate_adds,
+    daylight_saving_time_is_reported_until_the_session_uses_utc,
+    pending_events_keep_their_due_time_when_the_server_switches_to_utc,
+    prepared_statement_limits_are_outages_not_schema_errors,
+    statement_based_logging_is_reported_with_its_setting,
+    server_findings_disappear_after_their_fix,
+    a_proxy_that_resets_sessions_is_reported_until_it_is_removed,
+    a_query_that_times_out_succeeds_with_the_index_that_migrate_adds,
 );
 
 fn in_zone(bench: &Bench, zone: &str) -> Database {
@@ -27,7 +27,8 @@ fn in_zone(bench: &Bench, zone: &str) -> Database {
     Database::open(&options).expect("valid options")
 }
 
-/// A zone that is an hour ahead from April to September, in 2020 to 2036. Servers come without any zone by name.
+/// A time zone with daylight saving time from April to September, 2020 to 2036. Servers ship without named
+/// zones.
 const ZONE: &str = "
 INSERT INTO mysql.time_zone (Use_leap_seconds) VALUES ('N');
 SET @id = LAST_INSERT_ID();
@@ -37,8 +38,8 @@ INSERT INTO mysql.time_zone_transition
 WITH RECURSIVE half (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM half WHERE n < 33)
 SELECT @id, TIMESTAMPDIFF(SECOND, '1970-01-01', '2020-04-01' + INTERVAL 6 * n MONTH), (n + 1) % 2 FROM half";
 
-/// M6. Under a lease of 30 s such a clock gives back rows an hour late, or while they are on their way.
-async fn a_clock_that_is_put_forward_and_back_is_reported_until_the_session_has_utc(server: Server) {
+/// When the clock changes, a 30 s lease expires an hour late, or while its row is still being published.
+async fn daylight_saving_time_is_reported_until_the_session_uses_utc(server: Server) {
     let bench = Bench::new(server).await;
     let mut only = bench.another_session().await;
     raw_sql("DO GET_LOCK('consign-test-zone', 60)").execute(&mut only).await.expect("the other test ends");
@@ -50,7 +51,7 @@ async fn a_clock_that_is_put_forward_and_back_is_reported_until_the_session_has_
         findings.into_iter().filter(|finding| finding.code == "session-summer-time").collect()
     };
 
-    let [finding] = &reported("Consign/Summer").await[..] else { panic!("it is reported once") };
+    let [finding] = &reported("Consign/Summer").await[..] else { panic!("expected one finding") };
 
     assert!(finding.severity == Severity::Warning && finding.text.contains("by 60 minutes"), "{finding:?}");
     assert!(finding.fix.contains("+00:00"), "{finding:?}");
@@ -59,12 +60,12 @@ async fn a_clock_that_is_put_forward_and_back_is_reported_until_the_session_has_
     }
 }
 
-/// M6. The statements are those of the page that the finding names.
-async fn what_waits_keeps_its_date_when_the_server_is_switched_to_utc(server: Server) {
+/// Uses the statements from the documentation page that the finding links to.
+async fn pending_events_keep_their_due_time_when_the_server_switches_to_utc(server: Server) {
     const PAGE: &str = include_str!("../../../../../../docs/operations/production.md");
     const HOUR: Duration = Duration::from_hours(1);
     let (_, rest) = PAGE.split_once("```sql").expect("the page has its statements");
-    let (switch, _) = rest.split_once("```").expect("they end");
+    let (switch, _) = rest.split_once("```").expect("the code block is closed");
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = |zone| Inbox::new(in_zone(&bench, zone), MarkerMapping::default());
     let outbox = |zone| Outbox::new(in_zone(&bench, zone), OutboxMapping::default(), "relay-test");
@@ -73,21 +74,27 @@ async fn what_waits_keeps_its_date_when_the_server_is_switched_to_utc(server: Se
         ('due', 'T', '{}', 'NEW', NOW(6), NOW(6)), ('later', 'T', '{}', 'NEW', NOW(6) + INTERVAL 1 HOUR, NOW(6))";
     bench.run(&format!("{old}; {write}")).await;
     let [due, later] = ["due", "later"].map(message);
-    inbox("+09:00").park(&parked(&due)).await.expect("it waits");
-    inbox("+09:00").park(&ParkDelivery { delay: HOUR, ..parked(&later) }).await.expect("it waits");
-    assert!(claim(&outbox("+00:00"), 10).await.claims.is_empty(), "nine hours late");
+    inbox("+09:00").park(&parked(&due)).await.expect("the message is parked");
+    inbox("+09:00")
+        .park(&ParkDelivery { delay: HOUR, ..parked(&later) })
+        .await
+        .expect("the message is parked");
+    assert!(
+        claim(&outbox("+00:00"), 10).await.claims.is_empty(),
+        "before the conversion the event is due nine hours late"
+    );
 
     bench.run(&format!("{old}; {switch}")).await;
 
     assert_eq!(ids(&claim(&outbox("+00:00"), 10).await), ["due"]);
-    let waiting = inbox("+00:00").due("points-award", 10, HOUR).await.expect("an answer");
+    let waiting = inbox("+00:00").due("points-award", 10, HOUR).await.expect("a result");
     assert_eq!(waiting.iter().filter_map(|due| due.message.id.as_deref()).collect::<Vec<_>>(), ["due"]);
     let left = "SELECT TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(6), available_at) FROM outbox_event WHERE event_id = 'later'";
     assert!((55..=60).contains(&bench.number(left).await));
 }
 
-/// M13 and M14. The schema is in order, and nobody should look for a mistake there.
-async fn a_server_without_room_for_statements_is_away_and_its_schema_fits(server: Server) {
+/// The schema is fine, so the error must not point operators at it.
+async fn prepared_statement_limits_are_outages_not_schema_errors(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let tx = bench.inbox().begin().await.expect("a transaction");
     for (state, number, text, advice) in [
@@ -109,8 +116,9 @@ async fn a_server_without_room_for_statements_is_away_and_its_schema_fits(server
     tx.rollback().await.expect("the rollback succeeds");
 }
 
-/// T18, nextcloud/server#8245, xibosignage/xibo#787. Only a server that keeps such a log refuses anything.
-async fn a_server_that_logs_statements_is_named_by_its_setting(server: Server) {
+/// nextcloud/server#8245, xibosignage/xibo#787: writes fail only on a server with statement-based binary
+/// logging.
+async fn statement_based_logging_is_reported_with_its_setting(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     bench.insert("e-1").await;
     let keeps_log = bench.number("SELECT IF(@@log_bin, 1, 0)").await == 1;
@@ -123,7 +131,7 @@ async fn a_server_that_logs_statements_is_named_by_its_setting(server: Server) {
     let claimed = Outbox::new(database, OutboxMapping::default(), "relay-test").claim(request(10)).await;
 
     if keeps_log {
-        let refused = claimed.expect_err("nothing can be written").to_string();
+        let refused = claimed.expect_err("writes fail").to_string();
         assert!(refused.starts_with("the database is not set up for consign"), "{refused}");
         assert!(refused.contains("BINLOG_FORMAT = STATEMENT"), "{refused}");
     } else {
@@ -131,7 +139,7 @@ async fn a_server_that_logs_statements_is_named_by_its_setting(server: Server) {
     }
 }
 
-async fn what_is_found_about_a_server_is_gone_when_its_fix_was_followed(server: Server) {
+async fn server_findings_disappear_after_their_fix(server: Server) {
     let bench = Bench::new(server).await;
     for (setting, strange, code, fix, followed) in [
         ("@@GLOBAL.sql_mode", "''", "server-sql-mode", "STRICT_TRANS_TABLES", "'STRICT_TRANS_TABLES'"),
@@ -143,21 +151,23 @@ async fn what_is_found_about_a_server_is_gone_when_its_fix_was_followed(server: 
         let found = async |value: &'static str| -> Vec<Finding> {
             let with = move |statement: &str| {
                 let facts = statement.contains("AS binlog_format");
-                // Whether there is such a log at all is the server's own affair.
+                // The test server may have binary logging turned off.
                 facts.then(|| statement.replace("@@GLOBAL.log_bin", "1").replace(setting, value))
             };
             let findings = impostor::database(&bench, with).await.findings(0).await.expect("findings");
             findings.into_iter().filter(|finding| finding.code == code).collect()
         };
 
-        let [finding] = &found(strange).await[..] else { panic!("{setting} = {strange} is reported once") };
+        let [finding] = &found(strange).await[..] else {
+            panic!("expected one finding for {setting} = {strange}")
+        };
 
         assert!(finding.fix.contains(fix), "{finding:?}");
         assert_eq!(found(followed).await, [], "{setting} = {followed}");
     }
 }
 
-async fn a_proxy_that_resets_sessions_is_told_until_it_is_gone(server: Server) {
+async fn a_proxy_that_resets_sessions_is_reported_until_it_is_removed(server: Server) {
     let bench = Bench::new(server).await;
     let reset = |statement: &str| {
         let looks = statement.contains("AS isolation");
@@ -165,15 +175,19 @@ async fn a_proxy_that_resets_sessions_is_told_until_it_is_gone(server: Server) {
     };
     let severity = async |database: Database| {
         let findings = database.findings(0).await.expect("findings");
-        findings.iter().find(|finding| finding.code == "session-isolation").expect("it is looked at").severity
+        findings
+            .iter()
+            .find(|finding| finding.code == "session-isolation")
+            .expect("the finding exists")
+            .severity
     };
 
     assert_eq!(severity(impostor::database(&bench, reset).await).await, Severity::Error);
     assert_eq!(severity(bench.database()).await, Severity::Fine);
 }
 
-/// A function that gives up as a server does stands for ten million rows.
-async fn rows_that_take_too_long_to_look_for_are_found_by_the_index_that_migrate_adds(server: Server) {
+/// A function that raises the server's timeout error simulates ten million rows.
+async fn a_query_that_times_out_succeeds_with_the_index_that_migrate_adds(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let number = if server == Server::MySql { 3024 } else { 1969 };
     bench
@@ -192,7 +206,7 @@ async fn rows_that_take_too_long_to_look_for_are_found_by_the_index_that_migrate
     let outbox = Outbox::new(impostor::database(&bench, slow).await, OutboxMapping::default(), "relay-test");
     let severity = async || {
         let findings = outbox.findings().await.expect("findings");
-        findings.iter().find(|finding| finding.code == "outbox-rows").expect("it is looked at").severity
+        findings.iter().find(|finding| finding.code == "outbox-rows").expect("the finding exists").severity
     };
     bench.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
 

@@ -1,4 +1,4 @@
-//! Tables, views and indexes of strangers, as only servers have them.
+//! Tables, views and indexes that other projects created on MySQL or MariaDB.
 
 use std::collections::BTreeSet;
 
@@ -14,14 +14,14 @@ use crate::mysql::files::counted;
 use crate::mysql::server::{Bench, Server, claim, ids, request};
 
 on_both_servers!(
-    a_producer_in_another_time_zone_is_told_by_rows_of_the_future,
+    a_producer_in_another_time_zone_is_detected_by_future_timestamps,
     an_index_without_the_id_serves_only_where_the_id_is_the_primary_key,
-    an_index_of_other_columns_keeps_its_columns_and_gives_up_its_name,
-    milliseconds_are_good_enough_for_dates,
-    a_view_is_an_outbox_like_the_table_behind_it,
-    a_status_of_numbers_needs_numbers,
-    tables_of_public_projects_are_made_to_work_by_what_doctor_says,
-    rows_that_no_relay_takes_cost_the_same_in_a_large_table,
+    an_index_on_other_columns_is_renamed_and_kept,
+    millisecond_timestamps_are_accepted,
+    an_updatable_view_works_as_an_outbox,
+    a_numeric_status_column_requires_numeric_status_values,
+    tables_of_public_projects_work_after_the_suggested_fixes,
+    finding_unclaimable_rows_does_not_scan_a_large_table,
 );
 
 async fn errors(outbox: &Outbox) -> Vec<Finding> {
@@ -34,8 +34,8 @@ fn codes(findings: &[Finding]) -> Vec<&str> {
     findings.iter().map(|finding| finding.code).collect()
 }
 
-/// T10, `hasura/graphql-engine#10308`: the ORM writes UTC, the server stands at -05:00.
-async fn a_producer_in_another_time_zone_is_told_by_rows_of_the_future(server: Server) {
+/// `hasura/graphql-engine#10308`: the ORM writes UTC while the server runs at -05:00.
+async fn a_producer_in_another_time_zone_is_detected_by_future_timestamps(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let at = |zone: &str| {
         let options = Options { time_zone: Some(zone.into()), ..bench.options() };
@@ -62,7 +62,7 @@ async fn a_producer_in_another_time_zone_is_told_by_rows_of_the_future(server: S
     assert_eq!(ids(&claim(&relay, 10).await), ["e-1"]);
 }
 
-/// M9: `InnoDB` appends the primary key to an index, which is not always the id.
+/// `InnoDB` appends the primary key to every index, but the primary key is not always the event id.
 async fn an_index_without_the_id_serves_only_where_the_id_is_the_primary_key(server: Server) {
     let bench = Bench::contract(server).await;
     let narrow = "ALTER TABLE outbox_event DROP KEY idx_pending, ADD KEY due (status, available_at)";
@@ -83,13 +83,13 @@ async fn an_index_without_the_id_serves_only_where_the_id_is_the_primary_key(ser
     bench.migrate(PayloadColumn::LongBlob).await;
     bench.run("ANALYZE TABLE outbox_event").await;
     assert_eq!(codes(&errors(&bench.outbox()).await), Vec::<&str>::new());
-    // Two claimers have each its own rows: a sort would have locked them all for the first.
+    // Each claimer gets its own rows. With a sort, the first would have locked them all.
     let (first, second) = (bench.outbox(), bench.outbox());
     let (first, second) = tokio::join!(first.claim(request(10)), second.claim(request(10)));
     assert_eq!([first.unwrap().claims.len(), second.unwrap().claims.len()], [10, 10]);
 }
 
-async fn an_index_of_other_columns_keeps_its_columns_and_gives_up_its_name(server: Server) {
+async fn an_index_on_other_columns_is_renamed_and_kept(server: Server) {
     let bench = Bench::contract(server).await;
     bench
         .run("ALTER TABLE outbox_event DROP KEY idx_pending, ADD KEY idx_pending (status, created_at)")
@@ -104,8 +104,8 @@ async fn an_index_of_other_columns_keeps_its_columns_and_gives_up_its_name(serve
     assert!(bench.migrate(PayloadColumn::LongBlob).await.is_empty());
 }
 
-/// T11: what Prisma makes.
-async fn milliseconds_are_good_enough_for_dates(server: Server) {
+/// Prisma creates timestamps with millisecond precision.
+async fn millisecond_timestamps_are_accepted(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let precise = |digits: u32| {
         let date = format!("DATETIME({digits}) NOT NULL DEFAULT CURRENT_TIMESTAMP({digits})");
@@ -120,8 +120,8 @@ async fn milliseconds_are_good_enough_for_dates(server: Server) {
     assert!(found[0].text.contains("whole seconds"), "{found:#?}");
 }
 
-/// T11: an updatable view works, and `doctor` and `migrate` had nothing but false alarms about it.
-async fn a_view_is_an_outbox_like_the_table_behind_it(server: Server) {
+/// `doctor` and `migrate` must accept an updatable view.
+async fn an_updatable_view_works_as_an_outbox(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     bench.run("RENAME TABLE outbox_event TO message").await;
     bench.run("CREATE VIEW outbox_event AS SELECT * FROM message").await;
@@ -139,25 +139,27 @@ async fn a_view_is_an_outbox_like_the_table_behind_it(server: Server) {
     assert!(refusal.ends_with("add the missing columns to the view"), "{refusal}");
 }
 
-/// To a server every word equals the number 0: a purge of SENT rows would have taken those that wait.
-async fn a_status_of_numbers_needs_numbers(server: Server) {
+/// The server converts any non-numeric string to 0, so a purge of SENT rows could delete pending ones.
+async fn a_numeric_status_column_requires_numeric_status_values(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event MODIFY status INT NOT NULL DEFAULT 0").await;
 
-    let refusal = bench.outbox().status().await.expect_err("words do not fit");
+    let refusal = bench.outbox().status().await.expect_err("text statuses do not fit a numeric column");
     let found = errors(&bench.outbox()).await;
 
     assert!(matches!(&refusal, StoreError::Schema(text) if text.contains("`statuses`")), "{refusal}");
     assert!(found.iter().any(|finding| finding.fix.contains("`statuses`")), "{found:#?}");
     let numbers = [("NEW", "0"), ("SENDING", "1"), ("SENT", "2"), ("DEAD", "3"), ("DISCARDED", "3000000000")];
-    let mapping = OutboxMapping::default().with_statuses(Statuses::new(numbers).expect("words"));
+    let mapping = OutboxMapping::default().with_statuses(Statuses::new(numbers).expect("valid statuses"));
     let outbox = Outbox::new(bench.database(), mapping, "relay-test");
-    let [finding] = &errors(&outbox).await[..] else { panic!("the last number is too large") };
+    let [finding] = &errors(&outbox).await[..] else {
+        panic!("expected one error, for the last number being too large")
+    };
     bench.run(&finding.fix).await;
     assert_eq!(codes(&errors(&outbox).await), Vec::<&str>::new());
 }
 
-/// What an application has, how its outbox is described, and a row as it writes one.
+/// An application's table, its outbox mapping, and a row as the application writes it.
 struct Adopted {
     table: &'static str,
     columns: &'static [(&'static str, &'static str)],
@@ -165,9 +167,9 @@ struct Adopted {
     insert: &'static str,
 }
 
-/// Rebuilt after public schemas: `imirazimi/ice` (an ENUM of three words), `DiiwzZ/TBS_PG` (a truth value), Prisma's DDL of an
-/// outbox whose next attempt may be NULL, and one with dates as numbers. Ids of other types have tests of their own.
-async fn tables_of_public_projects_are_made_to_work_by_what_doctor_says(server: Server) {
+/// Modelled on public schemas: `imirazimi/ice` (a three-value ENUM), `DiiwzZ/TBS_PG` (a boolean), a Prisma
+/// outbox with a nullable next attempt, and one with numeric timestamps. Id types are tested separately.
+async fn tables_of_public_projects_work_after_the_suggested_fixes(server: Server) {
     for Adopted { table, columns, statuses, insert } in [
         Adopted {
             table: "id VARCHAR(36) COLLATE utf8mb4_bin PRIMARY KEY, topic VARCHAR(255) NOT NULL, payload TEXT NOT NULL,
@@ -203,7 +205,7 @@ async fn tables_of_public_projects_are_made_to_work_by_what_doctor_says(server: 
         Adopted {
             table: "id VARCHAR(36) COLLATE utf8mb4_bin PRIMARY KEY, event_name VARCHAR(255) NOT NULL, event_payload JSON NOT NULL,
                 created_at INT NOT NULL, processed_at INT NULL, status VARCHAR(20) NOT NULL",
-            // The finding about `created_at` says to name a new one.
+            // The finding about `created_at` recommends mapping a new column.
             columns: &[
                 ("event_id", "id"),
                 ("event_type", "event_name"),
@@ -217,7 +219,7 @@ async fn tables_of_public_projects_are_made_to_work_by_what_doctor_says(server: 
         let bench = Bench::new(server).await;
         bench.run(&format!("CREATE TABLE outbox_event ({table}) CHARSET utf8mb4")).await;
         bench.run(&format!("INSERT INTO outbox_event {insert}")).await;
-        let mapping = OutboxMapping::default().with_statuses(Statuses::new(statuses.iter().copied()).expect("words"));
+        let mapping = OutboxMapping::default().with_statuses(Statuses::new(statuses.iter().copied()).expect("valid statuses"));
         let mapping = columns.iter().fold(mapping, |mapping, (column, actual)| {
             mapping.with_column(column, Identifier::column(actual).expect("a name")).expect("a column")
         });
@@ -239,8 +241,8 @@ async fn tables_of_public_projects_are_made_to_work_by_what_doctor_says(server: 
 const ROWS_FILE: &str = include_str!("../../../../src/mysql/sql/untaken_rows.sql");
 const WORD_FILE: &str = include_str!("../../../../src/mysql/sql/untaken_word.sql");
 
-/// As many entries are read of ten million rows as of these.
-async fn rows_that_no_relay_takes_cost_the_same_in_a_large_table(server: Server) {
+/// The number of entries read must not grow with the table.
+async fn finding_unclaimable_rows_does_not_scan_a_large_table(server: Server) {
     const ROWS: i64 = 40_000;
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let tens = "WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)";
@@ -271,7 +273,7 @@ async fn rows_that_no_relay_takes_cost_the_same_in_a_large_table(server: Server)
 
     for after in [None, Some("DEAD"), Some("NEW"), Some("archived"), Some("zzz")] {
         let read = reads(WORD_FILE, if after.is_some() { &["after"] } else { &[] }, after.as_slice()).await;
-        assert!(read < 10, "{read} entries were read for the word after {after:?}");
+        assert!(read < 10, "{read} entries were read to find the status after {after:?}");
     }
     for words in [
         &["far"][..],

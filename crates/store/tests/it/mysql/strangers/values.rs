@@ -1,4 +1,4 @@
-//! Messages and marker tables that consign did not make.
+//! Messages and marker tables that consign did not create.
 
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::event::EventId;
@@ -9,10 +9,10 @@ use consign_core::value::{Timestamp, Value};
 use crate::mysql::server::{Bench, Server};
 
 on_both_servers!(
-    a_time_is_compared_as_far_as_its_column_keeps_digits,
-    a_message_without_an_id_is_marked_where_the_table_wants_one,
-    an_id_that_cannot_be_left_out_is_named,
-    a_row_that_an_upsert_finds_is_one_row,
+    a_timestamp_is_compared_at_the_precision_of_its_column,
+    a_message_without_an_id_gets_a_marker_even_if_the_table_requires_an_id,
+    a_required_id_that_is_missing_is_reported,
+    an_upsert_of_an_existing_row_counts_as_one_row,
 );
 
 fn paid(key: &str, at: &str) -> Operation {
@@ -35,8 +35,8 @@ async fn mark(bench: &Bench, operation: &Operation) -> Result<Mark, StoreError> 
     marked
 }
 
-/// T04: one server would round what the column does not hold, the other one cuts it.
-async fn a_time_is_compared_as_far_as_its_column_keeps_digits(server: Server) {
+/// MySQL rounds excess fractional digits, and MariaDB truncates them.
+async fn a_timestamp_is_compared_at_the_precision_of_its_column(server: Server) {
     for (column, kept, other) in [
         ("DATETIME", "2026-11-30 08:15:30", "2026-11-30T08:15:31Z"),
         ("DATETIME(3)", "2026-11-30 08:15:30.987", "2026-11-30T08:15:30.988Z"),
@@ -51,7 +51,7 @@ async fn a_time_is_compared_as_far_as_its_column_keeps_digits(server: Server) {
         assert_eq!(bench.text("SELECT paid_at FROM consumed_operation").await.as_deref(), Some(kept));
         let same = async |at| {
             let repeat = paid("k", at);
-            let marker = bench.inbox().marker(&repeat).await.expect("an answer").expect("a marker");
+            let marker = bench.inbox().marker(&repeat).await.expect("a result").expect("a marker");
             repeat.same_as(&marker).expect("a known version")
         };
         for copy in ["2026-11-30T08:15:30.987654Z", "2026-11-30T09:15:30.987654789+0100"] {
@@ -61,8 +61,8 @@ async fn a_time_is_compared_as_far_as_its_column_keeps_digits(server: Server) {
     }
 }
 
-/// T07, Particular/docs.particular.net#4132, vyuldashev/laravel-queue-rabbitmq#520.
-async fn a_message_without_an_id_is_marked_where_the_table_wants_one(server: Server) {
+/// Particular/docs.particular.net#4132, vyuldashev/laravel-queue-rabbitmq#520.
+async fn a_message_without_an_id_gets_a_marker_even_if_the_table_requires_an_id(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE consumed_operation MODIFY event_id VARCHAR(64) NOT NULL").await;
     let without = Operation { consumer: "points-award".into(), key: "k".into(), ..Operation::default() };
@@ -70,11 +70,11 @@ async fn a_message_without_an_id_is_marked_where_the_table_wants_one(server: Ser
     assert_eq!(mark(&bench, &without).await, Ok(Mark::Inserted));
 
     assert_eq!(bench.text("SELECT event_id FROM consumed_operation").await.as_deref(), Some(""));
-    let marker = bench.inbox().marker(&without).await.expect("an answer").expect("a marker");
+    let marker = bench.inbox().marker(&without).await.expect("a result").expect("a marker");
     assert_eq!(marker.event_id, None);
 }
 
-async fn an_id_that_cannot_be_left_out_is_named(server: Server) {
+async fn a_required_id_that_is_missing_is_reported(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE consumed_operation MODIFY event_id BIGINT NOT NULL").await;
     let without = Operation { consumer: "points-award".into(), key: "k".into(), ..Operation::default() };
@@ -89,8 +89,8 @@ async fn an_id_that_cannot_be_left_out_is_named(server: Server) {
     assert_eq!(mark(&bench, &numbered).await, Ok(Mark::Inserted));
 }
 
-/// M4: the server counts a row that was there twice, whether it changes or not.
-async fn a_row_that_an_upsert_finds_is_one_row(server: Server) {
+/// The server counts an upsert of an existing row as two rows, whether or not the row changes.
+async fn an_upsert_of_an_existing_row_counts_as_one_row(server: Server) {
     let bench = Bench::contract(server).await;
     bench
         .run("CREATE TABLE balance (user INT PRIMARY KEY, code INT UNIQUE, points INT) ENGINE = InnoDB")
@@ -101,7 +101,7 @@ async fn a_row_that_an_upsert_finds_is_one_row(server: Server) {
         "INSERT INTO balance VALUES (7, 7, 1) ON DUPLICATE KEY UPDATE points = points + 1",
         "INSERT INTO balance SET user = 7, points = 1 ON DUPLICATE KEY UPDATE points = 0",
         "REPLACE INTO balance (user, code, points) VALUES (7, 7, 2)",
-        // It takes the place of two others.
+        // This row replaces two others.
         "REPLACE INTO balance SET user = 8, code = 9",
     ] {
         let statement = Statement::parse(sql, [], ExpectRows::default()).expect("a statement");

@@ -1,4 +1,4 @@
-//! The same ids in exclusive mode.
+//! The same id types in exclusive mode.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use super::{EVENTS, Form, Shop};
 use crate::mysql::server::Server;
 use crate::site::Place;
 
-on_both_servers!(an_owner_takes_any_kind_of_id);
+on_both_servers!(a_leader_works_with_every_id_type);
 
-async fn an_owner_takes_any_kind_of_id(server: Server) {
+async fn a_leader_works_with_every_id_type(server: Server) {
     for form in Form::all(Place::Server(server)) {
         let shop = Shop::open(Place::Server(server), form).await;
-        // Only by the index of this name do rows come whole, and unclaimed.
+        // The leader reads whole rows without claiming them only if the index has this name.
         shop.site.run("ALTER TABLE outbox_events RENAME INDEX idx_outbox_pending TO idx_pending").await;
         shop.insert(EVENTS, 7).await;
         let owner = shop.outbox.clone().exclusive("ada".into(), Duration::from_hours(1), EVENTS);
