@@ -1,7 +1,7 @@
 //! The embedded queue: one handle, several handles, and processes that are killed.
 
-mod losses;
-mod strangers;
+mod compatibility;
+mod limits;
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;

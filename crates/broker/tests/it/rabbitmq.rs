@@ -2,8 +2,8 @@
 
 mod consumer;
 mod fixture;
-mod losses;
+mod foreign_topologies;
 mod publisher;
-mod strangers;
+mod requeueing;
 mod suite;
 mod topology;

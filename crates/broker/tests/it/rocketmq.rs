@@ -1,11 +1,11 @@
 //! RocketMQ, found by `CONSIGN_TEST_ROCKETMQ_URL` (a proxy in local mode), `CONSIGN_TEST_ROCKETMQPROXY_URL` (one in cluster mode) and
 //! `CONSIGN_TEST_ROCKETMQ_NAMESRV` (host:port of the name server).
 
+mod attempts;
 mod consumer;
 mod destination;
 mod fixture;
-mod losses;
-mod strangers;
+mod misconfiguration;
 mod suite;
 mod topology;
 

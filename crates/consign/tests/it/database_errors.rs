@@ -21,7 +21,7 @@ use consign_store::record::DeadFilter;
 use consign_store::{Backend, mysql, sqlite};
 use sqlx::{AssertSqlSafe, raw_sql};
 
-use crate::losses::shop::Shop;
+use crate::outages::shop::Shop;
 use crate::world::{DEAD, PARKED, PATIENCE, Started, World};
 
 const SERVERS: [&str; 2] = ["CONSIGN_TEST_MYSQL_URL", "CONSIGN_TEST_MARIADB_URL"];

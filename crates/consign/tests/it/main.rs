@@ -7,16 +7,16 @@
 //! - `service`: the builder; `shop`, `order_api`: the examples; `first_release_api`: source compatibility
 //! - `relay`: when a relay polls; `wakeup`: how producers wake it
 
+mod broker_retries;
 mod consumer;
 mod database_errors;
-mod earlier;
-mod losses;
+mod first_release_api;
 mod order_api;
-mod overdue;
+mod outages;
+mod publish_timeout;
 mod relay;
 mod service;
 mod shop;
-mod staying;
 mod transaction;
 mod wakeup;
 mod world;

@@ -33,20 +33,20 @@ macro_rules! on_both_servers {
 }
 
 mod advice;
-mod callers;
+mod caller_transactions;
 mod changing_columns;
 mod delays;
+mod deliveries;
+mod duplicate_ids;
 mod effects;
-mod hostile;
-mod losses;
+mod foreign_schemas;
+mod idempotent_requests;
 mod mysql;
-mod once;
 mod operators;
 mod ordered;
 mod oversize;
-mod repeated_ids;
 mod site;
+mod sql_injection;
 mod sqlite;
-mod strangers;
 mod suites;
 mod table_names;

@@ -1,6 +1,6 @@
 //! Payloads that exceed the relay's size limit.
 
-mod strangers {
+mod payload_limit {
     use std::time::Duration;
 
     use consign_conformance::proxy::Direction;

@@ -3,15 +3,15 @@
 mod append;
 mod applying;
 mod contention;
+mod durability;
 pub mod file;
 mod findings;
 mod inbox;
-mod losses;
 mod marking;
 mod opening;
 mod processes;
+mod rejected_rows;
 mod schema;
 mod security;
 mod statements;
-mod strangers;
 mod transaction;

@@ -7,8 +7,8 @@ use consign_core::ports::{InboxStore, InboxTransaction, ParkDelivery, ParkReason
 use consign_store::mapping::MarkerMapping;
 use consign_store::mysql::{Inbox, PayloadColumn};
 
+use crate::mysql::rewriting_proxy;
 use crate::mysql::server::{Bench, Server};
-use crate::mysql::strangers::impostor;
 
 on_both_servers!(
     nothing_runs_after_an_unknown_error_that_ended_the_transaction,
@@ -25,7 +25,7 @@ async fn nothing_runs_after_an_unknown_error_that_ended_the_transaction(server: 
     bench.run("CREATE TABLE item (id INT)").await;
     bench.run(&format!("CREATE PROCEDURE roll_back() BEGIN ROLLBACK; {UNKNOWN}; END")).await;
     let ends = |statement: &str| (statement == "DELETE FROM item").then(|| "CALL roll_back()".to_owned());
-    let inbox = Inbox::new(impostor::database(&bench, ends).await, MarkerMapping::default());
+    let inbox = Inbox::new(rewriting_proxy::database(&bench, ends).await, MarkerMapping::default());
     let mut tx = inbox.begin().await.unwrap();
 
     let first = tx.execute("DELETE FROM item", &[]).await;
@@ -39,7 +39,7 @@ async fn nothing_runs_after_an_unknown_error_that_ended_the_transaction(server: 
 async fn an_unknown_error_while_connecting_is_an_outage(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let fails = |statement: &str| (statement == "BEGIN").then(|| UNKNOWN.to_owned());
-    let inbox = Inbox::new(impostor::database(&bench, fails).await, MarkerMapping::default());
+    let inbox = Inbox::new(rewriting_proxy::database(&bench, fails).await, MarkerMapping::default());
 
     let begun = inbox.begin().await;
 

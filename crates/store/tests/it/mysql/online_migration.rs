@@ -4,8 +4,8 @@ use consign_store::Rebuilds;
 use consign_store::mapping::OutboxMapping;
 use consign_store::mysql::{Database, PayloadColumn, Schema};
 
+use crate::mysql::rewriting_proxy;
 use crate::mysql::server::{Bench, Server, claim, ids};
-use crate::mysql::strangers::impostor;
 
 on_both_servers!(
     adopting_a_table_rebuilds_nothing_and_breaks_no_statement,
@@ -125,7 +125,7 @@ async fn a_server_without_invisible_columns_gets_no_optional_columns() {
     let bench = Bench::new(Server::MySql).await;
     bench.run(CREATE).await;
     let older = |sql: &str| sql.contains("/*!80023").then(|| sql.replace("/*!80023", "/*!99999"));
-    let schema = schema(impostor::database(&bench, older).await);
+    let schema = schema(rewriting_proxy::database(&bench, older).await);
 
     let notes = schema.migration().await.unwrap().notes;
     let ran = schema.apply().await.unwrap();

@@ -1,6 +1,6 @@
 //! TLS verification and account privileges.
 
-mod strangers {
+mod tls_and_privileges {
     use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
     use std::path::PathBuf;
 

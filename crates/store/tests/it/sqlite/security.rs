@@ -1,6 +1,6 @@
 //! File permissions.
 
-mod strangers {
+mod file_permissions {
     use std::os::unix::fs::PermissionsExt;
 
     use crate::sqlite::file::File;

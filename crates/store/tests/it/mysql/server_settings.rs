@@ -8,8 +8,8 @@ use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::mysql::{Database, Inbox, Options, Outbox, PayloadColumn};
 use sqlx::{AssertSqlSafe, raw_sql};
 
+use crate::mysql::rewriting_proxy;
 use crate::mysql::server::{Bench, Server, claim, ids, request};
-use crate::mysql::strangers::impostor;
 use crate::operators::parked::{message, parked};
 
 on_both_servers!(
@@ -62,7 +62,7 @@ async fn daylight_saving_time_is_reported_until_the_session_uses_utc(server: Ser
 
 /// Uses the statements from the documentation page that the finding links to.
 async fn pending_events_keep_their_due_time_when_the_server_switches_to_utc(server: Server) {
-    const PAGE: &str = include_str!("../../../../../../docs/operations/production.md");
+    const PAGE: &str = include_str!("../../../../../docs/operations/production.md");
     const HOUR: Duration = Duration::from_hours(1);
     let (_, rest) = PAGE.split_once("```sql").expect("the page has its statements");
     let (switch, _) = rest.split_once("```").expect("the code block is closed");
@@ -126,7 +126,7 @@ async fn statement_based_logging_is_reported_with_its_setting(server: Server) {
         let begins = statement.contains("lc_messages");
         begins.then(|| format!("SET SESSION binlog_format = 'STATEMENT'; {statement}"))
     };
-    let database = impostor::database(&bench, logs_statements).await;
+    let database = rewriting_proxy::database(&bench, logs_statements).await;
 
     let claimed = Outbox::new(database, OutboxMapping::default(), "relay-test").claim(request(10)).await;
 
@@ -154,7 +154,7 @@ async fn server_findings_disappear_after_their_fix(server: Server) {
                 // The test server may have binary logging turned off.
                 facts.then(|| statement.replace("@@GLOBAL.log_bin", "1").replace(setting, value))
             };
-            let findings = impostor::database(&bench, with).await.findings(0).await.expect("findings");
+            let findings = rewriting_proxy::database(&bench, with).await.findings(0).await.expect("findings");
             findings.into_iter().filter(|finding| finding.code == code).collect()
         };
 
@@ -182,7 +182,7 @@ async fn a_proxy_that_resets_sessions_is_reported_until_it_is_removed(server: Se
             .severity
     };
 
-    assert_eq!(severity(impostor::database(&bench, reset).await).await, Severity::Error);
+    assert_eq!(severity(rewriting_proxy::database(&bench, reset).await).await, Severity::Error);
     assert_eq!(severity(bench.database()).await, Severity::Fine);
 }
 
@@ -203,7 +203,8 @@ async fn a_query_that_times_out_succeeds_with_the_index_that_migrate_adds(server
         let looks = statement.contains("AS looked_at");
         looks.then(|| statement.replacen("COUNT(*)", "sorted() + COUNT(*)", 1))
     };
-    let outbox = Outbox::new(impostor::database(&bench, slow).await, OutboxMapping::default(), "relay-test");
+    let outbox =
+        Outbox::new(rewriting_proxy::database(&bench, slow).await, OutboxMapping::default(), "relay-test");
     let severity = async || {
         let findings = outbox.findings().await.expect("findings");
         findings.iter().find(|finding| finding.code == "outbox-rows").expect("the finding exists").severity

@@ -238,8 +238,8 @@ async fn tables_of_public_projects_work_after_the_suggested_fixes(server: Server
     }
 }
 
-const ROWS_FILE: &str = include_str!("../../../../src/mysql/sql/untaken_rows.sql");
-const WORD_FILE: &str = include_str!("../../../../src/mysql/sql/untaken_word.sql");
+const ROWS_FILE: &str = include_str!("../../../src/mysql/sql/untaken_rows.sql");
+const WORD_FILE: &str = include_str!("../../../src/mysql/sql/untaken_word.sql");
 
 /// The number of entries read must not grow with the table.
 async fn finding_unclaimable_rows_does_not_scan_a_large_table(server: Server) {

@@ -10,7 +10,7 @@ use consign_core::relay::DeadHead;
 use consign_core::settle::Swept;
 use consign_store::order::OrderSettings;
 
-use crate::losses::{award, first_step, process, refused};
+use crate::deliveries::{award, first_step, process, refused};
 use crate::sqlite::file::File;
 
 #[tokio::test]

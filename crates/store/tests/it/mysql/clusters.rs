@@ -4,8 +4,8 @@ use consign_core::ports::StoreError;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::mysql::{PayloadColumn, Schema};
 
+use crate::mysql::rewriting_proxy;
 use crate::mysql::server::{Bench, Server};
-use crate::mysql::strangers::impostor;
 
 on_both_servers!(a_cluster_without_named_locks_is_migrated, other_lock_errors_fail_the_migration);
 
@@ -20,7 +20,7 @@ const REFUSALS: [(&str, u16, &str); 2] = [
 async fn schema(bench: &Bench, (state, number, text): (&str, u16, &str)) -> Schema {
     let signal = format!("SIGNAL SQLSTATE '{state}' SET MYSQL_ERRNO = {number}, MESSAGE_TEXT = '{text}'");
     let refuse = move |statement: &str| statement.contains("_LOCK(").then(|| signal.clone());
-    Schema::new(impostor::database(bench, refuse).await)
+    Schema::new(rewriting_proxy::database(bench, refuse).await)
         .with_outbox(OutboxMapping::default(), PayloadColumn::Json)
         .with_markers(MarkerMapping::default())
 }

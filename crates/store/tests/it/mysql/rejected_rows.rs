@@ -14,7 +14,7 @@ use consign_store::append::AppendError;
 use consign_store::mysql::PayloadColumn;
 use consign_store::order::OrderSettings;
 
-use crate::losses::{award, first_step, process, refused};
+use crate::deliveries::{award, first_step, process, refused};
 use crate::mysql::server::{Bench, Server, claim, ids, released, request, settle};
 
 on_both_servers!(

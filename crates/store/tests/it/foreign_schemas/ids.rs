@@ -27,7 +27,7 @@ use crate::mysql::files;
 use crate::mysql::server::Server;
 use crate::site::{Held, Place, Site};
 
-mod owner;
+mod exclusive;
 
 on_every_database!(
     the_event_lifecycle_works_with_every_id_type,

@@ -1,6 +1,6 @@
 //! Stored values that contain SQL are safe to use as filters.
 
-mod strangers {
+mod stored_filters {
     use consign_core::event::EventId;
     use consign_core::inbox::Processed;
     use consign_core::operation::{Compared, Comparison, Operation};
@@ -9,7 +9,7 @@ mod strangers {
     use consign_store::record::{ConflictFilter, DeadFilter};
     use consign_store::replay::ReplayFilter;
 
-    use crate::losses::{award, process};
+    use crate::deliveries::{award, process};
     use crate::site::{Place, Site};
 
     on_every_database!(
