@@ -167,7 +167,7 @@ async fn an_ack_after_another_consumer_took_the_message_is_a_lost_receipt_and_de
     let mut slow = source(&fixture.queue, "points", 1, LEASE);
     let mut fast = source(&other, "points", 1, LEASE);
     let late = next(&mut slow).await;
-    run(&mut rival(&fixture).await, "UPDATE consign_queue_message SET locked_until = 0").await;
+    run(&mut other_connection(&fixture).await, "UPDATE consign_queue_message SET locked_until = 0").await;
 
     let taken = next(&mut fast).await;
     let lost = ack(late).await;
@@ -269,12 +269,12 @@ async fn a_publish_that_times_out_on_a_locked_file_fails_and_stores_nothing() {
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     let destination = fixture.queue.destination(fixture.origin, "test");
-    let mut rival = rival(&fixture).await;
-    run(&mut rival, "BEGIN IMMEDIATE").await;
+    let mut other_connection = other_connection(&fixture).await;
+    run(&mut other_connection, "BEGIN IMMEDIATE").await;
     let late = publish(event("e-1", "{}"), "order.paid", fixture.origin, Duration::from_millis(200));
 
     let outcome = within("the outcome", destination.publish(Lane::Window, late)).await;
-    run(&mut rival, "ROLLBACK").await;
+    run(&mut other_connection, "ROLLBACK").await;
 
     assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
     // The writer runs commands in order, so this publish completes after the late one was handled.
@@ -300,12 +300,12 @@ async fn an_unwritable_file_makes_the_destination_unavailable_until_it_recovers(
     let fixture = Fixture::new().await;
     fixture.queue.declare("points", &["order.paid"]).await.unwrap();
     let destination = fixture.queue.destination(fixture.origin, "test");
-    let mut rival = rival(&fixture).await;
-    run(&mut rival, "ALTER TABLE consign_queue_message RENAME TO hidden").await;
+    let mut other_connection = other_connection(&fixture).await;
+    run(&mut other_connection, "ALTER TABLE consign_queue_message RENAME TO hidden").await;
 
     let refused = fixture.publish("e-1", "order.paid").await;
     let down = within("the readiness", destination.readiness_after(&Readiness::Accepting)).await;
-    run(&mut rival, UNHIDE).await;
+    run(&mut other_connection, UNHIDE).await;
     let up = within("the recovery", destination.readiness_after(&down)).await;
 
     assert!(matches!(refused, Outcome::Refused { .. }), "{refused:?}");
@@ -315,13 +315,13 @@ async fn an_unwritable_file_makes_the_destination_unavailable_until_it_recovers(
 }
 
 /// Opens a connection as another program would.
-async fn rival(fixture: &Fixture) -> SqliteConnection {
+async fn other_connection(fixture: &Fixture) -> SqliteConnection {
     let options = SqliteConnectOptions::new().filename(fixture.queue.path()).busy_timeout(PATIENCE);
     options.connect().await.unwrap()
 }
 
-async fn run(rival: &mut SqliteConnection, sql: &'static str) {
-    sqlx::raw_sql(sql).execute(rival).await.unwrap();
+async fn run(other_connection: &mut SqliteConnection, sql: &'static str) {
+    sqlx::raw_sql(sql).execute(other_connection).await.unwrap();
 }
 
 /// Dictionarry-Hub/profilarr#519, vjt/grappa-irc#524: several writers on one file never see SQLITE_BUSY.
@@ -353,7 +353,7 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_duplicate_nothing() {
                     _ = of_all.wait_for(|count| *count >= WRITERS * EACH) => return ids,
                 };
                 assert_eq!(delivery.message.delivery_count, 1);
-                ids.push(delivery.message.id.clone().expect("the record has an id"));
+                ids.push(delivery.message.id.clone().expect("the message has an id"));
                 ack(delivery).await.unwrap();
                 acknowledged.send_modify(|count| *count += 1);
             }
@@ -466,7 +466,7 @@ async fn confirmed_messages_survive_a_killed_publisher() {
         found.push(delivery.message.id.clone().unwrap());
         ack(delivery).await.unwrap();
     }
-    assert!(told.iter().all(|id| found.contains(id)), "reported id {told:?}, found {found:?}");
+    assert!(told.iter().all(|id| found.contains(id)), "reported {told:?}, found {found:?}");
 }
 
 #[tokio::test]

@@ -25,13 +25,13 @@ struct EmbeddedFixture {
     queue: Queue,
     destination: EmbeddedDestination,
     origin: Instant,
-    rival: Mutex<SqliteConnection>,
+    other_connection: Mutex<SqliteConnection>,
 }
 
 impl EmbeddedFixture {
     /// Runs a statement as another program would.
-    async fn rival(&self, sql: &'static str) {
-        sqlx::raw_sql(sql).execute(&mut *self.rival.lock().await).await.unwrap();
+    async fn run_externally(&self, sql: &'static str) {
+        sqlx::raw_sql(sql).execute(&mut *self.other_connection.lock().await).await.unwrap();
     }
 }
 
@@ -47,8 +47,8 @@ impl BrokerFixture for EmbeddedFixture {
         let origin = Instant::now();
         let destination = queue.destination(origin, "suite");
         let options = SqliteConnectOptions::new().filename(queue.path()).busy_timeout(PATIENCE);
-        let rival = Mutex::new(options.connect().await.unwrap());
-        Self { _directory: directory, queue, destination, origin, rival }
+        let other_connection = Mutex::new(options.connect().await.unwrap());
+        Self { _directory: directory, queue, destination, origin, other_connection }
     }
 
     fn capabilities(&self) -> BrokerCapabilities {
@@ -92,21 +92,21 @@ impl BrokerFixture for EmbeddedFixture {
 
     /// A failing statement makes the writer drop its connection and open a new one.
     async fn restart(&self) {
-        self.rival("ALTER TABLE consign_queue_message RENAME TO hidden").await;
+        self.run_externally("ALTER TABLE consign_queue_message RENAME TO hidden").await;
         let failing = publish(event("restart", "{}"), "bound", self.origin, PATIENCE);
         let _ = self.destination.publish(Lane::Window, failing).await;
         let down = within("the failure", self.destination.readiness_after(&Readiness::Accepting)).await;
-        self.rival(UNHIDE).await;
+        self.run_externally(UNHIDE).await;
         let up = within("the restart", self.destination.readiness_after(&down)).await;
         assert_eq!(up, Readiness::Accepting);
     }
 
     async fn freeze(&self) {
-        self.rival("BEGIN IMMEDIATE").await;
+        self.run_externally("BEGIN IMMEDIATE").await;
     }
 
     async fn thaw(&self) {
-        self.rival("ROLLBACK").await;
+        self.run_externally("ROLLBACK").await;
     }
 
     fn proxy(&self) -> Option<&Proxy> {

@@ -22,7 +22,7 @@ struct Refused {
 }
 
 /// A queue that redelivers failed messages itself.
-struct Staying {
+struct RetryingSource {
     inner: EmbeddedSource,
     refused: Arc<Refused>,
 }
@@ -32,7 +32,7 @@ struct StayingReceipt {
     refused: Arc<Refused>,
 }
 
-impl Source for Staying {
+impl Source for RetryingSource {
     type Receipt = StayingReceipt;
 
     async fn next(&mut self) -> Option<Delivery<StayingReceipt>> {
@@ -76,9 +76,9 @@ impl Receipt for StayingReceipt {
     }
 }
 
-fn staying(world: &World) -> (Staying, Arc<Refused>) {
+fn retrying_source(world: &World) -> (RetryingSource, Arc<Refused>) {
     let refused = Arc::<Refused>::default();
-    (Staying { inner: world.source(), refused: Arc::clone(&refused) }, refused)
+    (RetryingSource { inner: world.source(), refused: Arc::clone(&refused) }, refused)
 }
 
 /// Parking the delivery would let later messages overtake it.
@@ -86,7 +86,7 @@ fn staying(world: &World) -> (Staying, Arc<Refused>) {
 async fn a_failed_delivery_is_returned_to_a_retrying_broker_and_not_parked() {
     let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
-    let (source, refused) = staying(&world);
+    let (source, refused) = retrying_source(&world);
 
     let consumer = world
         .start_on(source, world.consumer(false).await, |settings| {
@@ -116,7 +116,7 @@ async fn a_failed_delivery_is_returned_to_a_retrying_broker_and_not_parked() {
 async fn a_delivery_at_the_brokers_attempt_limit_is_recorded_and_dead_lettered() {
     let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
-    let (source, refused) = staying(&world);
+    let (source, refused) = retrying_source(&world);
 
     let consumer = world
         .start_on(source, world.consumer(false).await, |settings| {
@@ -137,7 +137,7 @@ async fn during_a_store_outage_deliveries_are_returned_only_after_the_source_sto
     let world = World::new().await;
     world.drop_markers().await;
     world.publish(&paid(1, 5)).await;
-    let (source, refused) = staying(&world);
+    let (source, refused) = retrying_source(&world);
 
     let consumer = world
         .start_on(source, world.consumer(false).await, |settings| {

@@ -57,9 +57,9 @@ impl OutboxStore for OneRow {
 }
 
 /// A destination that accepts messages and never returns an outcome.
-struct Mute;
+struct Unresponsive;
 
-impl Destination for Mute {
+impl Destination for Unresponsive {
     async fn publish(&self, _: Lane, _: Publish) -> Outcome {
         std::future::pending().await
     }
@@ -82,7 +82,7 @@ async fn a_publish_that_is_never_answered_is_unknown_soon_after_its_deadline() {
     let runtime = RelayRuntime {
         name: "outbox".into(),
         store: Arc::new(OneRow { claimed: AtomicBool::new(false), settled }),
-        destinations: BTreeMap::from([(name.clone(), Arc::new(Mute))]),
+        destinations: BTreeMap::from([(name.clone(), Arc::new(Unresponsive))]),
         routes: RouteTable::new(Vec::new(), vec![name]),
         settings,
         clock: ProcessClock::start(),

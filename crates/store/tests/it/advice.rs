@@ -34,7 +34,7 @@ impl Doctor {
         let database = site.database().await;
         let doctor = Self { site, database };
         doctor.migrate().await;
-        assert_eq!(doctor.says().await, []);
+        assert_eq!(doctor.problems().await, []);
         doctor
     }
 
@@ -45,7 +45,7 @@ impl Doctor {
     }
 
     /// Returns the findings that report a problem.
-    async fn says(&self) -> Vec<Finding> {
+    async fn problems(&self) -> Vec<Finding> {
         let outbox = Outbox::new(self.database.clone(), OutboxMapping::default(), "relay-test");
         let inbox = Inbox::new(self.database.clone(), MarkerMapping::default());
         let order = OrderSettings { partitions: 8, ..BLOCK };
@@ -162,7 +162,7 @@ async fn suggested_commands_and_statements_fix_their_findings(place: Place) {
     }
     for (broken, code, words) in for_all(place).into_iter().chain(in_words(place)) {
         doctor.site.run(broken).await;
-        let found = doctor.says().await;
+        let found = doctor.problems().await;
         let about: Vec<_> = found.iter().filter(|finding| finding.code == code).collect();
         assert!(!about.is_empty(), "{broken}: {found:#?}");
 
@@ -173,7 +173,7 @@ async fn suggested_commands_and_statements_fix_their_findings(place: Place) {
             doctor.follow(&finding.fix).await;
         }
 
-        assert_eq!(doctor.says().await, [], "{broken}");
+        assert_eq!(doctor.problems().await, [], "{broken}");
     }
 }
 
@@ -184,7 +184,7 @@ fn column(name: &str) -> Identifier {
 async fn suggested_config_changes_fix_their_findings(place: Place) {
     let doctor = Doctor::of(place).await;
     let about = async |code: &str| -> String {
-        let found = doctor.says().await;
+        let found = doctor.problems().await;
         found.iter().find(|finding| finding.code == code).unwrap_or_else(|| panic!("{found:#?}")).fix.clone()
     };
     doctor.site.run(
@@ -239,7 +239,7 @@ fn suggested_table_definitions_fix_their_findings() {
             ("outbox_event", r#""payload" BLOB"#, r#""payload" JSON"#, "outbox-payload-json"),
         ] {
             declare(&doctor, table, right, wrong).await;
-            let found = doctor.says().await;
+            let found = doctor.problems().await;
             let [finding] = &found[..] else { panic!("{wrong}: {found:#?}") };
             assert!(
                 finding.code == code && finding.fix.contains("copy the rows into a new table"),
@@ -248,14 +248,14 @@ fn suggested_table_definitions_fix_their_findings() {
 
             declare(&doctor, table, wrong, right).await;
 
-            assert_eq!(doctor.says().await, [], "{wrong}");
+            assert_eq!(doctor.problems().await, [], "{wrong}");
         }
         declare(&doctor, "outbox_event", r#"UNIQUE ("event_id")"#, "CHECK (1)").await;
-        let found = doctor.says().await;
+        let found = doctor.problems().await;
         let [finding] = &found[..] else { panic!("{found:#?}") };
         assert_eq!(finding.code, "outbox-key");
         doctor.follow(&finding.fix).await;
-        assert_eq!(doctor.says().await, []);
+        assert_eq!(doctor.problems().await, []);
     });
 }
 

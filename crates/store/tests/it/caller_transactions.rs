@@ -104,7 +104,7 @@ async fn fields_without_a_column_are_rejected_by_name(place: Place) {
 async fn a_duplicate_id_is_rejected_by_name(place: Place) {
     let site = Site::contract(place).await;
     let id = append(&site, paid()).await.expect("the event fits");
-    assert_ne!(append(&site, paid()).await.expect("the record has its own id"), id);
+    assert_ne!(append(&site, paid()).await.expect("the event gets a new id"), id);
 
     let refused = append(&site, paid().with_id(id.clone())).await;
 

@@ -1,4 +1,4 @@
-//! Tables as people have them. The comment above a case names the public one that it is made after.
+//! Outbox tables that other projects created. Comments name the public schema that a test is modelled on.
 
 mod ids;
 mod tables;

@@ -38,16 +38,16 @@ async fn a_retry_is_redelivered_after_its_delay_and_quorum_queues_count_it() {
 
 /// Creates a quorum queue with this delivery limit, and a second fixture that receives its dead letters.
 async fn limited(server: Server, limit: Option<i64>) -> (Fixture, Fixture) {
-    let graveyard = Fixture::new(server, "classic").await;
+    let dead_letters = Fixture::new(server, "classic").await;
     let mut arguments = FieldTable::new()
         .with("x-queue-type", "quorum")
-        .with("x-dead-letter-exchange", graveyard.exchange.as_str());
+        .with("x-dead-letter-exchange", dead_letters.exchange.as_str());
     if let Some(limit) = limit {
         arguments.insert("x-delivery-limit", limit);
     }
     let fixture = Fixture::with(server, arguments).await;
     publish_event(&fixture, "e-1").await;
-    (fixture, graveyard)
+    (fixture, dead_letters)
 }
 
 async fn publish_event(fixture: &Fixture, id: &str) {
@@ -72,11 +72,11 @@ async fn hand_back(fixture: &Fixture, times: u32) -> RabbitMqSource {
 #[tokio::test]
 async fn a_quorum_queue_dead_letters_a_message_on_the_first_requeue_beyond_its_limit() {
     for server in Server::BOTH {
-        let (fixture, graveyard) = limited(server, Some(3)).await;
+        let (fixture, dead_letters) = limited(server, Some(3)).await;
 
         let _source = hand_back(&fixture, 4).await;
 
-        eventually("the dead letter", || async { graveyard.ready().await == 1 }).await;
+        eventually("the dead letter", || async { dead_letters.ready().await == 1 }).await;
         assert_eq!(fixture.ready().await, 0);
     }
 }
@@ -85,13 +85,13 @@ async fn a_quorum_queue_dead_letters_a_message_on_the_first_requeue_beyond_its_l
 #[tokio::test]
 async fn a_quorum_queue_without_a_declared_limit_has_the_default_of_its_brokers_version() {
     let (before, untouched) = limited(Server::V3, None).await;
-    let (since, graveyard) = limited(Server::V4, None).await;
+    let (since, dead_letters) = limited(Server::V4, None).await;
 
     let mut source = hand_back(&before, 30).await;
     let _source = hand_back(&since, 21).await;
 
     ack(next(&mut source).await).await.unwrap();
-    eventually("the dead letter", || async { graveyard.ready().await == 1 }).await;
+    eventually("the dead letter", || async { dead_letters.ready().await == 1 }).await;
     assert_eq!((untouched.ready().await, since.ready().await), (0, 0));
 }
 
@@ -138,14 +138,14 @@ async fn a_classic_queue_reports_only_the_redelivered_flag() {
     for server in Server::BOTH {
         let fixture = with_messages(server, "classic", &["e-1"]).await;
         let mut source = fixture.source(1);
-        let mut told = Vec::new();
+        let mut reported = Vec::new();
         for _ in 0..3 {
             let delivery = next(&mut source).await;
-            told.push((delivery.message.redelivered, delivery.message.delivery_count));
+            reported.push((delivery.message.redelivered, delivery.message.delivery_count));
             retry(delivery, Duration::ZERO).await.unwrap();
         }
 
-        assert_eq!(told, [(false, 1), (true, 1), (true, 1)], "{server:?}");
+        assert_eq!(reported, [(false, 1), (true, 1), (true, 1)], "{server:?}");
         ack(next(&mut source).await).await.unwrap();
     }
 }

@@ -79,10 +79,10 @@ async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() 
             let plain = Queue::durable(name.clone(), *kind);
 
             let differs = check(&of(plain.clone()), server).await;
-            let mut told = plain;
-            told.set_argument(argument, value.clone()).unwrap();
+            let mut explicit = plain;
+            explicit.set_argument(argument, value.clone()).unwrap();
             let (applied, same) =
-                (of(told.clone()).apply(&server.connect()).await, check(&of(told), server).await);
+                (of(explicit.clone()).apply(&server.connect()).await, check(&of(explicit), server).await);
 
             side.queue_delete(&name, false, false).await.unwrap();
             let fix = fix(&differs, "queue-differs");
@@ -265,11 +265,11 @@ async fn a_default_value_may_be_configured_for_a_queue_declared_without_it() {
             let arguments = FieldTable::new().with("x-queue-type", kind.as_str()).with("x-max-length", 5);
             side.queue_declare(&name, &QueueDeclaration::durable(arguments)).await.unwrap();
             let silent = Queue { max_length: Some(5), ..Queue::durable(name.clone(), kind) };
-            let told = Queue { overflow: Some(Overflow::DropHead), ..silent.clone() };
+            let explicit = Queue { overflow: Some(Overflow::DropHead), ..silent.clone() };
 
             let found = check(&of(silent), server).await;
             let (applied, mended) =
-                (of(told.clone()).apply(&server.connect()).await, check(&of(told), server).await);
+                (of(explicit.clone()).apply(&server.connect()).await, check(&of(explicit), server).await);
 
             side.queue_delete(&name, false, false).await.unwrap();
             assert!(fix(&found, "overflow-drops-head").contains("overflow = \"drop-head\""));

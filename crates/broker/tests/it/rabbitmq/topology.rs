@@ -187,14 +187,14 @@ async fn the_effective_delivery_limit_is_reported_with_its_consequences() {
         let findings = consumed.check(&connect).await;
 
         side(server).await.queue_delete(&name, false, false).await.unwrap();
-        let told = |code: &str| findings.iter().any(|finding| finding.code == code);
+        let reported = |code: &str| findings.iter().any(|finding| finding.code == code);
         let codes = ["delivery-limit", "delivery-limit-loses", "attempts-reach-delivery-limit"];
         let expected = match server {
             Server::V3 => [true, false, false],
             Server::V4 | Server::V43 => [false, true, true],
         };
-        assert_eq!(codes.map(told), expected, "{server:?}: {findings:#?}");
-        assert!(told("queue-as-configured"), "attempts are not a queue argument");
+        assert_eq!(codes.map(reported), expected, "{server:?}: {findings:#?}");
+        assert!(reported("queue-as-configured"), "attempts are not a queue argument");
     }
 }
 

@@ -218,9 +218,9 @@ async fn an_ordered_source_takes_nothing_from_a_group_that_the_broker_does_not_o
     world.ordered = true;
     let mut source = world.source().await;
 
-    let came = tokio::time::timeout(INVISIBLE, source.next()).await;
+    let delivered = tokio::time::timeout(INVISIBLE, source.next()).await;
 
-    assert!(came.is_err(), "an unordered group delivered a message to an ordered source");
+    assert!(delivered.is_err(), "an unordered group delivered a message to an ordered source");
 }
 
 /// All members of a consumer group must use the same filter.
@@ -290,15 +290,15 @@ async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     .await;
     let group = Group { name: world.group.clone(), ordered: false, retries: 1, subscriptions: Vec::new() };
     let topology = Topology { groups: vec![group], ..Topology::default() };
-    let told = async || {
+    let reported = async || {
         let findings = topology.check(admin).await;
         findings.into_iter().find(|finding| finding.code == "group-dead-letters").map(|finding| finding.text)
     };
-    let found = told().await;
+    let found = reported().await;
     assert!(found.as_ref().is_some_and(|text| text.starts_with("1 dead letter is in")), "{found:?}");
     // The last step of the finding's fix.
     admin.delete_topic(&topic).await.unwrap();
-    assert_eq!(told().await, None);
+    assert_eq!(reported().await, None);
 }
 
 /// A store that is used only to commit dead letters.

@@ -109,11 +109,11 @@ async fn a_producer_clock_that_is_behind_is_reported_until_it_is_corrected() {
     };
 
     // Keep sending, because the check reads only the newest half messages and all tests share one queue.
-    let told_of_a_further_one = async || {
+    let reported_after_another_send = async || {
         begin(60).await;
         told().await
     };
-    eventually("the finding", || Box::pin(told_of_a_further_one())).await;
+    eventually("the finding", || Box::pin(reported_after_another_send())).await;
     begin(0).await;
     eventually("no finding", || async { !told().await }).await;
     producer.close().await;

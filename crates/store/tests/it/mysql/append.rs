@@ -30,7 +30,7 @@ async fn append(bench: &Bench, outbox: &Outbox, event: NewEvent) -> Result<Event
 async fn values_that_do_not_fit_are_rejected_not_truncated(server: Server) {
     let bench = Bench::contract(server).await;
     let outbox = bench.outbox();
-    let long_id = paid().with_id(EventId::new("x".repeat(65)).expect("a valid event"));
+    let long_id = paid().with_id(EventId::new("x".repeat(65)).expect("a valid id"));
     let long_type = NewEvent { event_type: "t".repeat(65), ..paid() };
     let endless_type = NewEvent { event_type: "t".repeat(256), ..paid() };
     let wrong_aggregate = NewEvent::new("T", "order-1", "{}");

@@ -76,7 +76,7 @@ async fn executed(tx: &mut Transaction) -> u64 {
 }
 
 /// Runs the operations one by one in a transaction. Returns the rows each matched, up to the first failure.
-async fn loop_over(
+async fn run_sequentially(
     inbox: &Inbox,
     statement: &Statement,
     each: &[&[Value]],
@@ -194,7 +194,7 @@ async fn random_batches_match_sequential_execution(server: Server) {
                 })
                 .collect();
             let each: Vec<&[Value]> = bound.iter().map(Vec::as_slice).collect();
-            let (looped, expected) = loop_over(&inbox, &statement, &each).await;
+            let (looped, expected) = run_sequentially(&inbox, &statement, &each).await;
 
             let mut tx = inbox.begin().await.expect("a transaction");
             let result = tx.execute_each(&statement, &each).await;

@@ -165,13 +165,13 @@ async fn unlocked_rows_before_the_bookmark_are_found(server: Server) {
     let outbox = bench.outbox();
     let mut holder = bench.begin().await;
     let lock = "SELECT event_id FROM outbox_event WHERE event_id LIKE 'a%' FOR UPDATE";
-    assert_eq!(raw_sql(lock).fetch_all(&mut *holder).await.expect("the tables are locked").len(), 50);
+    assert_eq!(raw_sql(lock).fetch_all(&mut *holder).await.expect("the rows are locked").len(), 50);
     for _ in 0..40 {
         let claimed = claim(&outbox, 10).await;
         assert!(ids(&claimed).iter().all(|id| id.starts_with('b')));
         assert_eq!(claimed.claims.len(), 10);
     }
-    holder.rollback().await.expect("the tables are unlocked");
+    holder.rollback().await.expect("the rows are unlocked");
 
     let mut found = BTreeSet::new();
     for round in 0..160 {

@@ -49,7 +49,7 @@ async fn apply(inbox: &Inbox, key: &str) -> Result<Mark, StoreError> {
 }
 
 /// Runs SQL on the inbox's only connection and returns the connection id.
-async fn spoil(inbox: &Inbox, sql: &str) -> i64 {
+async fn run_on_connection(inbox: &Inbox, sql: &str) -> i64 {
     let mut tx = inbox.begin().await.expect("a transaction");
     let connection = tx.inner().await.expect("the transaction is open");
     let row = raw_sql("SELECT CONNECTION_ID()").fetch_one(&mut **connection).await.expect("an id");
@@ -78,7 +78,7 @@ async fn sessions_are_read_committed_strict_and_in_the_servers_zone(server: Serv
 async fn a_read_only_error_replaces_all_pooled_connections(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = with_one_connection(&bench);
-    spoil(&inbox, "SET SESSION TRANSACTION READ ONLY").await;
+    run_on_connection(&inbox, "SET SESSION TRANSACTION READ ONLY").await;
 
     let refused = apply(&inbox, "k").await;
 
@@ -90,7 +90,7 @@ async fn a_read_only_error_replaces_all_pooled_connections(server: Server) {
 async fn an_idle_connection_closed_by_the_server_is_replaced_without_an_error(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = with_one_connection(&bench);
-    let id = spoil(&inbox, "SET SESSION wait_timeout = 2").await;
+    let id = run_on_connection(&inbox, "SET SESSION wait_timeout = 2").await;
     let table = server.sessions();
     eventually(Duration::from_secs(30), || async {
         bench.number(&format!("SELECT COUNT(*) FROM {table} WHERE id = {id}")).await == 0
@@ -103,7 +103,7 @@ async fn an_idle_connection_closed_by_the_server_is_replaced_without_an_error(se
 async fn a_killed_connection_fails_at_most_one_transaction(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = with_one_connection(&bench);
-    let id = spoil(&inbox, "DO 0").await;
+    let id = run_on_connection(&inbox, "DO 0").await;
     bench.run(&format!("KILL CONNECTION {id}")).await;
 
     let first = apply(&inbox, "k").await;

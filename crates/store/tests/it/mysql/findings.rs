@@ -176,7 +176,7 @@ async fn now_micros(bench: &Bench) -> i64 {
 }
 
 /// Returns the findings without clock skew, which appears if the two clocks are read two seconds apart.
-async fn with_clocks_alike(bench: &Bench) -> Vec<Finding> {
+async fn findings_without_skew(bench: &Bench) -> Vec<Finding> {
     let database = bench.database();
     let look = async || database.findings(now_micros(bench).await).await.expect("findings");
     promptly(Duration::from_millis(1900), look).await
@@ -185,7 +185,7 @@ async fn with_clocks_alike(bench: &Bench) -> Vec<Finding> {
 async fn the_server_is_described(server: Server) {
     let bench = Bench::new(server).await;
 
-    let findings = with_clocks_alike(&bench).await;
+    let findings = findings_without_skew(&bench).await;
 
     assert_eq!(errors(&findings), Vec::<&str>::new());
     for code in ["server-version", "session-isolation", "session-time-zone", "clock-skew"] {
@@ -203,7 +203,7 @@ async fn a_session_in_another_time_zone_and_a_wrong_clock_are_reported(server: S
     assert!(has(&findings, "session-time-zone", Severity::Warning));
     assert!(has(&findings, "clock-skew", Severity::Warning));
     // Without the time zone setting, and without clock skew.
-    let findings = with_clocks_alike(&bench).await;
+    let findings = findings_without_skew(&bench).await;
     assert!(has(&findings, "session-time-zone", Severity::Fine));
     assert!(has(&findings, "clock-skew", Severity::Fine));
 }

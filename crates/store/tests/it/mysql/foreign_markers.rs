@@ -29,7 +29,7 @@ async fn marker_table_findings_disappear_after_their_fix(server: Server) {
             "MODIFY consumer_name VARCHAR(64) COLLATE {collation}, MODIFY business_key VARCHAR(128) COLLATE {collation}"
         )
     };
-    for (strange, code, fix, followed) in [
+    for (unusual, code, fix, followed) in [
         (
             "DROP PRIMARY KEY, ADD KEY (consumer_name, business_key)".to_owned(),
             "marker-key",
@@ -47,7 +47,7 @@ async fn marker_table_findings_disappear_after_their_fix(server: Server) {
         ("ENGINE = MyISAM".to_owned(), "table-engine", "ENGINE = InnoDB", "ENGINE = InnoDB".to_owned()),
     ] {
         let bench = Bench::contract(server).await;
-        bench.run(&format!("ALTER TABLE consumed_operation {strange}")).await;
+        bench.run(&format!("ALTER TABLE consumed_operation {unusual}")).await;
         let findings = found(&bench).await;
         let named = coded(&findings, code);
         assert!(!named.is_empty() && named.iter().all(|finding| finding.fix.contains(fix)), "{findings:#?}");
@@ -55,13 +55,13 @@ async fn marker_table_findings_disappear_after_their_fix(server: Server) {
         bench.run(&format!("ALTER TABLE consumed_operation {followed}")).await;
 
         let left = found(&bench).await;
-        assert!(coded(&left, code).is_empty(), "{strange}: {left:#?}");
+        assert!(coded(&left, code).is_empty(), "{unusual}: {left:#?}");
     }
 }
 
 async fn consumer_findings_disappear_after_their_fix(server: Server) {
     let bench = Bench::contract(server).await;
-    for (strange, kind, code, fix, followed) in [
+    for (unusual, kind, code, fix, followed) in [
         (
             "ADD paid DOUBLE",
             ValueType::Decimal,
@@ -114,16 +114,16 @@ async fn consumer_findings_disappear_after_their_fix(server: Server) {
             "MODIFY consumer_name VARCHAR(64)",
         ),
     ] {
-        bench.run(&format!("ALTER TABLE consumed_operation {strange}")).await;
+        bench.run(&format!("ALTER TABLE consumed_operation {unusual}")).await;
         let demand = demand("paid", kind);
         let found = async || bench.inbox().consumer_findings(&demand).await.expect("findings");
         let findings = found().await;
-        let [finding] = &findings[..] else { panic!("{strange} for {kind}: {findings:#?}") };
+        let [finding] = &findings[..] else { panic!("{unusual} for {kind}: {findings:#?}") };
         assert!(finding.code == code && finding.fix.contains(fix), "{finding:#?}");
 
         bench.run(&format!("ALTER TABLE consumed_operation {followed}")).await;
 
-        assert_eq!(found().await, [], "{strange} for {kind}");
+        assert_eq!(found().await, [], "{unusual} for {kind}");
         bench.run("ALTER TABLE consumed_operation DROP COLUMN paid").await;
     }
 }

@@ -38,9 +38,9 @@ async fn bench(server: Server) -> Bench {
 }
 
 /// Runs these statements on the raw transaction and ignores all errors.
-struct Careless(&'static [&'static str]);
+struct IgnoresErrors(&'static [&'static str]);
 
-impl Handler<Transaction> for Careless {
+impl Handler<Transaction> for IgnoresErrors {
     async fn apply(&self, tx: &mut Transaction, _: &Operation, _: &Message) -> Result<(), HandlerError> {
         let live = tx.inner().await?;
         for sql in self.0 {
@@ -50,7 +50,7 @@ impl Handler<Transaction> for Careless {
     }
 }
 
-async fn process(bench: &Bench, key: &str, handler: &Careless) -> Result<Processed, ProcessError> {
+async fn process(bench: &Bench, key: &str, handler: &IgnoresErrors) -> Result<Processed, ProcessError> {
     let inbox = consign_core::inbox::Inbox::new(bench.inbox());
     let delivery = consign_core::delivery::Delivery { message: Message::default(), receipt: Forgetful };
     match inbox.process(delivery, &award(key), handler).await {
@@ -89,8 +89,8 @@ async fn points(bench: &Bench) -> i64 {
 async fn a_handler_that_uses_the_transaction_itself_is_committed(server: Server) {
     let bench = bench(server).await;
 
-    assert_eq!(process(&bench, "k", &Careless(&[AWARD])).await, Ok(Processed::Applied));
-    assert_eq!(process(&bench, "k", &Careless(&[AWARD])).await, Ok(Processed::Duplicate));
+    assert_eq!(process(&bench, "k", &IgnoresErrors(&[AWARD])).await, Ok(Processed::Applied));
+    assert_eq!(process(&bench, "k", &IgnoresErrors(&[AWARD])).await, Ok(Processed::Duplicate));
 
     assert_eq!(points(&bench).await, 100);
 }
@@ -100,19 +100,19 @@ async fn a_handler_that_commits_is_detected(server: Server) {
     for ending in ["COMMIT", "ROLLBACK", "BEGIN", "COMMIT AND CHAIN"] {
         let handler: &'static [&'static str] = Box::leak(Box::new([AWARD, ending, AWARD]));
 
-        let result = process(&bench, ending, &Careless(handler)).await;
+        let result = process(&bench, ending, &IgnoresErrors(handler)).await;
 
         assert_found_out(&result);
     }
     // The connection is reusable afterwards, with no transaction left open.
-    assert_eq!(process(&bench, "next", &Careless(&[AWARD])).await, Ok(Processed::Applied));
+    assert_eq!(process(&bench, "next", &IgnoresErrors(&[AWARD])).await, Ok(Processed::Applied));
     eventually(PATIENCE, || async { bench.open_transactions().await == 0 }).await;
 }
 
 async fn a_handler_that_changes_the_schema_is_detected(server: Server) {
     let bench = bench(server).await;
 
-    let result = process(&bench, "k", &Careless(&["CREATE TABLE surprise (id INT)", AWARD])).await;
+    let result = process(&bench, "k", &IgnoresErrors(&["CREATE TABLE surprise (id INT)", AWARD])).await;
 
     assert_found_out(&result);
 }
@@ -180,8 +180,13 @@ async fn a_statement_that_ends_the_transaction_is_detected_through_execute(serve
 
 async fn a_handler_may_use_its_own_savepoint(server: Server) {
     let bench = bench(server).await;
-    let handler =
-        Careless(&["SAVEPOINT mine", AWARD, "ROLLBACK TO SAVEPOINT mine", "RELEASE SAVEPOINT mine", AWARD]);
+    let handler = IgnoresErrors(&[
+        "SAVEPOINT mine",
+        AWARD,
+        "ROLLBACK TO SAVEPOINT mine",
+        "RELEASE SAVEPOINT mine",
+        AWARD,
+    ]);
 
     assert_eq!(process(&bench, "k", &handler).await, Ok(Processed::Applied));
 

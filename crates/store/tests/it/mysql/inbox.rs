@@ -20,7 +20,7 @@ on_both_servers!(
     the_marker_keeps_event_version_and_date,
     payloads_of_conflicts_are_bounded_and_their_length_is_kept,
     records_without_their_tables_name_the_fix,
-    a_repeated_conflict_is_counted_and_reopened,
+    a_recurring_conflict_is_counted_and_reopened,
     long_and_unusual_texts_are_recorded,
     status_counts_markers_and_records,
     a_rejected_value_leaves_the_transaction_usable,
@@ -217,7 +217,7 @@ async fn records_without_their_tables_name_the_fix(server: Server) {
     assert_eq!(inbox.status().await.expect("a status").conflicts, None);
 }
 
-async fn a_repeated_conflict_is_counted_and_reopened(server: Server) {
+async fn a_recurring_conflict_is_counted_and_reopened(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let inbox = bench.inbox();
     let columns = [("user_id", "7"), ("amount", "50")];

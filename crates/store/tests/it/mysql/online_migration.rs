@@ -9,7 +9,7 @@ use crate::mysql::server::{Bench, Server, claim, ids};
 
 on_both_servers!(
     adopting_a_table_rebuilds_nothing_and_breaks_no_statement,
-    a_rebuild_is_announced_and_can_be_refused,
+    a_rebuild_is_announced_and_can_be_declined,
     a_row_that_would_be_too_large_is_explained,
 );
 
@@ -51,7 +51,7 @@ async fn adopting_a_table_rebuilds_nothing_and_breaks_no_statement(server: Serve
     assert_eq!(ids(&claim(&bench.outbox(), 1).await), ["e-1"]);
 }
 
-async fn a_rebuild_is_announced_and_can_be_refused(server: Server) {
+async fn a_rebuild_is_announced_and_can_be_declined(server: Server) {
     let mut cases = vec![
         ("ADD FULLTEXT words (event_type)", true, "FULLTEXT index, and writes to it are blocked"),
         (

@@ -54,8 +54,8 @@ async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
     }
 
     taken.sort_unstable();
-    let claimed_by_nobody_else = taken.windows(2).all(|pair| pair[0] != pair[1]);
-    assert!(claimed_by_nobody_else, "a row was claimed twice");
+    let claimed_once = taken.windows(2).all(|pair| pair[0] != pair[1]);
+    assert!(claimed_once, "a row was claimed twice");
     // A claimer that found only locked rows stopped early, so claim the rest.
     let left = bench.outbox().claim(request(200)).await.expect("the claim succeeds").claims.len();
     assert_eq!(taken.len() + left, 200);

@@ -141,7 +141,7 @@ async fn statement_based_logging_is_reported_with_its_setting(server: Server) {
 
 async fn server_findings_disappear_after_their_fix(server: Server) {
     let bench = Bench::new(server).await;
-    for (setting, strange, code, fix, followed) in [
+    for (setting, unusual, code, fix, followed) in [
         ("@@GLOBAL.sql_mode", "''", "server-sql-mode", "STRICT_TRANS_TABLES", "'STRICT_TRANS_TABLES'"),
         ("@@GLOBAL.read_only", "1", "server-read-only", "connect to the primary", "0"),
         ("@@GLOBAL.binlog_format", "'STATEMENT'", "server-binlog-format", "ROW or MIXED", "'MIXED'"),
@@ -158,8 +158,8 @@ async fn server_findings_disappear_after_their_fix(server: Server) {
             findings.into_iter().filter(|finding| finding.code == code).collect()
         };
 
-        let [finding] = &found(strange).await[..] else {
-            panic!("expected one finding for {setting} = {strange}")
+        let [finding] = &found(unusual).await[..] else {
+            panic!("expected one finding for {setting} = {unusual}")
         };
 
         assert!(finding.fix.contains(fix), "{finding:?}");

@@ -204,8 +204,9 @@ async fn a_broken_row_does_not_block_other_transactions(server: Server) {
         markers.commit(tx).await.expect("the commit succeeds");
     }
     let broken = key(2);
-    let spoil = format!("UPDATE consign_transaction SET headers = '[1]' WHERE transaction_key = '{broken}'");
-    bench.run(&spoil).await;
+    let corrupt =
+        format!("UPDATE consign_transaction SET headers = '[1]' WHERE transaction_key = '{broken}'");
+    bench.run(&corrupt).await;
 
     let page = markers.unconfirmed(10, PAUSE).await.expect("a page");
 

@@ -48,7 +48,7 @@ async fn a_new_file_can_be_opened_by_many_at_once() {
 }
 
 #[tokio::test]
-async fn an_outbox_without_its_table_says_how_to_make_it() {
+async fn a_missing_outbox_table_names_the_fix() {
     let file = File::empty().await;
 
     let error = file.outbox().await.claim(request(1)).await.unwrap_err();
