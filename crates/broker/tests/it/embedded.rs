@@ -314,7 +314,6 @@ async fn an_unwritable_file_makes_the_destination_unavailable_until_it_recovers(
     assert!(confirmed(&fixture.publish("e-2", "order.paid").await));
 }
 
-/// Opens a connection as another program would.
 async fn other_connection(fixture: &Fixture) -> SqliteConnection {
     let options = SqliteConnectOptions::new().filename(fixture.queue.path()).busy_timeout(PATIENCE);
     options.connect().await.unwrap()
@@ -425,7 +424,6 @@ async fn rate_of_publishing_and_acknowledging_with_a_window_of_256() {
     assert_eq!(fixture.counts("points").await.ready, 0);
 }
 
-/// Runs a test function of this binary in a child process.
 fn child(function: &str, path: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", &format!("embedded::{function}"), "--nocapture"])

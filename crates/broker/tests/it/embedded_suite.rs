@@ -29,7 +29,6 @@ struct EmbeddedFixture {
 }
 
 impl EmbeddedFixture {
-    /// Runs a statement as another program would.
     async fn run_externally(&self, sql: &'static str) {
         sqlx::raw_sql(sql).execute(&mut *self.other_connection.lock().await).await.unwrap();
     }

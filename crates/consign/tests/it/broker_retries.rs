@@ -10,18 +10,15 @@ use consign_core::ports::Source;
 
 use crate::world::{AWARDS, DEAD, PARKED, Paid, World, paid, within};
 
-/// Records what happened to failed deliveries.
 #[derive(Default)]
 struct Refused {
     handed_back: AtomicU64,
     put_aside: AtomicU64,
-    /// The number of deliveries received.
     taken: AtomicU64,
     stopped: AtomicBool,
     handed_back_after_the_stop: AtomicU64,
 }
 
-/// A queue that redelivers failed messages itself.
 struct RetryingSource {
     inner: EmbeddedSource,
     refused: Arc<Refused>,

@@ -28,7 +28,6 @@ async fn a_backlog_is_applied_in_few_transactions_and_duplicates_are_skipped() {
     assert_eq!((world.number(MARKERS).await, world.number(AWARDS).await), (200, 200));
 }
 
-/// Backoff must not block the head of the queue.
 #[tokio::test]
 async fn a_failed_delivery_is_parked_while_others_pass_and_is_applied_later() {
     let world = World::new().await;

@@ -85,7 +85,6 @@ async fn a_store_outage_of_any_length_counts_as_one_delivery() {
     assert_eq!(shop.number(DEAD).await, 0);
 }
 
-/// A dead-letter destination that permanently rejects every message.
 struct Refusing;
 
 impl Destination for Refusing {

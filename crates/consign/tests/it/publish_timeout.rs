@@ -56,7 +56,6 @@ impl OutboxStore for OneRow {
     }
 }
 
-/// A destination that accepts messages and never returns an outcome.
 struct Unresponsive;
 
 impl Destination for Unresponsive {

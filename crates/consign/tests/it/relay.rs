@@ -105,7 +105,6 @@ impl Running {
     }
 }
 
-/// Advances the paused clock, without taking real time.
 async fn pass(span: Duration) {
     sleep(span).await;
 }

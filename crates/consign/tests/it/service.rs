@@ -25,7 +25,6 @@ impl Paid {
     }
 }
 
-/// Returns a pool on a new SQLite file with the awards table.
 async fn files() -> (tempfile::TempDir, SqlitePool) {
     let folder = tempfile::tempdir().unwrap();
     let pool = pool(&folder.path().join("shop.db")).await;

@@ -39,7 +39,6 @@ impl Broker {
     }
 }
 
-/// This broker never checks back.
 struct NoOrphan;
 
 impl Orphan for NoOrphan {
@@ -80,7 +79,6 @@ impl HalfMessages for Broker {
     }
 }
 
-/// A database with a table of orders, and a producer.
 struct Shop {
     _folder: tempfile::TempDir,
     pool: SqlitePool,
@@ -209,7 +207,6 @@ async fn a_fenced_transaction_gets_no_marker_and_sends_nothing_to_the_broker() {
     assert_eq!(shop.count("purchase_order").await, 0);
 }
 
-/// The caller commits the transaction itself and reports the result.
 #[tokio::test]
 async fn the_callers_own_commit_is_forwarded_to_the_broker() {
     let shop = Shop::new(Broker::default()).await;

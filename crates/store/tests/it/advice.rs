@@ -44,7 +44,6 @@ impl Doctor {
         schema.apply().await.expect("the migration succeeds");
     }
 
-    /// Returns the findings that report a problem.
     async fn problems(&self) -> Vec<Finding> {
         let outbox = Outbox::new(self.database.clone(), OutboxMapping::default(), "relay-test");
         let inbox = Inbox::new(self.database.clone(), MarkerMapping::default());

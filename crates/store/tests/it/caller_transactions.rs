@@ -150,7 +150,6 @@ fn step(key: &str, version: i64) -> Operation {
     Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..award(key, 1) }
 }
 
-/// Creates one account with zero points.
 async fn account(place: Place) -> Site {
     let site = Site::migrated(place).await;
     site.run("CREATE TABLE points_account (points BIGINT NOT NULL)").await;
@@ -204,7 +203,6 @@ async fn an_operation_that_the_caller_rolls_back_is_not_applied(place: Place) {
     }
 }
 
-/// The caller's earlier writes survive, whatever the result.
 async fn a_rejected_operation_leaves_the_callers_transaction_unchanged(place: Place) {
     for level in LEVELS {
         let site = account(place).await;

@@ -16,7 +16,6 @@ on_every_database!(a_definition_that_reorders_events_is_an_error_until_it_is_rem
 
 const ON_UPDATE: &str = "TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6) ON UPDATE CURRENT_TIMESTAMP(6)";
 
-/// Returns the code, severity and fix of each finding about such columns.
 async fn changing(site: &Site) -> Vec<(&'static str, Severity, String)> {
     let outbox = site.outbox().await;
     let mut findings = outbox.faults().await.unwrap();

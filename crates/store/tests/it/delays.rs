@@ -26,7 +26,6 @@ async fn insert_delayed(site: &Site, id: &str) {
     .await;
 }
 
-/// Rounds `age` to the nearest hour.
 fn hours(age: Duration) -> u64 {
     (age + HOUR / 2).as_secs() / HOUR.as_secs()
 }

@@ -22,7 +22,6 @@ impl Receipt for NoReceipt {
     }
 }
 
-/// A handler that writes nothing.
 struct Nothing;
 
 impl<Tx: InboxTransaction> Handler<Tx> for Nothing {
@@ -31,7 +30,6 @@ impl<Tx: InboxTransaction> Handler<Tx> for Nothing {
     }
 }
 
-/// Returns an operation with business key `key` and event id `event`.
 pub fn award(consumer: &str, key: &str, event: &str) -> Operation {
     Operation {
         consumer: consumer.into(),
@@ -45,13 +43,11 @@ pub fn award(consumer: &str, key: &str, event: &str) -> Operation {
     }
 }
 
-/// Makes `operation` the first version of `aggregate`.
 pub fn first_step(operation: Operation, aggregate: &str) -> Operation {
     let guard = Guard { aggregate: aggregate.into(), step: Step::Sequential { version: 1, first: 1 } };
     Operation { guard: Some(guard), ..operation }
 }
 
-/// Processes the operations as one batch and returns their results.
 pub async fn process<S: InboxStore>(
     store: S,
     operations: Vec<Operation>,

@@ -31,7 +31,6 @@ fn ada() -> Audit {
     Audit { actor: "ada".into(), detail: Some("ticket 7".into()) }
 }
 
-/// Returns the audit log, one line per action.
 async fn audits(site: &Site) -> Vec<String> {
     site.lines("SELECT CONCAT_WS('|', actor, action, subject, detail) FROM consign_audit ORDER BY id").await
 }

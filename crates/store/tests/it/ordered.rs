@@ -10,7 +10,6 @@ use crate::site::{Place, Site};
 
 on_every_database!(the_requirements_of_ordering_are_reported, blocked_aggregates_are_reported);
 
-/// Settings without partitions, in which a dead event blocks its aggregate.
 pub const BLOCK: OrderSettings = OrderSettings { partitions: 0, dead: DeadHead::Block };
 
 async fn migrated(place: Place) -> Site {

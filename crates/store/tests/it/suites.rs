@@ -38,15 +38,12 @@ suites! {
         mapped_sqlite_ordered_texts SQLITE TEXTS;
 }
 
-/// The database and table layout under test.
 #[derive(Clone, Copy)]
 struct Tables {
     place: Place,
     /// `None` for the minimal tables.
     payload: Option<PayloadColumn>,
-    /// Whether the tables support ordered mode.
     order: bool,
-    /// Whether sent rows are deleted.
     on_sent: OnSent,
     words: Words,
 }
@@ -67,7 +64,6 @@ impl Tables {
     const ENUM: Self = Self { words: Words::Enum, ..Self::ORDERED };
     const NUMBERS: Self = Self { words: Words::Numbers, ..Self::ORDERED };
 
-    /// Returns whether the tables have the optional columns.
     fn full(self) -> bool {
         self.payload.is_some()
     }

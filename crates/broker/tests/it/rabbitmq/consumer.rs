@@ -56,7 +56,6 @@ async fn publish_event(fixture: &Fixture, id: &str) {
     assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
 }
 
-/// Receives and requeues the message `times` times.
 async fn hand_back(fixture: &Fixture, times: u32) -> RabbitMqSource {
     let mut source = fixture.source(1);
     for count in 1..=times {
@@ -95,7 +94,6 @@ async fn a_quorum_queue_without_a_declared_limit_has_the_default_of_its_brokers_
     assert_eq!((untouched.ready().await, since.ready().await), (0, 0));
 }
 
-/// RabbitMQ drops a dead letter that its dead-letter exchange routes back to the same queue.
 #[tokio::test]
 async fn a_dead_letter_routed_back_to_its_own_queue_is_dropped() {
     for server in Server::BOTH {
@@ -132,7 +130,6 @@ async fn a_lost_connection_counts_as_a_delivery_on_a_quorum_queue() {
     }
 }
 
-/// Classic queues do not count deliveries. They only set `redelivered`.
 #[tokio::test]
 async fn a_classic_queue_reports_only_the_redelivered_flag() {
     for server in Server::BOTH {

@@ -25,7 +25,6 @@ async fn check(topology: &Topology, server: Server) -> Vec<Finding> {
     topology.check(&server.connect()).await
 }
 
-/// Returns the codes of the findings that report a problem.
 fn problem_codes(findings: &[Finding]) -> Vec<&str> {
     findings.iter().filter(|finding| finding.severity > Severity::Fine).map(|finding| finding.code).collect()
 }
@@ -164,7 +163,6 @@ async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
     }
 }
 
-/// One queue is bound to two exchanges, one of which routes by headers.
 #[tokio::test]
 async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
     for server in Server::ALL {

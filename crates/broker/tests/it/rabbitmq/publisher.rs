@@ -156,7 +156,6 @@ async fn an_oversized_message_is_isolated_and_the_other_messages_are_confirmed()
     assert!(rejected[0].1.contains("406"), "{}", rejected[0].1);
 }
 
-/// When the limit is known, the message is not sent at all.
 #[tokio::test]
 async fn a_message_over_the_brokers_default_size_is_rejected_unsent() {
     let fixture = Fixture::new(Server::V4, "classic").await;
@@ -239,7 +238,6 @@ async fn a_missing_exchange_is_reported_in_quarantine_and_affects_no_other_desti
     }
 }
 
-/// The new channel has a different incarnation.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
     for server in Server::BOTH {

@@ -10,13 +10,11 @@ use consign_core::ports::{Lane, Source};
 use super::fixture::{Fixture, Server, unique};
 use crate::events::{ack, event, eventually, next, retry};
 
-/// Returns a topology of one quorum queue with this delivery limit.
 fn topology(name: &str, delivery_limit: Option<i64>) -> Topology {
     let queue = Queue { delivery_limit, ..Queue::durable(name, QueueKind::Quorum) };
     Topology { exchanges: Vec::new(), queues: vec![queue] }
 }
 
-/// Declares the queue as another application would.
 async fn declare(side: &Channel, name: &str, delivery_limit: Option<i64>) {
     let mut arguments = FieldTable::new().with("x-queue-type", "quorum");
     if let Some(limit) = delivery_limit {
@@ -206,7 +204,6 @@ async fn a_graceful_stop_leaves_the_backlog_in_its_order() {
     }
 }
 
-/// The source is dropped when its task is cancelled.
 #[tokio::test]
 async fn a_source_that_is_dropped_leaves_the_backlog_in_its_order() {
     for (server, arguments) in quorum_queues() {

@@ -21,7 +21,6 @@ struct RabbitMq {
 }
 
 impl BrokerFixture for RabbitMq {
-    /// The server, and the type of the queue.
     type Kind = (Server, &'static str);
     type Destination = RabbitMqDestination;
     type Source = RabbitMqSource;

@@ -78,7 +78,6 @@ impl World {
         RocketMqSource::start(self.options()).await.unwrap()
     }
 
-    /// Restores the state before `topology apply`.
     pub async fn delete_group(&self) {
         self.fixture.admin.delete_group(&self.group).await.unwrap();
     }
@@ -172,7 +171,6 @@ async fn a_source_survives_lost_connections_and_its_receipts_stay_valid() {
     within("the close", source.close()).await;
 }
 
-/// The next message of a group waits for its predecessor, even while that one keeps failing.
 #[tokio::test]
 async fn an_ordered_group_keeps_its_order_around_a_message_that_fails() {
     let world = World::new(true).await;
@@ -245,7 +243,6 @@ async fn a_source_takes_the_tags_of_its_filter() {
     assert_silent(&mut source).await;
 }
 
-/// The dead letter is committed to the database before the message is moved.
 #[tokio::test]
 async fn a_dead_letter_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
     let world = World::new(false).await;
@@ -267,7 +264,6 @@ async fn a_dead_letter_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
     .await;
 }
 
-/// The broker itself dead-letters a message that reaches the group's delivery limit.
 #[tokio::test]
 async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     let world = World::new(false).await;
@@ -301,7 +297,6 @@ async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     assert_eq!(reported().await, None);
 }
 
-/// A store that is used only to commit dead letters.
 #[derive(Clone, Copy, Debug)]
 struct Recording;
 

@@ -169,7 +169,6 @@ async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
     }
 }
 
-/// A message waits for its predecessor in the group, and does not overtake it if the predecessor fails.
 #[tokio::test]
 async fn messages_behind_an_unconfirmed_one_in_their_group_are_not_sent() {
     let fixture = Arc::new(Fixture::new(TopicKind::Fifo).await);

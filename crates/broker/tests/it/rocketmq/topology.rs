@@ -14,7 +14,6 @@ fn topic(kind: TopicKind) -> Topic {
     Topic { name: unique("topic"), kind, queues: 2 }
 }
 
-/// A FIFO topic with its consumer group, and a normal topic.
 fn topology() -> Topology {
     let (fifo, normal) = (topic(TopicKind::Fifo), topic(TopicKind::Normal));
     let subscriptions = vec![Subscription { topic: fifo.name.clone(), filter: Filter::All }];

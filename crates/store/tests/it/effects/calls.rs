@@ -66,7 +66,6 @@ pub async fn write(site: &Site, outbox: &Outbox, id: &str, payload: &str) {
     .await;
 }
 
-/// The result of one attempt.
 #[derive(Debug)]
 pub struct Called {
     /// The idempotency key of the request, if one was sent.

@@ -41,13 +41,11 @@ on_every_database!(
 /// More events than fit into one statement.
 const EVENTS: usize = 300;
 
-/// The type of the id column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
     Number,
     /// A UUID in 16 bytes, as written by `UUID_TO_BIN` or similar.
     Bytes(UuidBytes),
-    /// MariaDB's `UUID` type.
     Uuid,
     /// Text in the usual default collation.
     Char,
@@ -188,7 +186,6 @@ impl Shop {
     }
 }
 
-/// A value as the store binds it.
 enum Bound {
     Number(i64),
     Bytes(Vec<u8>),
@@ -282,7 +279,6 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
             assert_eq!(logged, shop.names(numbers).into_iter().collect(), "{form:?} {outcome}");
         }
 
-        // Operator actions.
         let audit = Audit { actor: "ada".into(), detail: None };
         let dead = outbox.dead(&DeadFilter::default()).await.unwrap();
         let listed: Vec<_> = dead.into_iter().map(|event| event.event_id).collect();
@@ -311,7 +307,6 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
             shop.site.lines("SELECT subject FROM consign_audit WHERE action = 'event_replay' ORDER BY id");
         assert_eq!(subjects.await, shop.names([10, 11]), "{form:?}");
 
-        // A paged scan, and a purge in steps.
         let (mut walked, mut after) = (0, None);
         loop {
             let page = outbox.replay_page(&ReplayFilter::default(), after.as_deref(), 90).await.unwrap();
@@ -342,7 +337,6 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
 
 async fn an_ordered_relay_works_with_every_id_type(place: Place) {
     for form in Form::all(place) {
-        // With the index of aggregates, and without it.
         for shop in [Shop::open(place, form).await, Shop::unmigrated(place, form).await] {
             shop.insert(60, 10).await;
             let outbox = shop.outbox.ordered(OrderSettings { partitions: 0, dead: DeadHead::Block });
@@ -568,7 +562,6 @@ fn rows_read(step: &MySqlRow) -> u64 {
     number.expect("the plan has a row estimate").unwrap_or(0)
 }
 
-/// Renders a SQL file for the shop's table.
 fn rendered(shop: &Shop, file: &str, words: &[&str]) -> String {
     let present: BTreeSet<String> = words.iter().map(|&word| word.to_owned()).collect();
     let quote = if matches!(shop.site, Site::File(_)) { '"' } else { '`' };

@@ -22,7 +22,6 @@ on_every_database!(
     a_table_with_other_column_names_is_mapped_not_extended,
 );
 
-/// Returns the outbox with these status values mapped.
 async fn outbox(site: &Site, words: &[(&str, &str)]) -> Outbox {
     let statuses = Statuses::new(words.iter().copied()).expect("valid statuses");
     Outbox::new(site.database().await, OutboxMapping::default().with_statuses(statuses), "relay-test")
@@ -129,7 +128,6 @@ async fn unclaimable_rows_are_reported_and_the_fix_works(place: Place) {
     }
 }
 
-/// Covers `dead`, `replay`, `purge` and `status`.
 async fn operator_commands_work_with_mapped_statuses(place: Place) {
     let numbers = [("NEW", "0"), ("SENDING", "1"), ("SENT", "2"), ("DEAD", "3"), ("DISCARDED", "4")];
     let texts = [("NEW", "pending"), ("SENDING", "processing"), ("SENT", "done"), ("DEAD", "failed")];

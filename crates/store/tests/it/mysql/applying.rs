@@ -49,7 +49,6 @@ async fn points(server: Server) -> Bench {
     bench
 }
 
-/// Begins a transaction as the application's own pool would.
 async fn own(bench: &Bench, level: &str) -> sqlx::Transaction<'static, MySql> {
     let mut connection = bench.pool.acquire().await.expect("a connection");
     let set = format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}");

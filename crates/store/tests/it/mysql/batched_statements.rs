@@ -95,7 +95,6 @@ async fn run_sequentially(
     (matched, found)
 }
 
-/// A seeded random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -226,7 +225,6 @@ async fn random_batches_match_sequential_execution(server: Server) {
     );
 }
 
-/// Checks that each statement of the randomized test really is batched.
 async fn a_hundred_operations_take_few_statements(server: Server) {
     let bench = bench(server).await;
     bench.run("DELETE FROM account").await;

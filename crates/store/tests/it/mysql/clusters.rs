@@ -16,7 +16,6 @@ const REFUSALS: [(&str, u16, &str); 2] = [
     ("42000", 1235, "This version of MariaDB doesn''t yet support ''GET_LOCK in cluster (WSREP_ON=ON)''"),
 ];
 
-/// Returns a schema whose server fails every named-lock statement with this error.
 async fn schema(bench: &Bench, (state, number, text): (&str, u16, &str)) -> Schema {
     let signal = format!("SIGNAL SQLSTATE '{state}' SET MYSQL_ERRNO = {number}, MESSAGE_TEXT = '{text}'");
     let refuse = move |statement: &str| statement.contains("_LOCK(").then(|| signal.clone());

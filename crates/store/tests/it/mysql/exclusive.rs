@@ -72,7 +72,6 @@ fn all_sent(claims: Vec<Claim>) -> SettleBatch {
     SettleBatch { settlements: claims.into_iter().map(sent).collect(), repeat: false }
 }
 
-/// Status and attempts of each row.
 async fn rows(site: &Site) -> String {
     site.lines("SELECT CONCAT(status, attempts) FROM outbox_event ORDER BY event_id").await.join(" ")
 }

@@ -16,7 +16,6 @@ on_both_servers!(
     a_search_without_an_index_reads_only_the_newest_rows,
 );
 
-/// How a statement reads its table.
 enum Access {
     /// Uses this index and does not sort.
     Index(&'static str),
@@ -259,7 +258,6 @@ pub fn bare(text: &str) -> String {
     text.lines().map(|line| line.split("--").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
 }
 
-/// Creates 10,000 pending, 1,000 claimed and 10,000 sent rows.
 async fn filled(server: Server) -> Bench {
     let bench = Bench::migrated_for_order(server, PayloadColumn::Json).await;
     Schema::new(bench.database()).with_operations().with_effects().with_requests().apply().await.unwrap();
@@ -392,7 +390,6 @@ async fn the_claim_locks_one_row_for_a_limit_of_one(server: Server) {
     }
 }
 
-/// An aggregate with thousands of rows must cost no more than a small one.
 async fn an_ordered_claim_reads_a_bounded_number_of_rows(server: Server) {
     const LONG: i64 = 5_000;
     const LIMIT: i64 = 16;

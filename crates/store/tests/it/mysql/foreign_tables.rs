@@ -120,7 +120,6 @@ async fn millisecond_timestamps_are_accepted(server: Server) {
     assert!(found[0].text.contains("whole seconds"), "{found:#?}");
 }
 
-/// `doctor` and `migrate` must accept an updatable view.
 async fn an_updatable_view_works_as_an_outbox(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     bench.run("RENAME TABLE outbox_event TO message").await;
@@ -241,7 +240,6 @@ async fn tables_of_public_projects_work_after_the_suggested_fixes(server: Server
 const ROWS_FILE: &str = include_str!("../../../src/mysql/sql/untaken_rows.sql");
 const WORD_FILE: &str = include_str!("../../../src/mysql/sql/untaken_word.sql");
 
-/// The number of entries read must not grow with the table.
 async fn finding_unclaimable_rows_does_not_scan_a_large_table(server: Server) {
     const ROWS: i64 = 40_000;
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;

@@ -35,7 +35,6 @@ async fn hold(outbox: &OrderedOutbox, relay: &str) -> usize {
     outbox.hold_partitions(relay, LONG).await.expect("the query succeeds").partitions.len()
 }
 
-/// Inserts one event for each of `aggregates` aggregates.
 async fn fill(bench: &Bench, aggregates: u32) {
     let values: Vec<String> = (0..aggregates)
         .map(|number| format!("('{number}', '{number}', 'T', '{{}}', NOW(6) - INTERVAL 1 SECOND)"))
@@ -148,7 +147,6 @@ async fn a_killed_relays_partitions_are_taken_when_its_lease_ends(server: Server
     eventually(PATIENCE, || async { hold(&other, "other").await == 16 }).await;
 }
 
-/// Another relay's rebalance waits until a claim in progress has committed.
 async fn a_partition_is_not_reassigned_during_a_claim(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let (holder, other) = (ordered(&bench), ordered(&bench));

@@ -11,7 +11,6 @@ use crate::mysql::server::Bench;
 /// Rewrites a statement, or returns `None` to leave it unchanged.
 type Change = dyn Fn(&str) -> Option<String> + Send + Sync;
 
-/// Connects to the test's database through the rewriting proxy.
 pub async fn database(
     bench: &Bench,
     change: impl Fn(&str) -> Option<String> + Send + Sync + 'static,

@@ -59,7 +59,6 @@ mod tls_and_privileges {
         findings.into_iter().find(|finding| finding.code == "session-encryption").expect("the finding exists")
     }
 
-    /// Covers `MySqlSslMode::VerifyIdentity` and `tls_ca_file`.
     #[test]
     fn tls_verification_accepts_only_the_genuine_server() {
         consign_conformance::waiting::run(async {

@@ -189,12 +189,10 @@ async fn an_unconfirmed_transaction_backs_off_and_keeps_its_age(server: Server) 
     assert_eq!((old[0].attempts, first, second), (2, 59, 119));
 }
 
-/// Unwraps a page in which every row is readable.
 fn readable(page: Result<Vec<Result<Unconfirmed, StoreError>>, StoreError>) -> Vec<Unconfirmed> {
     page.expect("a page").into_iter().collect::<Result<_, _>>().expect("readable rows")
 }
 
-/// A row corrupted by hand is reported with its key and postponed like the others.
 async fn a_broken_row_does_not_block_other_transactions(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let markers = markers(&bench, Duration::ZERO, MessageCopy::UntilConfirmed);

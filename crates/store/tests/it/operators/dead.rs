@@ -14,7 +14,6 @@ use super::{ada, audits, message};
 use crate::site::{Place, Site};
 
 const HOUR: Duration = Duration::from_hours(1);
-/// Two dates in the past.
 const FIRST: &str = "'2026-01-01 00:00:00.000000'";
 const SECOND: &str = "'2026-01-02 00:00:00.000000'";
 

@@ -29,7 +29,6 @@ fn step(key: &str, version: i64) -> Operation {
     Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..paid(key, 1) }
 }
 
-/// Creates a file with one account, and an inbox on that file.
 async fn points() -> (File, Inbox) {
     let file = File::migrated().await;
     file.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;

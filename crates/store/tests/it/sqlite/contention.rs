@@ -50,7 +50,6 @@ async fn relays_and_a_producer_never_meet_a_locked_database() {
     assert_eq!(file.number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1").await, EVENTS);
 }
 
-/// While a handler holds the write lock, a claim must report contention instead of hanging.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_claim_beside_an_open_handler_is_contended_and_then_succeeds() {
     let file = File::migrated().await;
@@ -80,7 +79,6 @@ async fn status_does_not_wait_for_a_writer() {
     tx.rollback().await.unwrap();
 }
 
-/// An idle relay polls without the write lock, so it blocks no writer.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_claim_and_an_idle_sweep_take_no_lock() {
     let file = File::migrated().await;

@@ -242,7 +242,6 @@ fn declared(sql: &str) -> Statement {
     Statement::parse(sql, ["id", "amount"], ExpectRows::Any).unwrap()
 }
 
-/// Each run must behave as a separate statement would, in order.
 #[tokio::test]
 async fn a_statement_runs_once_for_each_operation() {
     let file = File::migrated().await;

@@ -26,7 +26,6 @@ const PATH: &str = "CONSIGN_TEST_SQLITE_PATH";
 /// The number of events or operations per test.
 const TOTAL: i64 = 240;
 const WORKERS: usize = 3;
-/// A key whose operation always fails.
 const POISON: &str = "poison";
 
 /// Runs the role named in the environment until killed. Does nothing if no role is set.
@@ -91,7 +90,6 @@ fn award(key: String) -> Operation {
     }
 }
 
-/// Every worker processes every key over and over.
 async fn consume(inbox: Inbox) {
     let process = Process::new(inbox);
     for key in (0..TOTAL).cycle() {
@@ -103,7 +101,6 @@ async fn consume(inbox: Inbox) {
     }
 }
 
-/// Processes every key in overlapping batches, each with one operation that always fails.
 async fn consume_batches(inbox: Inbox) {
     let process = Process::new(inbox);
     for first in (0..TOTAL).step_by(7).cycle() {
