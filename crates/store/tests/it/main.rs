@@ -1,4 +1,4 @@
-//! The stores against real servers and files.
+//! Integration tests of the stores, against real servers and SQLite files.
 
 /// Expands behaviours that take a [`Place`](crate::site::Place) into one test for each database.
 macro_rules! on_every_database {
@@ -33,20 +33,20 @@ macro_rules! on_both_servers {
 }
 
 mod advice;
-mod callers;
+mod caller_transactions;
 mod changing_columns;
 mod delays;
+mod deliveries;
+mod duplicate_ids;
 mod effects;
-mod hostile;
-mod losses;
+mod foreign_schemas;
+mod idempotent_requests;
 mod mysql;
-mod once;
 mod operators;
 mod ordered;
 mod oversize;
-mod repeated_ids;
 mod site;
+mod sql_injection;
 mod sqlite;
-mod strangers;
 mod suites;
 mod table_names;

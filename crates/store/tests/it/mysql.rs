@@ -1,18 +1,21 @@
-//! MySQL and MariaDB. Every test runs on both, in a database that no other test has at the time. The servers are named by
-//! `CONSIGN_TEST_MYSQL_URL` and `CONSIGN_TEST_MARIADB_URL`, which must be allowed to create databases.
+//! MySQL and MariaDB. Every test runs on both, with exclusive use of a database. `CONSIGN_TEST_MYSQL_URL` and
+//! `CONSIGN_TEST_MARIADB_URL` must name accounts that can create databases.
 
 mod append;
 mod applying;
+mod batched_statements;
 mod bookmark;
+mod clusters;
 mod connection;
-mod each;
 mod errors;
 mod exclusive;
 pub mod files;
 mod findings;
+mod foreign_markers;
+mod foreign_tables;
+mod foreign_values;
 mod handlers;
 mod inbox;
-mod losses;
 mod online_migration;
 mod ordered;
 mod outbox;
@@ -20,11 +23,13 @@ mod parking;
 mod partitions;
 mod purge;
 mod race;
+mod rejected_rows;
+mod rewriting_proxy;
 mod rows;
 mod schema;
 mod security;
 pub mod server;
+mod server_settings;
 pub mod shelf;
-mod strangers;
 mod time;
 mod transaction;

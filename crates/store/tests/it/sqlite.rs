@@ -1,17 +1,17 @@
-//! SQLite. Every test makes a file of its own.
+//! SQLite. Every test creates its own file.
 
 mod append;
 mod applying;
 mod contention;
+mod durability;
 pub mod file;
 mod findings;
 mod inbox;
-mod losses;
 mod marking;
 mod opening;
 mod processes;
+mod rejected_rows;
 mod schema;
 mod security;
 mod statements;
-mod strangers;
 mod transaction;

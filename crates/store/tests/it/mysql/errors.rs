@@ -7,14 +7,14 @@ use consign_core::ports::{InboxStore, InboxTransaction, ParkDelivery, ParkReason
 use consign_store::mapping::MarkerMapping;
 use consign_store::mysql::{Inbox, PayloadColumn};
 
+use crate::mysql::rewriting_proxy;
 use crate::mysql::server::{Bench, Server};
-use crate::mysql::strangers::impostor;
 
 on_both_servers!(
     nothing_runs_after_an_unknown_error_that_ended_the_transaction,
     an_unknown_error_while_connecting_is_an_outage,
-    a_message_is_blamed_for_a_failure_to_park_only_if_the_table_accepts_another,
-    a_real_lock_wait_is_not_blamed_on_a_message,
+    a_failure_to_park_is_attributed_to_the_message_only_if_the_table_accepts_another,
+    a_lock_wait_timeout_is_not_attributed_to_a_message,
 );
 
 const UNKNOWN: &str = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 7777";
@@ -25,7 +25,7 @@ async fn nothing_runs_after_an_unknown_error_that_ended_the_transaction(server: 
     bench.run("CREATE TABLE item (id INT)").await;
     bench.run(&format!("CREATE PROCEDURE roll_back() BEGIN ROLLBACK; {UNKNOWN}; END")).await;
     let ends = |statement: &str| (statement == "DELETE FROM item").then(|| "CALL roll_back()".to_owned());
-    let inbox = Inbox::new(impostor::database(&bench, ends).await, MarkerMapping::default());
+    let inbox = Inbox::new(rewriting_proxy::database(&bench, ends).await, MarkerMapping::default());
     let mut tx = inbox.begin().await.unwrap();
 
     let first = tx.execute("DELETE FROM item", &[]).await;
@@ -39,14 +39,14 @@ async fn nothing_runs_after_an_unknown_error_that_ended_the_transaction(server: 
 async fn an_unknown_error_while_connecting_is_an_outage(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let fails = |statement: &str| (statement == "BEGIN").then(|| UNKNOWN.to_owned());
-    let inbox = Inbox::new(impostor::database(&bench, fails).await, MarkerMapping::default());
+    let inbox = Inbox::new(rewriting_proxy::database(&bench, fails).await, MarkerMapping::default());
 
     let begun = inbox.begin().await;
 
     assert!(matches!(&begun, Err(StoreError::Unavailable(text)) if text.contains("7777")), "{begun:?}");
 }
 
-async fn a_message_is_blamed_for_a_failure_to_park_only_if_the_table_accepts_another(server: Server) {
+async fn a_failure_to_park_is_attributed_to_the_message_only_if_the_table_accepts_another(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let parked = ParkDelivery {
         consumer: "points",
@@ -72,7 +72,7 @@ async fn a_message_is_blamed_for_a_failure_to_park_only_if_the_table_accepts_ano
     assert_eq!(bench.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 0);
 }
 
-async fn a_real_lock_wait_is_not_blamed_on_a_message(server: Server) {
+async fn a_lock_wait_timeout_is_not_attributed_to_a_message(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     bench.run("CREATE TABLE item (id INT PRIMARY KEY); INSERT INTO item VALUES (1)").await;
     let mut holder = bench.begin().await;
