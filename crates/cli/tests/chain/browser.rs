@@ -1,4 +1,5 @@
-//! The dashboard in Chromium. It needs no server, and leaves the screenshots of `docs/operations/dashboard.md` behind.
+//! Tests the dashboard in Chromium, and takes the screenshots for `docs/operations/dashboard.md`. Needs no
+//! server.
 
 mod driver;
 
@@ -12,9 +13,9 @@ use driver::Browser;
 
 const TOKEN: &str = "the-token-of-mei";
 
-/// One browser for all of it, since its start costs more than the rest.
+/// All steps share one browser, because starting it takes longer than the steps.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_works_by_keys_on_a_phone_without_script_and_among_markup() {
+async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escapes_html() {
     let site = Site::on_sqlite_and_embedded().await;
     site.config_with("mei.token", |_| TOKEN.into());
     site.configure(&format!(
@@ -30,11 +31,11 @@ async fn an_operator_works_by_keys_on_a_phone_without_script_and_among_markup() 
 
     sign_in(&browser, &format!("{home}/dead")).await;
     browser.shows("Show list: ").await;
-    keys_lead_everywhere(&browser).await;
-    numbers_live_in_the_seventh_tab(&browser, &site, &home).await;
-    choices_stay_and_fit_a_phone(&browser, &home).await;
+    navigate_by_keyboard(&browser).await;
+    check_live_updates_in_the_seventh_tab(&browser, &site, &home).await;
+    check_saved_settings_and_phone_layout(&browser, &home).await;
 
-    // Over plain http to a name, a browser says nothing but `Origin` about where a form was.
+    // Over plain HTTP to a host name, `Origin` is the only header that identifies the source of a form.
     drain(program).await;
     let home = format!("{}/ops", home.replace("127.0.0.1", "consign.test"));
     let program = Child::start(
@@ -43,8 +44,8 @@ async fn an_operator_works_by_keys_on_a_phone_without_script_and_among_markup() 
         &[("CONSIGN__DASHBOARD__LISTEN", &address), ("CONSIGN__DASHBOARD__URL", &home)],
     );
     Client::of(&program).await;
-    letters_are_requeued_without_script(&browser, &site, &home).await;
-    markup_stays_text(&browser, &site, &home).await;
+    requeue_without_javascript(&browser, &site, &home).await;
+    check_html_escaping(&browser, &site, &home).await;
     drop(program);
     browser.shows("These numbers are out of date").await;
 }
@@ -56,7 +57,7 @@ async fn sign_in(browser: &Browser, url: &str) {
     browser.shows("mei · operator").await;
 }
 
-async fn keys_lead_everywhere(browser: &Browser) {
+async fn navigate_by_keyboard(browser: &Browser) {
     browser.press("gc").await;
     browser.shows("order:42:paid").await;
     browser.press("j\n").await;
@@ -67,7 +68,7 @@ async fn keys_lead_everywhere(browser: &Browser) {
     browser.photograph("event").await;
 }
 
-async fn numbers_live_in_the_seventh_tab(browser: &Browser, site: &Site, home: &str) {
+async fn check_live_updates_in_the_seventh_tab(browser: &Browser, site: &Site, home: &str) {
     let mut tabs = Vec::new();
     for _ in 0..6 {
         tabs.push(browser.devtools("Target.createTarget", json!({ "url": home, "newWindow": true })).await);
@@ -90,7 +91,7 @@ async fn numbers_live_in_the_seventh_tab(browser: &Browser, site: &Site, home: &
     }
 }
 
-async fn choices_stay_and_fit_a_phone(browser: &Browser, home: &str) {
+async fn check_saved_settings_and_phone_layout(browser: &Browser, home: &str) {
     browser.click("#language").await;
     browser.shows("审计").await;
     browser.click("#theme").await;
@@ -106,7 +107,7 @@ async fn choices_stay_and_fit_a_phone(browser: &Browser, home: &str) {
     browser.resize(1200, 720).await;
 }
 
-async fn letters_are_requeued_without_script(browser: &Browser, site: &Site, home: &str) {
+async fn requeue_without_javascript(browser: &Browser, site: &Site, home: &str) {
     browser.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": true })).await;
     sign_in(browser, &format!("{home}/dead")).await;
     assert_eq!(
@@ -127,12 +128,12 @@ async fn letters_are_requeued_without_script(browser: &Browser, site: &Site, hom
     assert_eq!(
         (site.points(55).await, site.audit().await.len()),
         (30, 4),
-        "one try, three requeues, and nothing by Enter"
+        "expected one dry run, three requeues, and no action from the Enter key"
     );
     browser.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": false })).await;
 }
 
-async fn markup_stays_text(browser: &Browser, site: &Site, home: &str) {
+async fn check_html_escaping(browser: &Browser, site: &Site, home: &str) {
     const MARKUP: &str =
         "\"'></title></pre><img class=x src=//x.test onerror=alert(1)><script class=x>alert(1)</script>";
     let sql = |text: &str| format!("'{}'", text.replace('\'', "''"));
@@ -178,6 +179,6 @@ async fn markup_stays_text(browser: &Browser, site: &Site, home: &str) {
         assert_eq!(browser.until("document.querySelectorAll('.x, [onerror]').length").await, 0, "{page}");
     }
 
-    // Whatever the policy had to stop, and every request that failed, would stand here.
+    // Content Security Policy violations and failed requests would appear in this log.
     assert_eq!(browser.call("/se/log", json!({ "type": "browser" })).await, json!([]));
 }

@@ -12,7 +12,7 @@ use crate::harness::{Child, Config, World, text};
 const DEADLINE: Duration = Duration::from_mins(1);
 const HOUR: i64 = 3_600;
 
-/// Compiles the library that moves the clock of a process it is preloaded into. Whoever links Rust programs has `cc`.
+/// Compiles the preload library that shifts a process's clock. `cc` is available because Rust links with it.
 fn shifted_clock(world: &World) -> PathBuf {
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chain/shifted_clock.c");
     let library = world.folder.path().join("shifted_clock.so");
@@ -23,7 +23,7 @@ fn shifted_clock(world: &World) -> PathBuf {
     library
 }
 
-/// A relay and the clock that it sees.
+/// A relay with a shifted clock.
 struct Shifted {
     relay: Child,
     name: &'static str,
@@ -45,19 +45,19 @@ impl Shifted {
         std::fs::write(&self.shift, seconds.to_string()).unwrap();
     }
 
-    /// How many attempts of this relay came to this end.
+    /// Returns the number of this relay's attempts with the given outcome.
     async fn ended(&self, world: &World, outcome: &str) -> i64 {
         let query = "SELECT COUNT(*) FROM (SELECT relay, outcome FROM consign_attempt
                      UNION ALL SELECT consign_sent_by, 'confirmed' FROM outbox_event) AS ended WHERE relay LIKE";
         world.number(&format!("{query} '{}%' AND outcome = '{outcome}'", self.name)).await
     }
 
-    /// Stops it; what it wrote at last tells which clock it saw.
+    /// Stops the relay, and checks the clock shift against the timestamp of its last log line.
     async fn end(mut self, world: &World) {
         self.relay.terminate();
         assert!(self.relay.wait(DEADLINE).await.success(), "{}", self.relay.log());
         let log = self.relay.log();
-        let last = log.lines().last().expect("the relay says that it drains");
+        let last = log.lines().last().expect("the relay logs its drain");
         let moment = last.get(.."2026-01-31T23:59:59".len()).expect("a line begins with the time");
         let ahead = world.number(&format!("SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), '{moment}')")).await;
         assert!(
@@ -68,7 +68,7 @@ impl Shifted {
     }
 }
 
-/// Leases that no slow machine outlives, and a sweep each second.
+/// Returns a config that sweeps every second, with leases long enough for a slow machine.
 fn unhurried(world: &World) -> Config {
     world
         .config()
@@ -79,7 +79,7 @@ fn unhurried(world: &World) -> Config {
         .set("destination.main.queue.1.bindings", r#"["nothing"]"#)
 }
 
-/// Rows under a lease that ended a second ago, each for one sweep to find, until both relays swept one.
+/// Inserts rows with expired leases, one at a time, until each relay has recovered at least one.
 async fn sweep_by_both(world: &World, relays: [&Shifted; 2], first: u32) -> u32 {
     let mut next = first;
     let swept = async || {
@@ -98,8 +98,9 @@ async fn sweep_by_both(world: &World, relays: [&Shifted; 2], first: u32) -> u32 
     next
 }
 
-/// mlflow/mlflow#25199 and others: one relay's clock is set an hour ahead while it runs, and one's an hour back. Nobody takes over a
-/// lease that runs, ended ones are taken over by both, nothing is sent before it is due, and nothing waits for an hour.
+/// mlflow/mlflow#25199 and others. One relay's clock jumps an hour ahead and another's an hour back. Valid
+/// leases must stay untouched, both relays must recover expired leases, and no event may be sent early or an
+/// hour late.
 #[tokio::test(flavor = "multi_thread")]
 async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_is_right() {
     const HELD: u32 = 20;
@@ -109,7 +110,8 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     let (proxy, through) = world.proxy().await;
     world.prepare(unhurried(&world));
 
-    // The first one holds leases and hears of no confirm, nor of heartbeats, which it must not miss.
+    // The first relay keeps its leases because the proxy withholds confirms. A long heartbeat keeps its
+    // connection open.
     let through = format!("{through}?heartbeat=60");
     let right = Shifted::start(&world, &library, "right", unhurried(&world).broker(through));
     let connected = async || right.relay.log().contains("destination is available");
@@ -117,7 +119,7 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     proxy.set(Direction::ToClient, Flow::Hold);
     world.insert_many(HELD).await;
     let leased = async || world.count("SENDING").await == i64::from(HELD);
-    world.eventually(DEADLINE, "the right relay has its leases", leased).await;
+    world.eventually(DEADLINE, "the relay with the correct clock holds its leases", leased).await;
     let held = format!(
         "SELECT SUM(CRC32(CONCAT(event_id, lease_token, locked_until))) FROM outbox_event
          WHERE status = 'SENDING' AND event_id <= 'e-{HELD:06}'"
@@ -131,10 +133,10 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     ahead.set(HOUR);
     behind.set(-HOUR);
     let next = sweep_by_both(&world, [&ahead, &behind], HELD + 1).await;
-    assert_eq!(world.number(&held).await, before, "the leases that run stay as they are");
+    assert_eq!(world.number(&held).await, before, "valid leases must not change");
     proxy.heal();
 
-    // Now all three work, and some of the events are due only later.
+    // All three relays now publish. Some of the events are scheduled for later.
     let mut orders = next - 1;
     let shared = async || {
         world
@@ -161,7 +163,7 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     world.eventually(DEADLINE, "every row is SENT", sent).await;
 
     let copies = world.assert_sent(orders).await;
-    assert_eq!(repeats(&copies), 0, "nobody published what another one had");
+    assert_eq!(repeats(&copies), 0, "no event may be published twice");
     let swept = next - 1 - HELD;
     for (attempts, rows) in [(1, orders - swept), (2, swept)] {
         let query = format!("SELECT COUNT(*) FROM outbox_event WHERE attempts = {attempts}");

@@ -1,4 +1,4 @@
-//! The commands as people and scripts meet them: exit codes, messages with their fix, JSON, and no secrets anywhere.
+//! The command line: exit codes, error messages and their fixes, JSON output, and redaction of secrets.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ mod halves;
 mod looking;
 mod topologies;
 
-/// The points story under the world's names, as short as it can be.
+/// Returns a minimal config of the points example, with the world's names.
 fn points(world: &World, broker: &str) -> String {
     let name = &world.name;
     format!(
@@ -31,26 +31,24 @@ fn points(world: &World, broker: &str) -> String {
     )
 }
 
-/// The JSON document on stdout.
 pub fn json(output: &Ended) -> Value {
     serde_json::from_str(&output.stdout)
         .unwrap_or_else(|error| panic!("{error}: {}{}", output.stdout, output.stderr))
 }
 
-/// The findings of a code, as JSON objects.
 fn findings(document: &Value, code: &str) -> Vec<Value> {
     let all = document["findings"].as_array().unwrap();
     all.iter().filter(|finding| finding["code"] == code).cloned().collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mistakes_in_a_config_are_reported_with_line_key_value_and_fix() {
+async fn config_errors_are_reported_with_line_key_value_and_fix() {
     const SPANS: &str = "lease_seconds = 60\npublish_deadline_seconds = 40";
     const SHORT_LEASE: &str = "lease_seconds = 6\npublish_deadline_seconds = 5";
     let world = World::unmigrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
-    // What is written wrong, where it is reported, and what the report must say.
-    let mistakes: [(&str, &str, &str, &[&str]); 6] = [
+    // Each case has the edit that breaks the config, the location of the error, and the expected text.
+    let cases: [(&str, &str, &str, &[&str]); 6] = [
         (
             "poll_max_milliseconds = 50",
             "poll_max_millisecond = 50",
@@ -88,7 +86,7 @@ async fn mistakes_in_a_config_are_reported_with_line_key_value_and_fix() {
             &["total", "bind"],
         ),
     ];
-    for (right, wrong, key, words) in mistakes {
+    for (right, wrong, key, words) in cases {
         assert_eq!(good.matches(right).count(), 1, "{right}");
         let bad = good.replace(right, wrong);
         let line = bad[..bad.find(wrong).unwrap()].matches('\n').count() + 1;
@@ -111,7 +109,7 @@ async fn mistakes_in_a_config_are_reported_with_line_key_value_and_fix() {
             }
         }
     }
-    // All mistakes come at once.
+    // All errors are reported in one run.
     let both =
         good.replace(SPANS, SHORT_LEASE).replace("destination = \"main\"\n", "destination = \"mian\"\n");
     let output = run(&["relay"], &write(&world, "both.toml", &both));
@@ -141,7 +139,7 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
     let world = World::unmigrated().await;
     let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
 
-    // The contract's tables are there: columns are added, all nullable.
+    // The minimal tables exist, so the migration only adds nullable columns.
     let before = schema(&world).await;
     let output = run(&["migrate", "--print"], &config);
     assert_eq!(output.code, 0, "{}", output.stderr);
@@ -153,7 +151,7 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
     );
     assert!(!output.stdout.contains("NOT NULL DEFAULT 'NEW'"), "the table exists: {}", output.stdout);
 
-    // Without them, everything is created, the columns consumers compare by included.
+    // Without the tables, the migration creates everything, including the comparison columns.
     world.run("DROP TABLE outbox_event").await;
     world.run("DROP TABLE consumed_operation").await;
     let before = schema(&world).await;
@@ -180,7 +178,7 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
         );
     }
 
-    // What was printed is what a database administrator can run.
+    // The printed SQL must run unchanged.
     sqlx::raw_sql(AssertSqlSafe(output.stdout)).execute(&world.pool).await.unwrap();
     let again = run(&["migrate", "--print"], &config);
     assert_eq!((again.code, again.stdout.as_str()), (0, ""), "{}", again.stderr);
@@ -206,7 +204,7 @@ async fn migrate_may_be_repeated_and_keeps_rows() {
     assert_eq!(world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
 }
 
-/// The indented block after `START TRANSACTION;` in a readme, without its indentation.
+/// Returns the indented block after `START TRANSACTION;` in a README, without its indentation.
 fn statements_of(readme: &str) -> String {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let text = std::fs::read_to_string(folder.join(readme)).unwrap();
@@ -217,8 +215,8 @@ fn statements_of(readme: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_readmes_plain_sql_works_as_written_on_the_contracts_tables() {
-    // The contract's tables, and nothing of consign's own: no migration has run.
+async fn the_readme_sql_works_on_unmigrated_tables() {
+    // Only the minimal tables exist, because no migration has run.
     let world = World::unmigrated().await;
     let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
     must(&["topology", "apply"], &config);
@@ -233,7 +231,7 @@ async fn the_readmes_plain_sql_works_as_written_on_the_contracts_tables() {
         sqlx::raw_sql(AssertSqlSafe(statements_of(readme))).execute(&world.pool).await.unwrap();
 
         world
-            .eventually(SOON, "the points are there and the row is SENT", async || {
+            .eventually(SOON, "the points are awarded and the row is SENT", async || {
                 world.count("SENT").await == 1
                     && world.number("SELECT points FROM points_account WHERE user_id = 7").await
                         == before + 100
@@ -276,7 +274,7 @@ async fn status_counts_what_is_in_the_tables() {
     world
         .run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 100 SECOND, available_at = created_at WHERE event_id = 'NEW-1'")
         .await;
-    // Waiting as its producer wished, so not pending; sent long ago, so not pending either.
+    // Neither a scheduled event nor an old sent event counts as pending.
     world.run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 1 DAY, available_at = NOW(6) + INTERVAL 1 DAY WHERE event_id = 'NEW-2'").await;
     world.run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 2 DAY WHERE status = 'SENT'").await;
     world.run("INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome) VALUES ('e', 't', 'r', NOW(6), 'fenced'), ('f', 't', 'r', NOW(6), 'fenced')").await;
@@ -310,7 +308,7 @@ async fn status_counts_what_is_in_the_tables() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_demo_loses_and_doubles_nothing_while_its_processes_are_killed() {
+async fn the_demo_applies_each_event_once_while_its_processes_are_killed() {
     let output = tokio::task::spawn_blocking(|| call(&["demo", "--events", "300", "--json"])).await.unwrap();
 
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
@@ -324,7 +322,7 @@ async fn the_demo_loses_and_doubles_nothing_while_its_processes_are_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn usage_errors_end_with_two_and_help_with_zero() {
+async fn usage_errors_exit_with_2_and_help_with_0() {
     for wrong in [&["publish"] as &[&str], &["status", "--jsno"], &["topology"], &["demo", "--events", "1"]] {
         let output = call(wrong);
         assert_eq!((output.code, output.stdout.as_str()), (2, ""), "{wrong:?}: {}", output.stderr);
@@ -335,7 +333,7 @@ async fn usage_errors_end_with_two_and_help_with_zero() {
         assert_eq!(output.code, 0, "{help:?}");
         assert!(!output.stdout.is_empty() && output.stderr.is_empty(), "{help:?}: {}", output.stderr);
     }
-    // A relay without a destination, and consumers that nobody declared.
+    // The config has no destination for `relay` and no consumer for `consume`.
     let world = World::unmigrated().await;
     let bare = write(&world, "bare.toml", &beginning(&store_url(&world)));
     for (command, fix) in [("relay", "[destination.NAME]"), ("consume", "[[consumer]]")] {

@@ -1,4 +1,4 @@
-//! What a declared consumer makes of its deliveries: applied once, duplicate, conflict, or put aside with a reason.
+//! The outcomes of a configured consumer: applied, duplicate, conflict or dead-lettered.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,8 @@ use crate::post::{Post, SOON, beginning, cell, must, store_url, write};
 
 const DEAD_LETTER: &str = "dead_letter = { destination = \"main\", key = \"dead\" }\n";
 
-/// The points story: consumers `points-award` and `sms`, each with a queue, and a queue for dead letters.
+/// Returns the points example's config: the consumers `points-award` and `sms`, their queues, and a
+/// dead-letter queue.
 fn story_config(world: &World, store: &str, comparison: &str, dead_letter: &str) -> String {
     let name = &world.name;
     let broker = url(Broker::RabbitMq);
@@ -44,7 +45,7 @@ fn story_config(world: &World, store: &str, comparison: &str, dead_letter: &str)
     .concat()
 }
 
-/// A world with the story's tables, queues and accounts, and what looks into its queues.
+/// The points example's tables, queues and accounts, and a client for the queues.
 struct Story {
     world: World,
     config: PathBuf,
@@ -62,7 +63,7 @@ impl Story {
         Self { world, config, post: Post::open(Broker::RabbitMq).await }
     }
 
-    /// Its log says what became of each delivery.
+    /// Starts the consumers at debug level, which logs the outcome of each delivery.
     fn consume(&self) -> Child {
         Child::start("consume", &self.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
     }
@@ -79,22 +80,23 @@ impl Story {
         self.world.number(&format!("SELECT points FROM points_account WHERE user_id = {user}")).await
     }
 
-    /// Waits until the log holds `count` times what `word` says of a delivery.
-    async fn said(&self, child: &Child, word: &str, count: usize) {
-        let what = format!("{count} deliveries are {word}");
-        let said = || mentions(&child.log(), word);
-        self.world.eventually(SOON, &what, async || said() >= count).await;
-        assert_eq!(said(), count, "{}", child.log());
+    /// Waits until the log contains `word` `count` times.
+    async fn wait_for_log(&self, child: &Child, word: &str, count: usize) {
+        let what = format!("the log contains {word} {count} times");
+        let wait_for_log = || mentions(&child.log(), word);
+        self.world.eventually(SOON, &what, async || wait_for_log() >= count).await;
+        assert_eq!(wait_for_log(), count, "{}", child.log());
     }
 
-    /// Waits until so many deliveries are parked. They are given up only for one that is applied after their first try.
+    /// Waits until `count` deliveries are parked. They are dead-lettered only after another delivery has been
+    /// applied.
     async fn refused(&self, count: usize) {
         let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
         let refused = async || self.world.number(parked).await >= i64::try_from(count).unwrap();
         self.world.eventually(SOON, &format!("{count} deliveries are parked"), refused).await;
     }
 
-    /// Drains the consumers and shows that every delivery of the queue was acknowledged.
+    /// Drains the consumers and asserts that every delivery was acknowledged.
     async fn end(self, mut consumers: Vec<Child>) {
         for consumer in &mut consumers {
             consumer.terminate();
@@ -120,17 +122,17 @@ async fn the_same_key_with_another_amount_is_one_recorded_conflict_whose_count_g
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    story.wait_for_log(&consumer, "processed=Applied", 1).await;
 
     story.send("e-2", &paid(1, 7, 999)).await;
-    story.said(&consumer, "processed=Conflict", 1).await;
+    story.wait_for_log(&consumer, "processed=Conflict", 1).await;
     story.send("e-3", &paid(1, 7, 999)).await;
-    story.said(&consumer, "processed=Conflict", 2).await;
+    story.wait_for_log(&consumer, "processed=Conflict", 2).await;
     story.send("e-4", &paid(1, 7, 5)).await;
-    story.said(&consumer, "processed=Conflict", 3).await;
-    // The first content is still the one that counts.
+    story.wait_for_log(&consumer, "processed=Conflict", 3).await;
+    // The marker still holds the first content.
     story.send("e-5", &paid(1, 7, 100)).await;
-    story.said(&consumer, "processed=Duplicate", 1).await;
+    story.wait_for_log(&consumer, "processed=Duplicate", 1).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', consumer_name, business_key, existing, comparison, existing_event_id, event_id, \
                 count) ORDER BY comparison SEPARATOR '\\n') FROM consign_conflict";
@@ -139,16 +141,16 @@ async fn the_same_key_with_another_amount_is_one_recorded_conflict_whose_count_g
     assert_eq!(rows, format!("{key}|user_id=7, amount=5|e-1|e-4|1\n{key}|user_id=7, amount=999|e-1|e-3|2"));
     assert_eq!(story.points(7).await, 100);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
-    assert!(consumer.log().contains("was recorded and not applied"), "a conflict is loud");
+    assert!(consumer.log().contains("was recorded and not applied"), "a conflict must be logged");
     story.end(vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_same_fact_in_a_new_envelope_or_another_spelling_is_a_duplicate() {
+async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    story.wait_for_log(&consumer, "processed=Applied", 1).await;
 
     let spellings = [
         paid(1, 7, 100),
@@ -159,7 +161,7 @@ async fn the_same_fact_in_a_new_envelope_or_another_spelling_is_a_duplicate() {
     for (copy, body) in spellings.iter().enumerate() {
         story.send(&format!("copy-{copy}"), body).await;
     }
-    story.said(&consumer, "processed=Duplicate", spellings.len()).await;
+    story.wait_for_log(&consumer, "processed=Duplicate", spellings.len()).await;
 
     assert_eq!(story.points(7).await, 100);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
@@ -167,20 +169,20 @@ async fn the_same_fact_in_a_new_envelope_or_another_spelling_is_a_duplicate() {
     story.end(vec![consumer]).await;
 }
 
-/// Both ids are the same number to anything that reads JSON into a double.
+/// Both ids round to the same double, so a JSON parser that uses doubles cannot distinguish them.
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_above_two_to_the_53_that_differ_by_one_are_a_conflict() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 9_007_199_254_740_993, 100)).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    story.wait_for_log(&consumer, "processed=Applied", 1).await;
 
     story.send("e-2", &paid(1, 9_007_199_254_740_992, 100)).await;
-    story.said(&consumer, "processed=Conflict", 1).await;
-    // As keys they are two orders.
+    story.wait_for_log(&consumer, "processed=Conflict", 1).await;
+    // As business keys, the two ids identify two orders.
     story.send("e-3", &paid(9_007_199_254_740_992, 7, 1)).await;
     story.send("e-4", &paid(9_007_199_254_740_993, 7, 1)).await;
-    story.said(&consumer, "processed=Applied", 3).await;
+    story.wait_for_log(&consumer, "processed=Applied", 3).await;
 
     assert_eq!(story.points(9_007_199_254_740_993).await, 100);
     assert_eq!(story.points(9_007_199_254_740_992).await, 0);
@@ -189,16 +191,18 @@ async fn ids_above_two_to_the_53_that_differ_by_one_are_a_conflict() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_consumer_processes_make_one_effect_of_many_copies() {
+async fn two_consumer_processes_apply_many_duplicates_once() {
     const ORDERS: usize = 40;
     const COPIES: usize = 5;
     let story = Story::new(COLUMNS, "").await;
-    // Both are on the queue before the first copy comes.
+    // Both processes subscribe before the first message is sent.
     let consumers = [story.consume(), story.consume()];
     for consumer in &consumers {
         story
             .world
-            .eventually(SOON, "the consumer is on", async || mentions(&consumer.log(), "consuming") >= 2)
+            .eventually(SOON, "the consumer has subscribed", async || {
+                mentions(&consumer.log(), "consuming") >= 2
+            })
             .await;
     }
     for order in 0..ORDERS {
@@ -216,7 +220,10 @@ async fn two_consumer_processes_make_one_effect_of_many_copies() {
     assert_eq!(processed("processed=Applied"), ORDERS);
     assert_eq!(processed("processed=Duplicate"), ORDERS * (COPIES - 1));
     for consumer in &consumers {
-        assert!(mentions(&consumer.log(), "processed=") > 0, "one process did all the work: nothing raced");
+        assert!(
+            mentions(&consumer.log(), "processed=") > 0,
+            "one process handled every message, so there was no race"
+        );
     }
     assert_eq!(story.points(7).await, i64::try_from(ORDERS).unwrap() * 3);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consumed_operation").await, 40);
@@ -224,7 +231,7 @@ async fn two_consumer_processes_make_one_effect_of_many_copies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operation_that_changes_no_row_is_rolled_back_tried_again_and_put_aside() {
+async fn an_operation_that_changes_no_row_is_rolled_back_retried_and_dead_lettered() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
 
@@ -232,17 +239,17 @@ async fn an_operation_that_changes_no_row_is_rolled_back_tried_again_and_put_asi
     story.refused(1).await;
     story.send("e-2", &paid(2, 7, 100)).await;
 
-    story.said(&consumer, "processed=Applied", 1).await;
+    story.wait_for_log(&consumer, "processed=Applied", 1).await;
     story
         .world
-        .eventually(SOON, "the delivery is put aside", async || {
+        .eventually(SOON, "the delivery is dead-lettered", async || {
             story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await == 1
         })
         .await;
     assert_eq!(
         mentions(&consumer.log(), "failed and will be retried"),
         2,
-        "three tries in all: {}",
+        "expected three attempts in total: {}",
         consumer.log()
     );
     let row = cell(&story.world, "SELECT CONCAT_WS('|', consumer_name, business_key, message_id, message_type, count, source, reason) FROM consign_dead_delivery").await;
@@ -263,13 +270,13 @@ async fn an_operation_that_changes_no_row_is_rolled_back_tried_again_and_put_asi
     // Once the account exists, the same message can be sent again and is applied.
     story.world.run("INSERT INTO points_account (user_id, points) VALUES (77, 0)").await;
     story.send("e-1", &paid(1, 77, 100)).await;
-    story.said(&consumer, "processed=Applied", 2).await;
+    story.wait_for_log(&consumer, "processed=Applied", 2).await;
     assert_eq!(story.points(77).await, 100);
     story.end(vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dead_letters_go_to_their_queue_with_reason_and_consumer_and_the_rest_flows() {
+async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
     let story = Story::new(COLUMNS, DEAD_LETTER).await;
     let consumer = story.consume();
 
@@ -288,8 +295,8 @@ async fn dead_letters_go_to_their_queue_with_reason_and_consumer_and_the_rest_fl
     }
     story.refused(spoiled.len()).await;
     story.send("good", &paid(5, 7, 100)).await;
-    story.said(&consumer, "processed=Applied", 1).await;
-    story.said(&consumer, "was dead-lettered;", spoiled.len()).await;
+    story.wait_for_log(&consumer, "processed=Applied", 1).await;
+    story.wait_for_log(&consumer, "was dead-lettered;", spoiled.len()).await;
 
     let dead = story.post.take_all(&story.queue("dead")).await;
     assert_eq!(dead.len(), spoiled.len());
@@ -315,7 +322,7 @@ async fn dead_letters_go_to_their_queue_with_reason_and_consumer_and_the_rest_fl
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deliveries_that_are_no_json_are_recorded_in_the_table_when_no_queue_takes_them() {
+async fn invalid_json_is_stored_in_the_table_without_a_dead_letter_queue() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("broken", "{\"orderId\": 1,").await;
@@ -323,8 +330,8 @@ async fn deliveries_that_are_no_json_are_recorded_in_the_table_when_no_queue_tak
     story.refused(2).await;
     story.send("good", &paid(5, 7, 100)).await;
 
-    story.said(&consumer, "processed=Applied", 1).await;
-    story.said(&consumer, "was dead-lettered;", 2).await;
+    story.wait_for_log(&consumer, "processed=Applied", 1).await;
+    story.wait_for_log(&consumer, "was dead-lettered;", 2).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', message_id, payload_bytes, IFNULL(business_key, '-')) ORDER BY message_id) FROM consign_dead_delivery";
     assert_eq!(cell(&story.world, rows).await, "broken|14|-,empty|0|-");
@@ -334,18 +341,18 @@ async fn deliveries_that_are_no_json_are_recorded_in_the_table_when_no_queue_tak
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fingerprint_tells_another_content_from_another_spelling() {
+async fn a_fingerprint_detects_changed_content_and_ignores_formatting() {
     let story = Story::new("fingerprint = [\"user_id\", \"amount\"]", "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    story.wait_for_log(&consumer, "processed=Applied", 1).await;
 
     story.send("e-2", "{\"amount\":1.00e2,  \"userId\":7.0,\"orderId\":1}").await;
-    story.said(&consumer, "processed=Duplicate", 1).await;
+    story.wait_for_log(&consumer, "processed=Duplicate", 1).await;
     story.send("e-3", &paid(1, 7, 101)).await;
-    story.said(&consumer, "processed=Conflict", 1).await;
+    story.wait_for_log(&consumer, "processed=Conflict", 1).await;
     story.send("e-4", &paid(1, 9_007_199_254_740_993, 100)).await;
-    story.said(&consumer, "processed=Conflict", 2).await;
+    story.wait_for_log(&consumer, "processed=Conflict", 2).await;
 
     assert_eq!(story.points(7).await, 100);
     let marker = cell(
@@ -362,25 +369,25 @@ async fn a_fingerprint_tells_another_content_from_another_spelling() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_second_consumer_has_its_own_markers_and_its_own_fate() {
+async fn each_consumer_has_its_own_markers_and_outcomes() {
     let story = Story::new(COLUMNS, "").await;
     let world = &story.world;
     let everything = Child::start("run", &story.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
-    // Order 1: fine for both. Order 2: no account, so no points, and the message all the same. Order 1 again with
-    // another amount: a conflict for one, a duplicate for the other.
+    // Order 1 succeeds in both consumers. Order 2 has no account, so it gets an SMS but no points. Order 1
+    // with another amount is a conflict for `points-award` and a duplicate for `sms`.
     world.insert("e-1", "OrderPaid", &paid(1, 7, 100)).await;
-    story.said(&everything, "processed=Applied", 2).await;
+    story.wait_for_log(&everything, "processed=Applied", 2).await;
     world.insert("e-2", "OrderPaid", &paid(2, 77, 100)).await;
     world.insert("e-3", "OrderPaid", &paid(1, 7, 5)).await;
-    story.said(&everything, "processed=Applied", 3).await;
-    story.said(&everything, "processed=Conflict", 1).await;
-    story.said(&everything, "processed=Duplicate", 1).await;
-    // Others are applied: order 2 is at fault itself.
-    story.said(&everything, "is not dead-lettered until another", 1).await;
+    story.wait_for_log(&everything, "processed=Applied", 3).await;
+    story.wait_for_log(&everything, "processed=Conflict", 1).await;
+    story.wait_for_log(&everything, "processed=Duplicate", 1).await;
+    // Once another order is applied, the failure is attributed to order 2 itself.
+    story.wait_for_log(&everything, "is not dead-lettered until another", 1).await;
     world.insert("e-4", "OrderPaid", &paid(3, 7, 1)).await;
-    story.said(&everything, "was dead-lettered;", 1).await;
-    // Neither the other consumer nor the relay's settle has to be through by then.
-    story.said(&everything, "processed=Applied", 5).await;
+    story.wait_for_log(&everything, "was dead-lettered;", 1).await;
+    // The other consumer and the relay may still be working.
+    story.wait_for_log(&everything, "processed=Applied", 5).await;
     world.eventually(SOON, "every row is settled", async || world.is_sent(4).await).await;
 
     assert_eq!(world.count("SENT").await, 4);
@@ -413,11 +420,11 @@ async fn the_second_consumer_has_its_own_markers_and_its_own_fate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_whole_story_runs_on_mariadb() {
+async fn the_points_example_runs_on_mariadb() {
     let base = std::env::var("CONSIGN_TEST_MARIADB_URL")
         .expect("CONSIGN_TEST_MARIADB_URL is set by cargo xtask test");
     let (server, _) = base.rsplit_once('/').unwrap();
-    // The world lends its name, its folder and its queues; the tables are MariaDB's.
+    // The world provides the name, the folder and the queues. The tables are on MariaDB.
     let world = World::unmigrated().await;
     let store = format!("{}/{}", server.replacen("mysql://", "mariadb://", 1), world.name);
     let administrator = MySqlPool::connect(&base).await.unwrap();
@@ -449,7 +456,7 @@ async fn the_whole_story_runs_on_mariadb() {
             let sql = sql.replace("FROM ", &format!("FROM {}.", world.name));
             sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).fetch_one(&administrator).await.unwrap()
         };
-        // One after the other, so that the first amount is the one that counts.
+        // Wait for the first event, so that its amount is the one that is applied.
         world
             .eventually(SOON, "the row is SENT", async || {
                 count("SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'").await == 0
@@ -457,7 +464,7 @@ async fn the_whole_story_runs_on_mariadb() {
             .await;
         if id == "a" {
             world
-                .eventually(SOON, "it is applied", async || {
+                .eventually(SOON, "both consumers have applied the event", async || {
                     count("SELECT COUNT(*) FROM consumed_operation").await == 2
                 })
                 .await;

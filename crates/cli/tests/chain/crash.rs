@@ -1,4 +1,5 @@
-//! The program dies, at named points and at random ones. Nothing is lost, repeats are true copies, effects happen once.
+//! Crashes at failpoints and at random moments. No event is lost, duplicates are identical, and each is
+//! applied once.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -13,7 +14,7 @@ const ORDERS: u32 = 30;
 const DEADLINE: Duration = Duration::from_mins(1);
 const SIGABRT: i32 = 6;
 
-/// A world with orders waiting, and its config.
+/// Returns a world with pending orders, and its config.
 async fn world_with_orders() -> (World, PathBuf) {
     require_failpoints();
     let world = World::migrated().await;
@@ -22,14 +23,14 @@ async fn world_with_orders() -> (World, PathBuf) {
     (world, config)
 }
 
-/// Starts the program so that it dies at `point`, and returns when it did.
+/// Runs the program until it aborts at the failpoint `point`.
 async fn crash(command: &'static str, config: &Path, point: &str) {
     let mut doomed = Child::start(command, config, &[("CONSIGN_FAILPOINTS", point)]);
     let status = doomed.wait(DEADLINE).await;
-    assert_eq!(status.signal(), Some(SIGABRT), "{point} ends the process, its log:\n{}", doomed.log());
+    assert_eq!(status.signal(), Some(SIGABRT), "{point} must abort the process; log:\n{}", doomed.log());
 }
 
-/// Lets healthy processes finish the work.
+/// Expires the leases and runs new processes until the work is done.
 async fn recover(world: &World, config: &Path) {
     world.pass_leases().await;
     let _relay = Child::start("relay", config, &[]);
@@ -37,9 +38,9 @@ async fn recover(world: &World, config: &Path) {
     world.eventually_finished(DEADLINE, ORDERS).await;
 }
 
-/// Owned rows, and not one byte at the broker: the lease ends and each event goes out once.
+/// The rows are claimed but not published, so each event is published once after its lease expires.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_that_dies_after_its_claim_loses_nothing_and_repeats_nothing() {
+async fn relay_crash_after_the_claim_causes_no_loss_or_duplicate() {
     let (world, config) = world_with_orders().await;
 
     crash("relay", &config, "claim.after_commit=abort").await;
@@ -51,9 +52,9 @@ async fn relay_that_dies_after_its_claim_loses_nothing_and_repeats_nothing() {
     assert_eq!(repeats(&copies), 0);
 }
 
-/// As above, with the publishes already begun.
+/// The publishes have started, but no byte has reached the broker.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_that_dies_before_the_first_byte_loses_nothing_and_repeats_nothing() {
+async fn relay_crash_before_the_first_byte_causes_no_loss_or_duplicate() {
     let (world, config) = world_with_orders().await;
 
     crash("relay", &config, "publish.before_first_byte=abort").await;
@@ -65,10 +66,10 @@ async fn relay_that_dies_before_the_first_byte_loses_nothing_and_repeats_nothing
     assert_eq!(repeats(&copies), 0);
 }
 
-/// rabbitmq/rabbitmq-server#1399: confirms that are outstanding when the process ends say nothing about
-/// the rows; those stay SENDING and are published again under the same event ids.
+/// rabbitmq/rabbitmq-server#1399. Rows whose result was not recorded stay SENDING, and are published again
+/// under the same event ids.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_that_dies_after_a_confirm_repeats_the_same_events() {
+async fn relay_crash_after_a_confirm_republishes_the_same_events() {
     let (world, config) = world_with_orders().await;
 
     crash("relay", &config, "publish.after_outcome=abort").await;
@@ -77,12 +78,12 @@ async fn relay_that_dies_after_a_confirm_repeats_the_same_events() {
     assert!(!world.audit().await.is_empty(), "a confirmed message is in its queues");
     recover(&world, &config).await;
     let copies = world.assert_whole(ORDERS).await;
-    assert!(repeats(&copies) > 0, "what was confirmed but not settled is sent again");
+    assert!(repeats(&copies) > 0, "a confirmed event without a recorded result must be published again");
 }
 
-/// The relay dies with the outcomes gathered and the UPDATE about to run.
+/// The relay crashes after it has collected the results and before it runs the UPDATE.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_that_dies_before_its_settle_repeats_the_same_events() {
+async fn relay_crash_before_settling_republishes_the_same_events() {
     let (world, config) = world_with_orders().await;
 
     crash("relay", &config, "settle.before_update=abort").await;
@@ -97,9 +98,9 @@ async fn relay_that_dies_before_its_settle_repeats_the_same_events() {
     }
 }
 
-/// A settled row is finished, whatever the process heard about its commit.
+/// A committed result is final, even if the relay never saw the commit return.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_that_dies_after_its_settle_does_not_repeat_settled_events() {
+async fn relay_crash_after_settling_does_not_republish_settled_events() {
     let (world, config) = world_with_orders().await;
 
     crash("relay", &config, "settle.after_commit=abort").await;
@@ -114,40 +115,41 @@ async fn relay_that_dies_after_its_settle_does_not_repeat_settled_events() {
     }
 }
 
-/// The effect is committed and the acknowledgement never sent: the delivery comes again and changes nothing.
+/// The transaction commits but the ack is never sent. The redelivery must change nothing.
 #[tokio::test(flavor = "multi_thread")]
-async fn consumer_that_dies_between_commit_and_ack_applies_each_effect_once() {
+async fn consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     let (world, config) = world_with_orders().await;
     let _relay = Child::start("relay", &config, &[]);
 
     crash("consume", &config, "consume.after_commit=abort@5").await;
 
     let committed = world.number("SELECT COUNT(*) FROM consumed_operation").await;
-    assert!(
-        committed >= 5,
-        "five operations were committed before the end, but there are {committed} markers"
-    );
+    assert!(committed >= 5, "five operations committed before the crash, but there are {committed} markers");
     let mut second = Child::start("consume", &config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
     world.eventually_finished(DEADLINE, ORDERS).await;
-    // A duplicate leaves no trace in the tables, which may be complete before it comes.
+    // Wait for the log, because a duplicate changes no table and may arrive after the tables are complete.
     let repeated = async || second.log().contains("processed=Duplicate");
-    world.eventually(DEADLINE, "a committed delivery comes again", repeated).await;
+    world.eventually(DEADLINE, "a committed message is redelivered", repeated).await;
     second.terminate();
     assert!(second.wait(DEADLINE).await.success());
-    assert!(total(&second.log(), "duplicates") > 0, "a committed delivery came again:\n{}", second.log());
+    assert!(
+        total(&second.log(), "duplicates") > 0,
+        "a committed message must be redelivered:\n{}",
+        second.log()
+    );
     let copies = world.assert_whole(ORDERS).await;
     assert_eq!(repeats(&copies), 0);
 }
 
-/// The sum of one of the totals that drained consumers log.
+/// Returns the sum of one counter over the consumers' final log lines.
 fn total(log: &str, name: &str) -> u64 {
     let name = format!("{name}: ");
     let numbers = log.split(&name).skip(1).map(|rest| rest.split([',', ' ']).next().unwrap_or_default());
     numbers.map(|number| number.parse::<u64>().expect("a total is a number")).sum()
 }
 
-/// Wherever in the store a process dies, the next one finishes the work: every event is sent, every effect happens once.
-async fn processes_that_die_anywhere_in_the_store_lose_and_repeat_nothing(site: Site) {
+/// After a crash at any store failpoint, the next process must send every event and apply each one once.
+async fn crash_at_every_store_failpoint(site: Site) {
     require_failpoints();
     let expire = "UPDATE outbox_event SET locked_until = {long_ago} WHERE status = 'SENDING'";
     let mut orders = 0;
@@ -156,7 +158,7 @@ async fn processes_that_die_anywhere_in_the_store_lose_and_repeat_nothing(site: 
             orders += 1;
             site.pay(&format!("event-{orders}"), orders, 7, 10).await;
         }
-        // A relay that is gone had one of them, so that there is something to sweep.
+        // Simulate the lease of a crashed relay, so that the sweep has a row to recover.
         let had = format!(
             "UPDATE outbox_event SET status = 'SENDING', lease_token = 'gone' WHERE event_id = 'event-{orders}'"
         );
@@ -176,22 +178,21 @@ async fn processes_that_die_anywhere_in_the_store_lose_and_repeat_nothing(site: 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_point_of_the_store_on_mysql() {
+async fn recovers_from_every_store_failpoint_on_mysql() {
     let site = Site::on_mysql_and_rabbitmq().await;
-    processes_that_die_anywhere_in_the_store_lose_and_repeat_nothing(site).await;
+    crash_at_every_store_failpoint(site).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_point_of_the_store_on_sqlite() {
+async fn recovers_from_every_store_failpoint_on_sqlite() {
     let site = Site::on_sqlite_and_embedded().await;
-    processes_that_die_anywhere_in_the_store_lose_and_repeat_nothing(site).await;
+    crash_at_every_store_failpoint(site).await;
 }
 
-/// Numbers from a seed (splitmix64): the same seed, the same kills after the same purchases.
+/// A seeded random number generator (splitmix64), which makes the kill points reproducible.
 struct Random(u64);
 
 impl Random {
-    /// A number below `end`.
     fn below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
@@ -210,7 +211,7 @@ fn seed() -> u64 {
     u64::from_le_bytes(bytes)
 }
 
-/// SIGKILL for relays and consumers, again and again, while people buy.
+/// Repeatedly sends SIGKILL to relays and consumers while purchases are being inserted.
 #[tokio::test(flavor = "multi_thread")]
 async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_random() {
     const PURCHASES: u32 = 500;
@@ -242,7 +243,7 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
 
     world.eventually_finished(DEADLINE, PURCHASES).await;
     let copies = world.assert_whole(PURCHASES).await;
-    println!("{kills} kills, {} repeats", repeats(&copies));
-    assert!(kills > 0, "seed {seed} kills nobody");
+    println!("{kills} kills, {} duplicates", repeats(&copies));
+    assert!(kills > 0, "seed {seed} killed no process");
     assert_eq!(world.number("SELECT COUNT(*) FROM purchase_order").await, i64::from(PURCHASES));
 }

@@ -1,11 +1,12 @@
-//! What a declared consumer says beyond its key and its statements: a schema, times, earlier comparisons, a guard.
+//! Optional consumer settings: JSON Schema, timestamp comparison, comparison history and guards.
 
 use std::path::{Path, PathBuf};
 
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, beginning, cell, must, store_url, write};
 
-/// One consumer of one queue; `keys` stand in its table, `tables` behind its statement.
+/// Returns a config with one consumer. `keys` go into its `[[consumer]]` table, and `tables` follow its
+/// statement.
 fn config(world: &World, keys: &str, tables: &str) -> String {
     let (name, broker) = (&world.name, url(Broker::RabbitMq));
     format!(
@@ -45,13 +46,13 @@ impl Story {
         self.post.send(&format!("{}-points", self.world.name), id, "OrderPaid", body).await;
     }
 
-    /// Waits until the log holds `count` times what `word` says of a delivery.
+    /// Waits until `count` log lines contain `word`.
     async fn said(&self, child: &Child, word: &str, count: usize) {
-        self.said_all(child, &[word], count).await;
+        self.wait_for_log_lines(child, &[word], count).await;
     }
 
-    /// The same for lines that have all of these words.
-    async fn said_all(&self, child: &Child, words: &[&str], count: usize) {
+    /// Waits until `count` log lines contain all `words`.
+    async fn wait_for_log_lines(&self, child: &Child, words: &[&str], count: usize) {
         let said = || child.log().lines().filter(|line| words.iter().all(|word| line.contains(word))).count();
         self.world.eventually(SOON, words[0], async || said() >= count).await;
         assert_eq!(said(), count, "{}", child.log());
@@ -62,7 +63,7 @@ impl Story {
     }
 }
 
-/// Its log says what became of each delivery.
+/// Starts the consumer at debug level, which logs the outcome of each delivery.
 fn consume(config: &Path) -> Child {
     Child::start("consume", config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
 }
@@ -72,9 +73,9 @@ async fn stop(mut child: Child) {
     assert!(child.wait(SOON).await.success(), "{}", child.log());
 }
 
-/// It would fail again however often it came, and would only hold up the others.
+/// A retry cannot succeed, and would only delay other messages.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payload_that_does_not_fit_its_schema_is_put_aside_at_once_and_the_rest_flows() {
+async fn a_schema_violation_is_dead_lettered_without_retries() {
     let story = Story::new().await;
     let schema = r#"{"type":"object","properties":{"amount":{"type":"integer","maximum":1000}}}"#;
     write(&story.world, "paid.schema.json", schema);
@@ -92,7 +93,7 @@ async fn a_payload_that_does_not_fit_its_schema_is_put_aside_at_once_and_the_res
         "e-1|payload field /amount does not fit the schema: maximum failed, rule \"/properties/amount/maximum\""
     );
     assert_eq!(story.points().await, 1000);
-    // The time that a line begins with may have any digits.
+    // Skip the timestamp of each line, which may contain any digits.
     let log = consumer.log();
     let mut texts = log.lines().map(|line| line.trim_start_matches(|sign| "0123456789-:.T".contains(sign)));
     assert!(!texts.any(|text| text.contains("1001")), "{log}");
@@ -103,7 +104,7 @@ async fn a_payload_that_does_not_fit_its_schema_is_put_aside_at_once_and_the_res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn times_are_the_same_by_instant_as_far_as_the_column_keeps_digits() {
+async fn timestamps_are_compared_by_instant_at_the_column_precision() {
     let story = Story::new().await;
     let keys = format!(
         "{KEY}\ncompare = [\"paid_at\"]\nattempts_max = 1\nbind.paid_at = {{ pointer = \"/paidAt\", type = \"timestamp\" }}"
@@ -139,9 +140,9 @@ async fn times_are_the_same_by_instant_as_far_as_the_column_keeps_digits() {
     stop(consumer).await;
 }
 
-/// A field that is added to the comparison later must not turn the repeats of older operations into conflicts.
+/// Adding a field to the comparison must not turn duplicates of older operations into conflicts.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_comparison_that_grew_judges_old_markers_as_they_were_written() {
+async fn old_markers_are_compared_by_their_own_comparison_version() {
     let story = Story::new().await;
     let config = story.prepare(&format!("{KEY}\ncompare = [\"user_id\"]"), "");
     let paid = |order: u32, user: u32, amount: u32| {
@@ -172,7 +173,7 @@ async fn a_comparison_that_grew_judges_old_markers_as_they_were_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_declared_guard_skips_old_versions_and_refuses_forbidden_states() {
+async fn a_guard_skips_old_versions_and_rejects_forbidden_states() {
     let story = Story::new().await;
     let keys = "key = \"order:{order_id}:{state}\"\ncompare = []\nattempts_max = 1\n\
                 bind.state = { pointer = \"/state\", type = \"string\" }";
@@ -187,8 +188,8 @@ async fn a_declared_guard_skips_old_versions_and_refuses_forbidden_states() {
     story.send("e-2", &moved("PAID")).await;
     story.said(&consumer, "processed=Applied", 2).await;
     story.send("e-3", &moved("CANCELLED")).await;
-    // It is said again at the fourth try, the eighth and so on.
-    story.said_all(&consumer, &["is not dead-lettered until another", "attempt=2 "], 1).await;
+    // The line is logged again at attempts 4, 8 and so on.
+    story.wait_for_log_lines(&consumer, &["is not dead-lettered until another", "attempt=2 "], 1).await;
     let other = r#"{"orderId":2,"userId":7,"amount":1,"state":"NEW"}"#;
     story.send("e-4", other).await;
     story.said(&consumer, "was dead-lettered;", 1).await;

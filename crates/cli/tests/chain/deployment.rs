@@ -8,7 +8,8 @@ use crate::post::{SOON, catch_all, must, run, write};
 
 const EVENTS: usize = 300;
 
-/// The old relay starts first, so it has the partitions or owns the outbox, and it polls more often than the new one.
+/// The old relay starts first, so it holds the partitions or is the leader. It also polls more often than the
+/// new relay.
 async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec<(i64, i64)> {
     let world = World::unmigrated().await;
     let new = catch_all(&world, &url(Broker::RabbitMq), "");
@@ -41,7 +42,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
     let status = run(&["status", "--json"], &new);
     assert!(status.code == 0 && !status.stdout.contains("wanted"), "{}{}", status.stdout, status.stderr);
 
-    // A rollback: the old relay is alone again.
+    // Roll back the deployment, which leaves only the old relay.
     drain(new_relay).await;
     world.insert("created-later", "OrderCreated", "{}").await;
     world.eventually(SOON, "the old relay works again", async || world.count("SENT").await == 302).await;
@@ -60,7 +61,7 @@ async fn competing_relays_leave_a_new_event_type_to_the_relay_with_its_route() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_owner_leaves_a_new_event_type_to_the_relay_with_its_route() {
+async fn a_leader_leaves_a_new_event_type_to_the_relay_with_its_route() {
     the_old_relay_leaves_a_new_event_type_to_the_new_one("exclusive").await;
 }
 

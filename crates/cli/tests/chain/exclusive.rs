@@ -1,4 +1,4 @@
-//! Relays of which one publishes. The audit queue judges.
+//! Exclusive mode, in which only the leader publishes. The audit queue records what was published.
 
 use std::collections::BTreeSet;
 
@@ -18,9 +18,9 @@ fn exclusive() -> Vec<(&'static str, &'static str)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_change_to_exclusive_mode_and_back_repeats_nothing() {
+async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
     let world = World::migrated().await;
-    // A drain that runs out of time repeats what was in flight.
+    // Allow a long drain, because a drain that times out causes duplicates.
     let config = world.prepare(world.config().set("relay.drain_seconds", "30"));
     let warns = || run(&["doctor", "--json"], &config).stdout.contains("mode-differs");
     let mut relays =
@@ -31,7 +31,7 @@ async fn a_rolling_change_to_exclusive_mode_and_back_repeats_nothing() {
     }
     competing.ready().await;
     world
-        .eventually(SOON, "there is an owner", async || {
+        .eventually(SOON, "a relay is the leader", async || {
             run(&["status"], &config).stdout.contains("is the leader;")
         })
         .await;
@@ -40,18 +40,18 @@ async fn a_rolling_change_to_exclusive_mode_and_back_repeats_nothing() {
 
     world.insert_many(2000).await;
     for (relay, sent) in relays.into_iter().zip([200, 800]) {
-        world.eventually(SOON, "some are sent", async || world.count("SENT").await >= sent).await;
+        world.eventually(SOON, "some events are SENT", async || world.count("SENT").await >= sent).await;
         drain(relay).await;
     }
 
-    world.eventually(2 * SOON, "all are sent", async || world.count("SENT").await == 2000).await;
+    world.eventually(2 * SOON, "all events are SENT", async || world.count("SENT").await == 2000).await;
     drain(competing).await;
     assert_eq!(world.audit().await.len(), 2000);
     assert!(!warns());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_killed_owner_held_comes_again_as_repeats() {
+async fn events_of_a_killed_leader_are_republished_as_duplicates() {
     require_failpoints();
     let world = World::migrated().await;
     let config = world.prepare(world.config());
@@ -70,7 +70,7 @@ async fn what_a_killed_owner_held_comes_again_as_repeats() {
     let next = Child::start("relay", &config, &exclusive());
     world.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
 
-    world.eventually(SOON, "all are sent", async || world.count("SENT").await == 300).await;
+    world.eventually(SOON, "all events are SENT", async || world.count("SENT").await == 300).await;
     drain(next).await;
     let (copies, mut seen) = (world.audit().await, BTreeSet::new());
     assert!(copies.iter().all(|copy| seen.insert(&copy.event_id) || copy.is_marked_as_repeat()));

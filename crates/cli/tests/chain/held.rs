@@ -1,4 +1,4 @@
-//! Another client holds rows of the outbox, and locks them in another order than the relay does.
+//! Deadlocks and lock waits between the relay and another client that locks outbox rows.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,7 +14,7 @@ const DEADLINE: Duration = Duration::from_mins(1);
 const ROWS: u32 = 60;
 const DEADLOCK: u16 = 1213;
 
-/// A relay whose confirms can be withheld, so that its rows stay SENDING until the test says otherwise.
+/// A relay behind a proxy that can withhold confirms, so that rows stay SENDING.
 struct Held {
     relay: Child,
     proxy: Proxy,
@@ -26,7 +26,7 @@ impl Held {
     async fn new() -> Self {
         let world = World::migrated().await;
         let (proxy, through) = world.proxy().await;
-        // Leases that no slow machine outlives: a lease that ends would explain a second attempt.
+        // Use long leases, because an expired lease would cause a second attempt.
         let config = world
             .config()
             .set("relay.lease_seconds", "90")
@@ -35,7 +35,7 @@ impl Held {
             .set("destination.main.queue.0.bindings", r#"["nothing"]"#)
             .set("destination.main.queue.1.bindings", r#"["nothing"]"#);
         world.prepare(config.clone());
-        // Heartbeats are withheld with the confirms, and must not be missed.
+        // The proxy also withholds heartbeats, so a long interval keeps the connection open.
         let through = format!("{through}?heartbeat=60");
         let proxied: PathBuf = config.broker(through).write("proxied.toml");
         world
@@ -51,7 +51,8 @@ impl Held {
         Self { relay, proxy, world, rows: 0 }
     }
 
-    /// More rows, all published and none settled; gives their ids, the highest first.
+    /// Inserts rows and waits until they are published but unconfirmed. Returns their ids in descending
+    /// order.
     async fn publish(&mut self) -> Vec<String> {
         self.proxy.set(Direction::ToClient, Flow::Hold);
         let first = self.rows + 1;
@@ -68,7 +69,6 @@ impl Held {
         ids
     }
 
-    /// Returns when the relay waits for a lock.
     async fn relay_waits(&self) {
         let waits = format!(
             "SELECT COUNT(*) FROM performance_schema.data_locks WHERE lock_status = 'WAITING' AND object_schema = '{}'",
@@ -78,10 +78,10 @@ impl Held {
         self.world.eventually(DEADLINE, "the relay waits for a lock", waiting).await;
     }
 
-    /// Returns when the relay wrote of this error of the server so many times.
+    /// Waits until the relay has logged this MySQL error `times` times.
     async fn relay_met(&self, error: u16, times: usize) {
         let met = async || self.met(error) >= times;
-        self.world.eventually(DEADLINE, &format!("the relay meets error {error}"), met).await;
+        self.world.eventually(DEADLINE, &format!("the relay logs error {error}"), met).await;
     }
 
     fn met(&self, error: u16) -> usize {
@@ -93,16 +93,24 @@ impl Held {
         self.world.eventually(DEADLINE, "every row is SENT", sent).await;
     }
 
-    /// Everything went out once, at the first attempt, and the relay lives.
-    async fn assert_untroubled(&mut self) {
+    /// Asserts that every event was published once, at its first attempt, and that the relay still runs.
+    async fn assert_sent_at_first_attempt(&mut self) {
         self.all_sent().await;
         let copies = self.world.assert_sent(self.rows).await;
         assert_eq!(repeats(&copies), 0);
         let spent = "SELECT COUNT(*) FROM outbox_event WHERE attempts <> 1";
-        assert_eq!(self.world.number(spent).await, 0, "rows that another attempt was charged to");
+        assert_eq!(self.world.number(spent).await, 0, "no row may have a second attempt");
         let recorded = "SELECT COUNT(consign_sent_by) FROM outbox_event";
-        assert_eq!(self.world.number(recorded).await, i64::from(self.rows), "successes in their rows");
-        assert_eq!(self.world.number("SELECT COUNT(*) FROM consign_attempt").await, 0, "other attempts");
+        assert_eq!(
+            self.world.number(recorded).await,
+            i64::from(self.rows),
+            "every row must record its successful attempt"
+        );
+        assert_eq!(
+            self.world.number("SELECT COUNT(*) FROM consign_attempt").await,
+            0,
+            "no failed attempt may be logged"
+        );
         assert!(self.relay.is_running(), "{}", self.relay.log());
     }
 }
@@ -111,7 +119,7 @@ fn id(order: u32) -> String {
     format!("e-{order:06}")
 }
 
-/// Changes one row as any application may.
+/// Updates one row, as an application might.
 async fn touch(client: &mut MySqlTransaction<'_>, id: &str) -> sqlx::Result<()> {
     let touch = "UPDATE outbox_event SET aggregate_type = 'touched' WHERE event_id = ?";
     query(touch).bind(id).execute(&mut **client).await.map(drop)
@@ -122,10 +130,11 @@ fn is_deadlock(error: &sqlx::Error) -> bool {
     server.is_some_and(|server| server.number() == DEADLOCK)
 }
 
-/// TencentBlueKing/bk-ci and others: settles lock rows by their key upwards, the other client goes downwards. Some
-/// rounds make the client the victim and some, with more to undo on its side, the relay; each rolled back, none lost.
+/// TencentBlueKing/bk-ci and others. The relay locks rows in ascending key order and the client in descending
+/// order. InnoDB rolls back the smaller transaction, so the test varies the client's size to make each side
+/// the victim.
 #[tokio::test(flavor = "multi_thread")]
-async fn deadlocks_with_a_client_that_locks_rows_the_other_way_cost_no_event_and_no_attempt() {
+async fn deadlocks_lose_no_event_and_count_no_attempt() {
     const EACH: usize = 3;
     const ROUNDS_MAX: usize = 40;
     let mut held = Held::new().await;
@@ -156,18 +165,18 @@ async fn deadlocks_with_a_client_that_locks_rows_the_other_way_cost_no_event_and
                 lost_by_client += 1;
                 client.rollback().await.unwrap();
             }
-            Err(error) => panic!("the client met {error}"),
+            Err(error) => panic!("the client failed: {error}"),
         }
         held.all_sent().await;
     }
 
     println!("{rounds} rounds: the client lost {lost_by_client}, the relay {}", held.met(DEADLOCK));
-    held.assert_untroubled().await;
+    held.assert_sent_at_first_attempt().await;
 }
 
-/// A row held for longer than the relay's lock wait timeout, several times over.
+/// The client holds a row lock for several times the relay's lock wait timeout.
 #[tokio::test(flavor = "multi_thread")]
-async fn settles_that_wait_too_long_for_a_held_row_are_made_again_until_it_is_free() {
+async fn settling_is_retried_after_a_lock_wait_timeout() {
     const LOCK_WAIT: u16 = 1205;
     const TIMES: usize = 3;
     let mut held = Held::new().await;
@@ -177,19 +186,19 @@ async fn settles_that_wait_too_long_for_a_held_row_are_made_again_until_it_is_fr
 
     held.proxy.heal();
     held.relay_met(LOCK_WAIT, TIMES).await;
-    assert!(held.world.count("SENDING").await > 0, "the held row is not settled");
+    assert!(held.world.count("SENDING").await > 0, "the locked row must stay SENDING");
     client.commit().await.unwrap();
 
-    held.assert_untroubled().await;
+    held.assert_sent_at_first_attempt().await;
 }
 
-/// Claims pass by the rows that somebody holds, and come back for them.
+/// Claims skip locked rows and take them later.
 #[tokio::test(flavor = "multi_thread")]
-async fn new_rows_that_a_client_holds_hold_up_nothing_but_themselves() {
+async fn locked_rows_do_not_block_other_rows() {
     const FREE: u32 = 2_000;
     let mut held = Held::new().await;
     let mut client = held.world.pool.begin().await.unwrap();
-    // Ahead of every other row in the order of claims, and not committed until those are through.
+    // The locked rows come first in claim order, and stay locked until all other rows are sent.
     held.relay.stop();
     held.world.insert_many(FREE + ROWS).await;
     held.rows = FREE + ROWS;
@@ -199,9 +208,9 @@ async fn new_rows_that_a_client_holds_hold_up_nothing_but_themselves() {
     held.relay.go_on();
 
     let free_sent = async || held.world.count("SENT").await == i64::from(FREE);
-    held.world.eventually(DEADLINE, "every free row is SENT", free_sent).await;
-    assert_eq!(held.world.count("NEW").await, i64::from(ROWS), "the held rows wait");
+    held.world.eventually(DEADLINE, "every unlocked row is SENT", free_sent).await;
+    assert_eq!(held.world.count("NEW").await, i64::from(ROWS), "the locked rows must stay NEW");
     client.commit().await.unwrap();
 
-    held.assert_untroubled().await;
+    held.assert_sent_at_first_attempt().await;
 }

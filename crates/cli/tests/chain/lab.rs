@@ -1,6 +1,6 @@
-//! `consign lab` on real servers: every window on MySQL and RabbitMQ, and the one that needs Redis.
+//! Runs every `consign lab` scenario on MySQL and RabbitMQ, including the scenario that needs Redis.
 //!
-//! One RabbitMQ is enough: where two releases of it differ, the suite of the brokers judges both.
+//! One RabbitMQ version is enough, because the broker tests cover the differences between versions.
 
 use std::process::Command;
 
@@ -27,7 +27,7 @@ fn lab() -> (Vec<Value>, bool) {
 }
 
 #[test]
-fn every_window_of_the_lab_opens_and_consign_closes_it() {
+fn every_scenario_fails_without_consign_and_passes_with_it() {
     let (scenarios, passed) = lab();
 
     assert!(passed, "{scenarios:#?}");
@@ -35,6 +35,6 @@ fn every_window_of_the_lab_opens_and_consign_closes_it() {
     let on_redis: Vec<&Value> = scenarios.iter().filter(|scenario| scenario["backend"] == "redis").collect();
     assert_eq!(on_redis.len(), 1);
     assert_eq!(on_redis[0]["id"], "redis-setnx-alone");
-    // The window in front of the effect loses, and the one behind it doubles.
+    // A crash before the business change loses it, and a crash after the change applies it twice.
     assert_eq!((&on_redis[0]["naive"]["lost"], &on_redis[0]["naive"]["doubled"]), (&1.into(), &1.into()));
 }

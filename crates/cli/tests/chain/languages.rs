@@ -1,4 +1,4 @@
-//! Idempotent requests from other languages, as `docs/guides/idempotent-apis.md` tells them.
+//! The examples of idempotent requests in other languages, from `docs/guides/idempotent-apis.md`.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -21,7 +21,7 @@ fn fingerprint(vector: &[&str]) -> Fingerprint {
 }
 
 #[test]
-fn the_vectors_hold_and_every_example_has_the_statements_of_the_page() {
+fn test_vectors_match_and_every_example_uses_the_documented_sql() {
     for vector in vectors() {
         assert_eq!(
             fingerprint(&vector).0.map(|byte| format!("{byte:02x}")).concat(),
@@ -41,7 +41,7 @@ fn the_vectors_hold_and_every_example_has_the_statements_of_the_page() {
     }
 }
 
-/// The answers of a language's example.
+/// Runs one language's example on the requests and returns its responses.
 fn ask(toolchain: &str, url: &str, requests: &str) -> String {
     let url = ConnectionUrl::parse(url, |_| None).unwrap();
     let mut command = Command::new(toolchain);
@@ -70,7 +70,8 @@ fn ask(toolchain: &str, url: &str, requests: &str) -> String {
     String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap()
 }
 
-/// `cargo xtask test` names the toolchains that it found, and warns of each other one.
+/// `cargo xtask test` lists the installed toolchains in `CONSIGN_TEST_LANGUAGES`, and warns about missing
+/// ones.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_language_runs_a_request_once_and_replays_what_the_others_answered() {
     let world = World::unmigrated().await;
@@ -101,7 +102,8 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
         ));
     }
     known.push((request("2", &first), "422\n".into()));
-    // The longest caller that is stored as it is, and one that is hashed although it has fewer than 64 characters.
+    // The longest caller that is stored unchanged, and a caller that is hashed because it exceeds 64 bytes in
+    // 33 characters.
     for caller in ["a".repeat(64), "é".repeat(33)] {
         let Ok(Begun::Run(run)) = once.begin(Call::new(&caller, "k", fingerprint(&first)).unwrap()).await
         else {

@@ -1,4 +1,4 @@
-//! What the database refuses for good stops nothing else; and what an earlier version left is neither lost nor doubled.
+//! A row or a delivery that violates a database constraint does not block the others.
 
 mod events;
 mod format1;
@@ -10,10 +10,10 @@ use crate::harness::{Broker, Child, World, url};
 use crate::operations::site::{Site, drain};
 use crate::post::{Post, SOON, catch_all, must, run, write};
 
-/// The words of an application that had a table before.
+/// A status column from an existing application, without the values DEAD and DISCARDED.
 const APPLICATION: &str = "ENUM('NEW','SENDING','SENT','FAILED') NOT NULL DEFAULT 'NEW'";
 
-/// A relay's world whose status column is of this type.
+/// Returns a world whose status column has this type, and a relay config.
 async fn prepared(status: &str) -> (World, std::path::PathBuf) {
     let world = World::migrated().await;
     world.run(&format!("ALTER TABLE outbox_event MODIFY status {status}")).await;
@@ -22,33 +22,34 @@ async fn prepared(status: &str) -> (World, std::path::PathBuf) {
     (world, config)
 }
 
-/// How often the relay says that it cannot settle the event.
+/// Counts the log lines that report a rejected status for this event.
 fn named(relay: &Child, event: &str) -> usize {
     let log = relay.log();
     log.lines().filter(|line| line.contains("rejected the status") && line.contains(event)).count()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_that_cannot_go_dead_is_named_and_the_others_flow() {
+async fn an_event_that_cannot_be_marked_dead_is_logged_and_blocks_no_other() {
     let (world, config) = prepared(APPLICATION).await;
     let relay = Child::start("relay", &config, &[]);
     world.run("INSERT INTO outbox_event (event_id, event_type, payload, headers) VALUES ('odd', 'OrderPaid', '{}', '[1]')").await;
-    world.eventually(SOON, "the event is named", async || named(&relay, "odd") > 0).await;
+    world.eventually(SOON, "the relay logs the event id", async || named(&relay, "odd") > 0).await;
 
     for number in 1..=3 {
         world.insert(&format!("good-{number}"), "OrderPaid", "{}").await;
-        world.eventually(SOON, "the next one is sent", async || world.count("SENT").await == number).await;
+        world.eventually(SOON, "the next event is SENT", async || world.count("SENT").await == number).await;
     }
 
     assert!(relay.log().contains("Data truncated for column 'status'"), "{}", relay.log());
     let told = || relay.log().contains("lacks DEAD, DISCARDED") && relay.log().contains("ALTER TABLE");
-    world.eventually(SOON, "the cause is told", async || told()).await;
+    world.eventually(SOON, "the relay logs the cause", async || told()).await;
     let doctor = run(&["doctor"], &config);
     assert_eq!(doctor.code, 1);
     assert!(doctor.stdout.contains("'FAILED','DEAD','DISCARDED'"), "{}", doctor.stdout);
 }
 
-/// The config of the tests lets rows wait for a second at most: more copies than that would be a hot loop.
+/// The test config limits the retry delay to one second. More duplicates than that allows would mean a busy
+/// loop.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_that_cannot_be_marked_sent_is_not_published_at_full_speed() {
     let (world, config) = prepared("ENUM('NEW','SENDING','DEAD','DISCARDED') NOT NULL DEFAULT 'NEW'").await;
@@ -59,7 +60,7 @@ async fn an_event_that_cannot_be_marked_sent_is_not_published_at_full_speed() {
     }
 
     world
-        .eventually(SOON, "both came again", async || {
+        .eventually(SOON, "both events were retried", async || {
             world.number("SELECT MIN(attempts) FROM outbox_event").await >= 4
         })
         .await;
@@ -69,8 +70,8 @@ async fn an_event_that_cannot_be_marked_sent_is_not_published_at_full_speed() {
     assert!((6..=most).contains(&(copies as u64)), "{copies} copies in {:?}", started.elapsed());
 }
 
-/// The marker table has a unique key of its owner's beside the one that consign needs.
-async fn a_delivery_refused_by_a_further_unique_key_is_put_aside_and_the_others_are_applied(site: Site) {
+/// The marker table has an application-defined unique key in addition to consign's.
+async fn assert_only_the_violating_delivery_is_dead_lettered(site: Site) {
     site.run("CREATE UNIQUE INDEX uq_event ON consumed_operation (event_id)").await;
     site.run("INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at) VALUES ('other', 'k', 'taken', {now})").await;
     let running = site.start();
@@ -90,13 +91,13 @@ async fn a_delivery_refused_by_a_further_unique_key_is_put_aside_and_the_others_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_further_unique_key_stops_no_consumer_on_mysql() {
+async fn an_extra_unique_key_does_not_stop_the_consumer_on_mysql() {
     let site = Site::on_mysql_and_rabbitmq().await;
-    a_delivery_refused_by_a_further_unique_key_is_put_aside_and_the_others_are_applied(site).await;
+    assert_only_the_violating_delivery_is_dead_lettered(site).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_further_unique_key_stops_no_consumer_on_sqlite() {
+async fn an_extra_unique_key_does_not_stop_the_consumer_on_sqlite() {
     let site = Site::on_sqlite_and_embedded().await;
-    a_delivery_refused_by_a_further_unique_key_is_put_aside_and_the_others_are_applied(site).await;
+    assert_only_the_violating_delivery_is_dead_lettered(site).await;
 }

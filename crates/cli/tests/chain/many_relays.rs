@@ -1,4 +1,4 @@
-//! Relays side by side: no row twice, a frozen one is fenced, a drained one leaves nothing behind.
+//! Competing relays: sharing rows, fencing a frozen relay, draining, and memory use.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::harness::{Child, Config, World, succeed, text};
 
 const DEADLINE: Duration = Duration::from_mins(1);
 
-/// No consumer queues that nobody reads.
+/// Returns a config without consumer queues, which these tests would not read.
 fn unread(world: &World) -> Config {
     world
         .config()
@@ -37,24 +37,23 @@ async fn three_relays_send_twenty_thousand_rows_once_each() {
     drop(relays);
 }
 
-/// How many settles came too late, as the status says.
+/// Returns the number of fenced results that `status` reports.
 fn fenced(config: &Path) -> i64 {
     let status = succeed(&["status", "--json", "--config", text(config)]);
     let status: Value = serde_json::from_str(&status).unwrap();
     status["outbox"][0]["fenced"].as_i64().unwrap()
 }
 
-/// Returns when the relay has its connection to the broker.
 async fn connected(world: &World, relay: &Child) {
     let available = async || relay.log().contains("destination is available");
     world.eventually(DEADLINE, "the relay is connected", available).await;
 }
 
-/// xavierjohn/Trellis#644, aasmanj/altarwed#615: a relay that slept through its lease while its publish was
-/// unconfirmed settles nothing afterwards; the row stays as its successor left it, and the status shows it.
+/// xavierjohn/Trellis#644, aasmanj/altarwed#615. A relay is frozen with an unconfirmed publish until its
+/// lease expires. It must not overwrite the second relay's result, and `status` must count the fenced result.
 #[tokio::test(flavor = "multi_thread")]
 async fn relay_that_was_frozen_past_its_lease_is_fenced() {
-    /// More than the heartbeats of a minute, and less than a message.
+    /// More bytes than a minute of heartbeats, and fewer than one message.
     const SOME_BYTES: u64 = 150;
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
@@ -68,9 +67,9 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     proxy.set(Direction::ToClient, Flow::Swallow);
     let before = proxy.bytes(Direction::ToServer);
     world.insert_many(1).await;
-    // It must freeze before its deadline, so no server is asked until it has.
+    // The relay must be frozen before its publish deadline, so avoid slow server queries until then.
     let written = async || proxy.bytes(Direction::ToServer) > before + SOME_BYTES;
-    world.eventually(DEADLINE, "the message is on its way", written).await;
+    world.eventually(DEADLINE, "the relay has written the message", written).await;
     first.stop();
     let published = async || world.audit().await.len() == 1;
     world.eventually(DEADLINE, "the broker has the message", published).await;
@@ -90,13 +89,13 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     let found: String = sqlx::query_scalar(row).fetch_one(&world.pool).await.unwrap();
     assert_eq!(found, left, "the row stays as the second relay left it");
     let copies = world.assert_sent(1).await;
-    assert_eq!(repeats(&copies), 1, "one copy of each relay, and none after the freeze");
+    assert_eq!(repeats(&copies), 1, "expected one publish by each relay, and none after the freeze");
 }
 
-/// As above, while the successor still waits for its own confirm: the row is SENDING as the sleeper left it, and only the
-/// token tells that it is another relay's now.
+/// The second relay is still waiting for its confirm, so the row is SENDING again and only the lease token
+/// differs.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_that_was_frozen_leaves_its_successors_lease_alone() {
+async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     let world = World::migrated().await;
     let (first_proxy, first_url) = world.proxy().await;
     let (second_proxy, second_url) = world.proxy().await;
@@ -104,7 +103,7 @@ async fn relay_that_was_frozen_leaves_its_successors_lease_alone() {
         config.set("relay.lease_seconds", lease).set("relay.publish_deadline_seconds", deadline)
     };
     let direct = world.prepare(world.config());
-    // Heartbeats are swallowed with the confirms, and must not be missed.
+    // The proxy also drops heartbeats, so a long interval keeps the connection open.
     let [first_url, second_url] = [first_url, second_url].map(|url| format!("{url}?heartbeat=60"));
     let first_config = times(world.config(), "60", "40").broker(first_url).write("first.toml");
     let second_config = times(world.config(), "120", "100").broker(second_url).write("second.toml");
@@ -126,14 +125,14 @@ async fn relay_that_was_frozen_leaves_its_successors_lease_alone() {
     let lease = "SELECT CONCAT_WS(' ', status, attempts, lease_token, locked_until) FROM outbox_event";
     let held: String = sqlx::query_scalar(lease).fetch_one(&world.pool).await.unwrap();
     assert!(held.starts_with("SENDING 2 "), "the second relay holds the row: {held}");
-    // The sleeper's publish ends as unknown, which it wants to settle.
+    // The frozen relay's publish ends with an unknown outcome, which that relay then tries to record.
     first_proxy.cut(Cut::Reset);
     first.go_on();
 
     let fenced = async || fenced(&direct) == 1;
     world.eventually(DEADLINE, "the status counts the fenced settle", fenced).await;
     let found: String = sqlx::query_scalar(lease).fetch_one(&world.pool).await.unwrap();
-    assert_eq!(found, held, "the lease is the second relay's");
+    assert_eq!(found, held, "the second relay must keep its lease");
     drop(first);
     second_proxy.heal();
     second_proxy.cut(Cut::Reset);
@@ -144,9 +143,10 @@ async fn relay_that_was_frozen_leaves_its_successors_lease_alone() {
     world.assert_sent(1).await;
 }
 
-/// SIGTERM under load: what is in flight is settled, what is not is released, and the next relay goes on.
+/// On SIGTERM under load, the relay settles in-flight publishes and releases its other rows for the next
+/// relay.
 #[tokio::test(flavor = "multi_thread")]
-async fn drained_relay_leaves_no_row_behind_and_repeats_none() {
+async fn drained_relay_releases_its_rows_and_causes_no_duplicates() {
     const ROWS: u32 = 5_000;
     let world = World::migrated().await;
     let config = world.prepare(unread(&world).set("relay.drain_seconds", "50"));
@@ -171,7 +171,7 @@ async fn drained_relay_leaves_no_row_behind_and_repeats_none() {
     assert_eq!(repeats(&copies), 0);
 }
 
-/// A second signal does not wait for anything; the leases end and nothing is lost.
+/// The relay exits without draining. Its rows are recovered when their leases expire.
 #[tokio::test(flavor = "multi_thread")]
 async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     const ROWS: u32 = 50;
@@ -179,7 +179,7 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
     let direct = world.prepare(world.config());
-    // Heartbeats are swallowed with the confirms, and must not be missed.
+    // The proxy also drops heartbeats, so a long interval keeps the connection open.
     let through = format!("{through}?heartbeat=60");
     let proxied = world.config().set("relay.drain_seconds", "50").broker(through).write("proxied.toml");
     let mut relay = Child::start("relay", &proxied, &[("CONSIGN_LOG", "info,consign::signals=debug")]);
@@ -190,7 +190,7 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     world.eventually(DEADLINE, "the broker has a message", published).await;
 
     relay.terminate();
-    // Within a tenth of a second it would be the first one, sent twice.
+    // Two signals within 100 ms count as one, so wait before sending the second.
     let draining = async || ["draining", "force an exit"].iter().all(|words| relay.log().contains(words));
     world.eventually(DEADLINE, "the relay drains", draining).await;
     relay.terminate();
@@ -204,15 +204,18 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     world.assert_whole(ROWS).await;
 }
 
-/// The backlog's payloads alone are more than the relay may have: what waits is a matter of the table, not of memory.
+/// The payloads of the backlog exceed the memory limit, so the relay must not load them all.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backlog_larger_than_64_mebibytes_is_worked_on_with_less() {
-    /// Every number of five digits.
+async fn a_large_backlog_needs_less_than_64_mebibytes_of_memory() {
+    /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;
     const PAYLOAD_BYTES: u32 = 800;
     const SENT: i64 = 20_000;
     const LIMIT_KIB: u64 = 64 * 1024;
-    assert!(u64::from(ROWS * PAYLOAD_BYTES) > LIMIT_KIB * 1024, "the backlog fits into the relay");
+    assert!(
+        u64::from(ROWS * PAYLOAD_BYTES) > LIMIT_KIB * 1024,
+        "the backlog must be larger than the memory limit"
+    );
     let world = World::migrated().await;
     let config = world.prepare(unread(&world));
     world
@@ -229,11 +232,11 @@ async fn a_backlog_larger_than_64_mebibytes_is_worked_on_with_less() {
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
     let busy = async || world.number(sent).await >= SENT;
-    world.eventually(2 * DEADLINE, "the relay sent its part", busy).await;
+    world.eventually(2 * DEADLINE, "the relay has sent enough rows", busy).await;
 
     let peak = relay.peak_memory_kib();
     println!("{} of {ROWS} rows sent, {peak} KiB at most", world.number(sent).await);
-    assert!(peak < LIMIT_KIB, "the relay had {peak} KiB");
+    assert!(peak < LIMIT_KIB, "the relay used {peak} KiB");
     relay.terminate();
     assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
     let (sent, left) = (world.count("SENT").await, world.count("NEW").await);

@@ -1,4 +1,4 @@
-//! What the program tells about itself, compared with what was sent, and while its database is away.
+//! Metrics, health endpoints and systemd notifications, in normal operation and during outages.
 
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use tokio::net::UnixDatagram;
@@ -7,30 +7,30 @@ use crate::harness::{Child, World, consign, proxied, text};
 use crate::post::SOON;
 use crate::web::Client;
 
-/// A program that answers at a free port.
+/// Config that makes the program listen on a free port.
 pub const LISTEN: &str = "\n[dashboard]\nlisten = \"127.0.0.1:0\"\n";
 
-/// The status and the text at a path.
+/// Returns the status code and the body of a GET request.
 pub async fn get(address: &str, path: &str) -> (u16, String) {
     let answer = Client::at(address).get(path).await;
     (answer.status(), answer.body)
 }
 
-/// The number of a series; `None` when it is absent.
+/// Returns the value of a series, if the series exists.
 pub fn number(metrics: &str, series: &str) -> Option<f64> {
     let line = metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
     line.map(|number| number.parse().expect("a number"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn metrics_count_what_was_sent_applied_and_given_up() {
+async fn metrics_count_sent_applied_and_dead_lettered_events() {
     const ORDERS: u32 = 120;
     let world = World::migrated().await;
     let config = world.prepare(world.config().raw(LISTEN).set("consumer.0.attempts_max", "1"));
-    // An order of a user without an account: refused, and given up once others were applied.
+    // This user has no account, so the order fails and is dead-lettered after other orders are applied.
     let lost = r#"{"orderId":5000,"userId":1,"amount":10}"#;
     world.insert("lost", "OrderPaid", lost).await;
-    // It is wanted next year.
+    // This event is scheduled for next year.
     world.insert("later", "OrderPaid", lost).await;
     world
         .run("UPDATE outbox_event SET available_at = NOW(6) + INTERVAL 1 YEAR WHERE event_id = 'later'")
@@ -38,9 +38,9 @@ async fn metrics_count_what_was_sent_applied_and_given_up() {
 
     let program = Child::start("run", &config, &[]);
 
-    // Only what is applied after its refusal speaks against it, so the others come when it waits.
+    // A failure counts against a message only if others succeed afterwards, so wait until it is parked.
     let is_parked = async || world.number("SELECT COUNT(*) FROM consign_parked_delivery").await == 1;
-    world.eventually(SOON, "the order without an account waits", is_parked).await;
+    world.eventually(SOON, "the order without an account is parked", is_parked).await;
     world.insert_many(ORDERS).await;
     let address = Client::of(&program).await.address;
     let (sent, all) = (f64::from(ORDERS) + 1.0, f64::from(ORDERS));
@@ -85,7 +85,7 @@ async fn metrics_count_what_was_sent_applied_and_given_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_is_away_makes_a_program_unready_and_not_sick() {
+async fn a_database_outage_fails_readiness_but_not_liveness() {
     const OLDEST: &str = "consign_outbox_oldest_pending_seconds{outbox=\"outbox\"}";
     const UP: &str = "consign_store_up{store=\"store\"}";
     let world = World::migrated().await;
@@ -97,35 +97,39 @@ async fn a_database_that_is_away_makes_a_program_unready_and_not_sick() {
     let program = Child::start("run", &config, &[]);
 
     let address = Client::of(&program).await.address;
-    let is_away = async || {
+    let is_unavailable = async || {
         let (status, metrics) = get(&address, "/metrics").await;
         status == 200 && number(&metrics, UP) == Some(0.0) && number(&metrics, OLDEST).is_none()
     };
-    world.eventually(SOON, "the database is away at the start", is_away).await;
+    world.eventually(SOON, "the database is reported as unavailable at startup", is_unavailable).await;
     assert_eq!(get(&address, "/healthz").await, (200, "alive\n".into()));
     assert_eq!(get(&address, "/readyz").await, (503, "process: starting\nstore: is unavailable\n".into()));
 
     database.heal();
     world
-        .eventually(SOON, "it is ready", async || get(&address, "/readyz").await == (200, "ready\n".into()))
+        .eventually(SOON, "the process is ready", async || {
+            get(&address, "/readyz").await == (200, "ready\n".into())
+        })
         .await;
     let metrics = get(&address, "/metrics").await.1;
     assert_eq!((number(&metrics, UP), number(&metrics, OLDEST)), (Some(1.0), Some(0.0)), "{metrics}");
 
-    // It hangs: connections stay, and nothing answers.
+    // Make the database hang: connections stay open but get no response.
     database.set(Direction::ToClient, Flow::Hold);
-    // The sampler rests a hundred times as long as its answers take, and then waits for the next one in vain.
-    world.eventually(4 * SOON, "the database is away again", is_away).await;
+    // The sampler pauses for 100 times its query time, and its next query must then time out.
+    world.eventually(4 * SOON, "the database is reported as unavailable again", is_unavailable).await;
     assert_eq!(get(&address, "/healthz").await, (200, "alive\n".into()));
     let (status, unready) = get(&address, "/readyz").await;
     assert!(status == 503 && unready.contains("store: is unavailable\n"), "{unready}");
 
     database.heal();
-    world.eventually(SOON, "it is ready again", async || get(&address, "/readyz").await.0 == 200).await;
+    world
+        .eventually(SOON, "the process is ready again", async || get(&address, "/readyz").await.0 == 200)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_whose_broker_is_away_or_whose_queue_is_gone_is_not_ready() {
+async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
     let world = World::migrated().await;
     let (broker, url) = world.proxy().await;
     world.prepare(world.config());
@@ -155,7 +159,7 @@ async fn a_consumer_whose_broker_is_away_or_whose_queue_is_gone_is_not_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_health_command_says_what_the_running_program_does() {
+async fn the_health_command_reports_the_state_of_a_running_process() {
     let world = World::migrated().await;
     let config = world.prepare(world.config().raw(LISTEN));
     let program = Child::start("run", &config, &[]);
@@ -166,7 +170,7 @@ async fn the_health_command_says_what_the_running_program_does() {
 
     let mut asked = ask();
     world
-        .eventually(SOON, "it is ready", async || {
+        .eventually(SOON, "the process is ready", async || {
             asked = ask();
             asked.status.success()
         })
@@ -181,7 +185,7 @@ async fn the_health_command_says_what_the_running_program_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn systemd_hears_of_the_start_of_reloads_and_of_the_end() {
+async fn systemd_is_notified_of_startup_reloads_and_shutdown() {
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     let path = world.folder.path().join("notify.sock");
@@ -197,7 +201,9 @@ async fn systemd_hears_of_the_start_of_reloads_and_of_the_end() {
                 }
             }
         };
-        tokio::time::timeout(SOON, listen).await.unwrap_or_else(|_| panic!("systemd hears no {wanted}"))
+        tokio::time::timeout(SOON, listen)
+            .await
+            .unwrap_or_else(|_| panic!("systemd did not receive {wanted}"))
     };
 
     let mut program =
@@ -233,7 +239,7 @@ async fn systemd_is_notified_at_an_abstract_socket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_programs_with_one_address_are_told_how_to_get_their_own() {
+async fn an_address_in_use_is_reported_with_a_fix() {
     let world = World::migrated().await;
     let config = world.prepare(world.config().raw(LISTEN));
     let first = Child::start("relay", &config, &[]);
@@ -244,5 +250,5 @@ async fn two_programs_with_one_address_are_told_how_to_get_their_own() {
     assert_eq!(second.wait(SOON).await.code(), Some(1));
     let log = second.log();
     assert!(log.contains(&taken) && log.contains("CONSIGN__DASHBOARD__LISTEN"), "{log}");
-    assert_eq!(world.count("SENDING").await, 0, "it claimed nothing");
+    assert_eq!(world.count("SENDING").await, 0, "the process must not claim any row");
 }

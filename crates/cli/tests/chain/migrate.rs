@@ -1,4 +1,4 @@
-//! What `consign migrate` says before it changes a table.
+//! The warnings and errors of `consign migrate`.
 
 use crate::harness::{Broker, World, url};
 use crate::post::{catch_all, run, write};
@@ -21,7 +21,7 @@ async fn a_rebuild_is_announced_and_a_script_continues_unless_it_asks_for_an_onl
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_that_would_be_too_large_is_not_called_a_missing_setup() {
+async fn a_row_size_error_is_not_reported_as_a_missing_setup() {
     let world = World::unmigrated().await;
     world.run("ALTER TABLE outbox_event MODIFY payload VARCHAR(15500) CHARSET utf8mb4").await;
     let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));

@@ -1,5 +1,5 @@
-//! What operators decide about: conflicts, dead letters, replays and old markers, through the commands, while relay and
-//! consumers run. Each test runs on MySQL with RabbitMQ, and on SQLite with the embedded queue.
+//! Operator commands (conflicts, dead letters, replay, purge, trace and others), run next to a live relay and
+//! consumers.
 
 mod conflicts;
 mod dashboard;
@@ -16,7 +16,7 @@ mod status;
 mod stuck;
 mod trace;
 
-/// One test for each pair of parts.
+/// Runs each test on MySQL with RabbitMQ, and on SQLite with the embedded queue.
 macro_rules! on_both {
     ($($name:ident)*) => {
         mod on_mysql_and_rabbitmq {

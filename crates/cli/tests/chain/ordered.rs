@@ -1,4 +1,4 @@
-//! Ordered mode: the events of an aggregate reach the broker one after the other, whoever is killed.
+//! Ordered mode: each aggregate's events reach the broker in order, even when relays are killed.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -18,14 +18,14 @@ fn ordered(world: &World) -> Config {
         .set("destination.main.queue.1.bindings", r#"["nothing"]"#)
 }
 
-/// Prepares a config, and the index without which every ordered claim reads the whole table.
+/// Prepares a config and creates the index that keeps ordered claims from scanning the whole table.
 fn indexed(world: &World, config: Config) -> PathBuf {
     let config = world.prepare(config);
     succeed(&["migrate", "--config", text(&config)]);
     config
 }
 
-/// The steps 1 to `steps` of each aggregate, all first steps before all second ones.
+/// Inserts steps 1 to `steps` for each aggregate, interleaved by step.
 async fn insert_steps(world: &World, aggregates: u32, steps: u32) {
     world
         .run(&format!(
@@ -41,7 +41,7 @@ async fn insert_steps(world: &World, aggregates: u32, steps: u32) {
         .await;
 }
 
-/// Every copy is the next step of its aggregate, or one that came before.
+/// Asserts that each message is its aggregate's next step or a duplicate of an earlier step.
 fn assert_in_order(copies: &[Copy]) {
     let mut last: HashMap<&str, u32> = HashMap::new();
     for copy in copies {
@@ -53,14 +53,18 @@ fn assert_in_order(copies: &[Copy]) {
     }
 }
 
-/// A copy that comes after itself or after a later step says so, where the table keeps the last outcome.
-fn assert_repeats_are_marked(copies: &[Copy]) {
+/// Asserts that every duplicate is marked as one. This needs the `last_outcome` column.
+fn assert_duplicates_are_marked(copies: &[Copy]) {
     let mut last: HashMap<&str, u32> = HashMap::new();
     for copy in copies {
         let (aggregate, step) = copy.event_id.rsplit_once('-').expect("ids end with the step");
         let step: u32 = step.parse().unwrap();
         let last = last.entry(aggregate).or_default();
-        assert!(step > *last || copy.is_marked_as_repeat(), "{} came again without a word", copy.event_id);
+        assert!(
+            step > *last || copy.is_marked_as_repeat(),
+            "the duplicate of {} is not marked",
+            copy.event_id
+        );
         *last = step.max(*last);
     }
 }
@@ -76,7 +80,7 @@ async fn sent_beyond(world: &World, rows: i64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn killed_owners_break_no_aggregates_order() {
+async fn order_survives_killed_relays() {
     const AGGREGATES: u32 = 40;
     const STEPS: u32 = 50;
     let world = World::migrated().await;
@@ -95,19 +99,19 @@ async fn killed_owners_break_no_aggregates_order() {
     all_sent(&world, AGGREGATES * STEPS).await;
     let copies = world.audit().await;
     assert_in_order(&copies);
-    assert_repeats_are_marked(&copies);
+    assert_duplicates_are_marked(&copies);
     assert!(copies.len() >= (AGGREGATES * STEPS) as usize);
 
     succeed(&["replay", "--aggregate", "7", "--rate", "100000", "--config", text(&config)]);
     all_sent(&world, AGGREGATES * STEPS).await;
     let with_replay = world.audit().await;
     assert!(with_replay.len() >= copies.len() + STEPS as usize, "the replay is published");
-    assert_repeats_are_marked(&with_replay);
+    assert_duplicates_are_marked(&with_replay);
 }
 
-/// Two relays, then four, then one, under load.
+/// Scales from two relays to four and then to one, under load.
 #[tokio::test(flavor = "multi_thread")]
-async fn relays_that_come_and_go_break_no_aggregates_order() {
+async fn order_survives_scaling_up_and_down() {
     const AGGREGATES: u32 = 60;
     const STEPS: u32 = 50;
     let world = World::migrated().await;
@@ -118,7 +122,7 @@ async fn relays_that_come_and_go_break_no_aggregates_order() {
     sent_beyond(&world, 300).await;
     relays.extend(start(&config, 2));
     sent_beyond(&world, 900).await;
-    // A process that has only just started does not drain: the signal kills it.
+    // Wait for startup, because SIGTERM kills a process that has not yet installed its signal handler.
     for relay in &mut relays {
         relay.ready().await;
     }
@@ -130,15 +134,23 @@ async fn relays_that_come_and_go_break_no_aggregates_order() {
     all_sent(&world, AGGREGATES * STEPS).await;
     let copies = world.audit().await;
     assert_in_order(&copies);
-    assert_eq!(copies.len(), (AGGREGATES * STEPS) as usize, "nobody was killed, so nothing comes twice");
-    assert!(copies.iter().any(|copy| !copy.is_marked_as_repeat()), "a first copy is not marked");
+    assert_eq!(
+        copies.len(),
+        (AGGREGATES * STEPS) as usize,
+        "no relay was killed, so there must be no duplicates"
+    );
+    assert!(
+        copies.iter().any(|copy| !copy.is_marked_as_repeat()),
+        "a first publish must not be marked as a duplicate"
+    );
 }
 
 fn start(config: &Path, relays: usize) -> Vec<Child> {
     (0..relays).map(|_| Child::start("relay", config, &[])).collect()
 }
 
-/// L3: one poisoned event among a thousand healthy aggregates; hundreds of rows wait behind it at the front.
+/// One poison event among 1,000 healthy aggregates. Hundreds of rows wait behind it at the front of the
+/// outbox.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
     const HEALTHY: u32 = 1_000;
@@ -160,21 +172,22 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
     let _relay = Child::start("relay", &config, &[]);
 
     all_sent(&world, 2 * HEALTHY).await;
-    // It dies at its second try, for which the healthy ones do not wait.
+    // The poison event is marked DEAD at its second attempt. The healthy aggregates do not wait for that.
     let given_up = async || world.count("DEAD").await > 0 && world.count("SENDING").await == 0;
-    world.eventually(DEADLINE, "the poisoned event is given up", given_up).await;
+    world.eventually(DEADLINE, "the poison event is DEAD", given_up).await;
     assert_eq!((world.count("DEAD").await, world.count("NEW").await), (1, BEHIND));
     let status = succeed(&["status", "--json", "--config", text(&config)]);
-    assert!(status.contains("poison"), "the status names the aggregate that is held up: {status}");
+    assert!(status.contains("poison"), "status must name the blocked aggregate: {status}");
     let plain = succeed(&["status", "--config", text(&config)]);
-    let held_up = plain.lines().find(|line| line.contains("poison")).expect("people see it, too");
-    assert!(held_up.starts_with("outbox "), "it tells which outbox: {plain}");
+    let held_up =
+        plain.lines().find(|line| line.contains("poison")).expect("the text output names the aggregate");
+    assert!(held_up.starts_with("outbox "), "the line must name the outbox: {plain}");
     succeed(&["dead", "discard", "outbox:e-poison-1", "--note", "test", "--config", text(&config)]);
     all_sent(&world, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
     assert_in_order(&without_poison_head(world.audit().await));
 }
 
-/// The discarded step is missing, as it was decided.
+/// Renumbers the poison aggregate's steps to close the gap that the discarded event leaves.
 fn without_poison_head(copies: Vec<Copy>) -> Vec<Copy> {
     let shift = |mut copy: Copy| {
         if let Some(step) = copy.event_id.strip_prefix("e-poison-") {
@@ -185,7 +198,7 @@ fn without_poison_head(copies: Vec<Copy>) -> Vec<Copy> {
     copies.into_iter().map(shift).collect()
 }
 
-/// Contract tables as people have them: no sequence, no index for the order.
+/// The unmigrated table has no sequence column and no ordering index.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_unmigrated_table_is_ordered_by_creation() {
     let world = World::unmigrated().await;
@@ -206,8 +219,7 @@ async fn the_unmigrated_table_is_ordered_by_creation() {
     assert_in_order(&world.audit().await);
 }
 
-/// A table that is altered under a running relay, with a column added and dropped and its index rebuilt, costs time, not
-/// events.
+/// Adds a column, drops it and rebuilds an index while the relay runs.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alter_table_in_the_middle_loses_nothing() {
     const ROWS: u32 = 10_000;
@@ -227,7 +239,7 @@ async fn an_alter_table_in_the_middle_loses_nothing() {
     world.run("ALTER TABLE outbox_event DROP COLUMN note, ALGORITHM = COPY").await;
     sent_beyond(&world, 4_000).await;
     let rebuild = "DROP KEY idx_pending, ADD KEY idx_pending (status, available_at, event_id)";
-    assert!(world.count("SENT").await < i64::from(ROWS), "the relay is through before the index is rebuilt");
+    assert!(world.count("SENT").await < i64::from(ROWS), "the relay finished before the index was rebuilt");
     world.run(&format!("ALTER TABLE outbox_event {rebuild}")).await;
 
     all_sent(&world, ROWS).await;

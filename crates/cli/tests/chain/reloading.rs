@@ -1,4 +1,4 @@
-//! A new config while the relay runs, and wake-ups by packets, as a user has them.
+//! Reloading the config of a running relay, and waking the relay with a datagram.
 
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
@@ -48,7 +48,7 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
     let audit = world.audit().await;
     let ids: std::collections::BTreeSet<&str> = audit.iter().map(|copy| copy.event_id.as_str()).collect();
     assert_eq!(ids.len(), ORDERS as usize + 2);
-    assert!(ids.contains("n-1") && ids.contains("n-2"), "what waited for a route is sent, too");
+    assert!(ids.contains("n-1") && ids.contains("n-2"), "events that waited for a route must be sent");
     assert!(relay.is_running());
 }
 
@@ -76,7 +76,7 @@ async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invalid_config_and_one_that_needs_a_restart_are_refused_and_the_old_one_goes_on() {
+async fn a_rejected_reload_keeps_the_old_config() {
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     let mut relay = Child::start("relay", &config, &[]);
@@ -105,7 +105,7 @@ async fn an_invalid_config_and_one_that_needs_a_restart_are_refused_and_the_old_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_packet_from_anybody_makes_an_idle_relay_claim_at_once() {
+async fn a_datagram_wakes_an_idle_relay() {
     const PAUSE: &str = "30000";
     let world = World::migrated().await;
     let config = world.prepare(
@@ -122,7 +122,7 @@ async fn a_packet_from_anybody_makes_an_idle_relay_claim_at_once() {
 
     let socket = UnixDatagram::unbound().unwrap();
     let path = config.with_file_name("wakeup.sock");
-    // The relay may be in the middle of its first claim or the broker's connection when the first packet comes.
+    // The first datagram may arrive while the relay is still connecting or claiming, so send it repeatedly.
     world
         .eventually(SOON, "the event is SENT", async || {
             socket.send_to(b"", &path).unwrap();
@@ -130,13 +130,21 @@ async fn a_packet_from_anybody_makes_an_idle_relay_claim_at_once() {
         })
         .await;
 
-    assert!(started.elapsed() < Duration::from_secs(20), "a poll found it: {:?}", started.elapsed());
+    assert!(
+        started.elapsed() < Duration::from_secs(20),
+        "the wake-up did not work; sent after {:?}",
+        started.elapsed()
+    );
     world.purchase(2).await.unwrap();
     let again = Instant::now();
     socket.send_to(b"outbox\n", &path).unwrap();
     sent(&world, 2).await;
-    assert!(again.elapsed() < Duration::from_secs(20), "a poll found it: {:?}", again.elapsed());
+    assert!(
+        again.elapsed() < Duration::from_secs(20),
+        "the wake-up did not work; sent after {:?}",
+        again.elapsed()
+    );
     relay.terminate();
     assert!(relay.wait(SOON).await.success());
-    assert!(!path.exists(), "the socket goes with its relay");
+    assert!(!path.exists(), "the relay must remove its socket on exit");
 }

@@ -1,4 +1,4 @@
-//! A replay that is killed in the middle, while a relay publishes what it replayed so far.
+//! Resuming a replay that was killed while a relay was publishing the replayed events.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -15,34 +15,34 @@ const DEADLINE: Duration = Duration::from_mins(1);
 const CHOSEN: u32 = 400;
 const OTHERS: u32 = 100;
 const RATE: u32 = 80;
-/// How many events a replay gets through before it is killed: 23 whole batches, each a tenth of a second of the rate. A key
-/// is told after two seconds, so behind the 21st at the latest.
+/// Events replayed before each kill: 23 batches of 100 ms each. The resume key is printed after 2 s, so by
+/// batch 21.
 const STRETCH: u32 = 23 * (RATE / 10);
 const CHOICE: [&str; 3] = ["replay", "--type", "OrderCreated"];
 
 /// A running `consign replay`; killed when dropped.
 struct Replay {
     process: std::process::Child,
-    told: PathBuf,
+    output: PathBuf,
 }
 
 impl Replay {
     fn start(world: &World, config: &Path, choice: [&str; 2], name: &str) -> Self {
-        let told = world.folder.path().join(name);
+        let output = world.folder.path().join(name);
         let process = Command::new(env!("CARGO_BIN_EXE_consign"))
             .args(CHOICE)
             .args(choice)
             .args(["--rate", &format!("{RATE}/s"), "--config", text(config)])
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(File::create(&told).unwrap())
+            .stderr(File::create(&output).unwrap())
             .spawn()
             .unwrap();
-        Self { process, told }
+        Self { process, output }
     }
 
-    /// SIGKILL for a replay that has told a key and gone on until the audit has so many lines, and can go no further; gives
-    /// that key.
+    /// Starts a replay, blocks it after `lines` audit rows and kills it. Returns the resume key that it
+    /// printed.
     async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) -> String {
         let next = format!(
             "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
@@ -55,16 +55,16 @@ impl Replay {
 
         let mut replay = Self::start(world, config, choice, &format!("replay-{lines}"));
         let there = async || number_of_lines(world).await >= i64::from(lines);
-        world.eventually(DEADLINE, "the replay comes to its gate", there).await;
+        world.eventually(DEADLINE, "the replay is blocked by the trigger", there).await;
         replay.process.kill().unwrap();
         replay.process.wait().unwrap();
 
         sqlx::raw_sql("DO RELEASE_ALL_LOCKS()").execute(&mut *keeper).await.unwrap();
-        // This waits until the server has rolled back the batch at the gate.
+        // This query waits until the server has rolled back the blocked batch.
         world.run(&format!("SELECT 1 FROM outbox_event WHERE event_id = '{next}' FOR UPDATE")).await;
-        let told = std::fs::read_to_string(&replay.told).unwrap();
-        let key = told.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
-        key.unwrap_or_else(|| panic!("no key was told: {told}"))
+        let output = std::fs::read_to_string(&replay.output).unwrap();
+        let key = output.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
+        key.unwrap_or_else(|| panic!("no resume key was printed: {output}"))
     }
 }
 
@@ -75,7 +75,8 @@ impl Drop for Replay {
     }
 }
 
-/// The line of an event waits for a lock of its name. For the lock of a row a replay would wait two seconds only.
+/// Creates a trigger that makes each audit insert wait for a named lock. A row lock would time out after two
+/// seconds.
 async fn put_up_gates(world: &World) {
     let gate = format!("CONCAT('{}', NEW.subject)", world.name);
     let pass = format!("DO GET_LOCK({gate}, 60), RELEASE_LOCK({gate})");
@@ -91,7 +92,7 @@ fn document(config: &Path, arguments: &[&str]) -> Value {
     serde_json::from_str(&succeed(&arguments)).unwrap()
 }
 
-/// What a dry run says is left behind this place, and the estimate for it.
+/// Asserts the number of remaining events and the time estimate that a dry run reports.
 fn assert_plan(config: &Path, choice: [&str; 2], events: i64) {
     let rate = format!("{RATE}/s");
     let plan = document(config, &[&choice[..], &["--rate", &rate, "--dry-run"]].concat());
@@ -100,10 +101,10 @@ fn assert_plan(config: &Path, choice: [&str; 2], events: i64) {
     assert!((plan["seconds"].as_f64().unwrap() - seconds).abs() < 0.01, "{plan}");
 }
 
-/// SELISEdigitalplatforms/blocks-utilities#287 and others: a replay is killed twice with SIGKILL, and goes on in each of
-/// the two ways that the documents tell: exactly behind the last line of the audit, and behind the last key told.
+/// SELISEdigitalplatforms/blocks-utilities#287 and others. The replay is killed twice, and resumed in both
+/// documented ways: after the last audit row, and after the last printed key.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_again_and_no_other() {
+async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     put_up_gates(&world).await;
@@ -112,43 +113,51 @@ async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_
     world.run("UPDATE outbox_event SET event_type = 'OrderCreated' WHERE aggregate_id % 5 <> 0").await;
     let mut relay = Child::start("relay", &config, &[]);
     let all_sent = async || world.is_sent(CHOSEN + OTHERS).await;
-    world.eventually(DEADLINE, "everything is sent the first time", all_sent).await;
+    world.eventually(DEADLINE, "every event is SENT before the replay", all_sent).await;
     assert_plan(&config, ["--since", "1h"], i64::from(CHOSEN));
 
     let first = Replay::killed_at(STRETCH, &world, &config, ["--since", "1h"]).await;
     let done = number_of_lines(&world).await;
-    assert!(done < i64::from(CHOSEN), "it was through before it was killed");
-    world.eventually(DEADLINE, "what was replayed is sent", all_sent).await;
+    assert!(done < i64::from(CHOSEN), "the replay finished before it was killed");
+    world.eventually(DEADLINE, "the replayed events are SENT", all_sent).await;
     let place = world
         .number(
             "SELECT sequence FROM outbox_event WHERE event_id =
                     (SELECT subject FROM consign_audit WHERE action = 'event_replay' ORDER BY id DESC LIMIT 1)",
         )
         .await;
-    let window = first.rsplit_once('/').expect("a key is a window and a position").0;
+    let window = first.rsplit_once('/').expect("a key consists of a time range and a position").0;
     let exact = format!("{window}/{place}");
     assert_plan(&config, ["--after", &exact], i64::from(CHOSEN) - done);
 
     let second = Replay::killed_at(2 * STRETCH, &world, &config, ["--after", &exact]).await;
     let lines = number_of_lines(&world).await;
-    assert!(done < lines && lines < i64::from(CHOSEN), "{lines} lines, of which {done} of the first run");
-    assert_eq!(repeated_subjects(&world).await, 0, "it went on exactly where the first one had stopped");
-    world.eventually(DEADLINE, "what was replayed is sent", all_sent).await;
-    // What was replayed behind the key and sent again since is outside of the replay's window: it is not taken twice.
+    assert!(
+        done < lines && lines < i64::from(CHOSEN),
+        "{lines} audit rows, {done} of them from the first run"
+    );
+    assert_eq!(
+        repeated_subjects(&world).await,
+        0,
+        "the second run must resume exactly where the first stopped"
+    );
+    world.eventually(DEADLINE, "the replayed events are SENT", all_sent).await;
+    // Events that were replayed after the key have been sent again, so they are outside the replay's time
+    // range.
     let left = i64::from(CHOSEN) - lines;
     assert_plan(&config, ["--after", &second], left);
     let again = document(&config, &["--after", &second, "--rate", "100000"]);
     println!("{done} lines at the first kill, {lines} at the second: {again}");
     assert_eq!((&again["replayed"], &again["finished"]), (&left.into(), &true.into()), "{again}");
     assert_eq!(repeated_subjects(&world).await, 0, "nothing was replayed twice");
-    world.eventually(DEADLINE, "the rest is sent", all_sent).await;
+    world.eventually(DEADLINE, "the remaining events are SENT", all_sent).await;
 
     relay.terminate();
     assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
     assert_published(&world).await;
 }
 
-/// Events with more than one line in the audit.
+/// Counts the events with more than one audit row.
 async fn repeated_subjects(world: &World) -> i64 {
     world
         .number(
@@ -158,7 +167,7 @@ async fn repeated_subjects(world: &World) -> i64 {
         .await
 }
 
-/// Every chosen event twice, every other one once.
+/// Asserts that each selected event was published twice, and every other event once.
 async fn assert_published(world: &World) {
     let query = "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'";
     let chosen: Vec<String> = sqlx::query_scalar(query).fetch_all(&world.pool).await.unwrap();

@@ -1,4 +1,5 @@
-//! Faults that users of other systems reported, as far as no other file here has them.
+//! Recovery from crashes, lost acks, late commits, drains and outages. Most cases come from bug reports of
+//! other systems.
 
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -12,16 +13,16 @@ use crate::harness::{Broker, Child, Config, World, url};
 use crate::post::Post;
 
 const DEADLINE: Duration = Duration::from_mins(1);
-const LOUD: &[(&str, &str)] = &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")];
+const DEBUG_LOG: &[(&str, &str)] = &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")];
 
-/// Holds every user's points, so that the consumer's transactions stand still between marker and commit.
+/// Locks all accounts, so that consumer transactions block between the marker insert and the commit.
 async fn hold_accounts(world: &World) -> Transaction<'static, MySql> {
     let mut tx = world.pool.begin().await.unwrap();
     sqlx::query("SELECT points FROM points_account FOR UPDATE").fetch_all(&mut *tx).await.unwrap();
     tx
 }
 
-/// Holds the markers of these orders, so that the consumer of the points gets no further than to them.
+/// Locks the markers of these orders, so that the points consumer blocks when it reaches them.
 async fn hold_markers(world: &World, orders: RangeInclusive<u32>) -> Transaction<'static, MySql> {
     let rows: Vec<String> =
         orders.map(|order| format!("('points-award', 'order:{order}:paid', 'held', 0, 0)")).collect();
@@ -34,10 +35,10 @@ async fn hold_markers(world: &World, orders: RangeInclusive<u32>) -> Transaction
     tx
 }
 
-/// Returns when a consumer's transaction waits for the accounts.
-async fn standing_still(world: &World) {
-    // Not the view of InnoDB's transactions: it stays as it is for as long as somebody keeps looking. Nor MySQL's other table of
-    // sessions: it fails while any of them has binary values in its statement (error 3854).
+/// Waits until a consumer's transaction is blocked on the accounts.
+async fn wait_until_blocked(world: &World) {
+    // InnoDB's transaction view is not refreshed while it is polled. On MySQL,
+    // `information_schema.processlist` fails with error 3854 if any statement contains binary values.
     let version: String = sqlx::query_scalar("SELECT VERSION()").fetch_one(&world.pool).await.unwrap();
     let schema = if version.contains("MariaDB") { "information_schema" } else { "performance_schema" };
     let waiting = format!(
@@ -57,27 +58,27 @@ async fn markers(world: &World) -> i64 {
     world.number("SELECT COUNT(*) FROM consumed_operation WHERE consumer_name = 'points-award'").await
 }
 
-/// What the consumer of the points said when it had drained.
-fn farewell(consumer: &Child) -> String {
+/// Returns the line that the points consumer logged after draining.
+fn drain_summary(consumer: &Child) -> String {
     let log = consumer.log();
     let line = log.lines().find(|line| line.contains("consumer drained") && line.contains("points-award"));
-    line.unwrap_or_else(|| panic!("no farewell in {log}")).to_owned()
+    line.unwrap_or_else(|| panic!("the consumer did not log its drain: {log}")).to_owned()
 }
 
-/// soterika/aura-vault-protocol#581, CERT-Polska/Artemis#2677: a claim on the key that outlives a crash before
-/// the commit would make the retry a duplicate, and the effect would be lost.
+/// soterika/aura-vault-protocol#581, CERT-Polska/Artemis#2677. If the marker survived a crash before the
+/// commit, the retry would count as a duplicate and the change would be lost.
 #[tokio::test(flavor = "multi_thread")]
-async fn consumer_that_dies_before_its_commit_leaves_no_marker_and_the_effect_comes_later() {
+async fn consumer_crash_before_the_commit_leaves_no_marker_and_is_retried() {
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     let _relay = Child::start("relay", &config, &[]);
     let mut consumer = Child::start("consume", &config, &[]);
     let accounts = hold_accounts(&world).await;
     world.purchase(1).await.unwrap();
-    standing_still(&world).await;
+    wait_until_blocked(&world).await;
 
     consumer.kill();
-    assert_eq!(markers(&world).await, 0, "the marker is part of the transaction that died");
+    assert_eq!(markers(&world).await, 0, "the marker must be rolled back with its transaction");
     accounts.rollback().await.unwrap();
     let _next = Child::start("consume", &config, &[]);
 
@@ -85,41 +86,41 @@ async fn consumer_that_dies_before_its_commit_leaves_no_marker_and_the_effect_co
     world.assert_whole(1).await;
 }
 
-/// ruby-amqp/hutch#364: an acknowledgement that fails after the commit is no failure of the handler. Nothing is
-/// refused, the repeat finds the marker, and the consumer goes on.
+/// ruby-amqp/hutch#364. A failed ack after the commit is not a handler failure, and the redelivery is a
+/// duplicate.
 #[tokio::test(flavor = "multi_thread")]
-async fn acknowledgement_that_is_lost_after_the_commit_leads_to_a_duplicate_and_no_more() {
+async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
     let direct = world.prepare(world.config());
     let proxied = world.config().broker(through).write("proxied.toml");
     let _relay = Child::start("relay", &direct, &[]);
-    let mut consumer = Child::start("consume", &proxied, LOUD);
+    let mut consumer = Child::start("consume", &proxied, DEBUG_LOG);
     let accounts = hold_accounts(&world).await;
     world.purchase(1).await.unwrap();
-    standing_still(&world).await;
+    wait_until_blocked(&world).await;
 
     proxy.cut(Cut::Reset);
     let noticed = async || consumer.log().contains("cannot consume");
-    world.eventually(DEADLINE, "the consumer knows that its channel is gone", noticed).await;
+    world.eventually(DEADLINE, "the consumer logs that its channel is closed", noticed).await;
     accounts.rollback().await.unwrap();
 
     let repeated = async || consumer.log().contains("processed=Duplicate");
-    world.eventually(DEADLINE, "the repeat is a duplicate", repeated).await;
+    world.eventually(DEADLINE, "the redelivery is a duplicate", repeated).await;
     world.purchase(2).await.unwrap();
     world.eventually_finished(DEADLINE, 2).await;
     consumer.terminate();
     assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
-    let farewell = farewell(&consumer);
-    assert!(farewell.contains("receipts_lost: 1"), "{farewell}");
-    assert!(farewell.contains("retried: 0") && farewell.contains("dead: 0"), "{farewell}");
+    let drain_summary = drain_summary(&consumer);
+    assert!(drain_summary.contains("receipts_lost: 1"), "{drain_summary}");
+    assert!(drain_summary.contains("retried: 0") && drain_summary.contains("dead: 0"), "{drain_summary}");
     world.assert_whole(2).await;
     let post = Post::open(Broker::RabbitMq).await;
     assert_eq!(post.ready(&format!("{}-points", world.name)).await, 0, "every delivery was acknowledged");
 }
 
-/// ThreeDotsLabs/watermill#311, SQLStreamStore/SQLStreamStore#121, NEventStore/NEventStore#425: ids are taken
-/// before the commit, so a reader that only looks ahead jumps over a row that becomes visible late.
+/// ThreeDotsLabs/watermill#311, SQLStreamStore/SQLStreamStore#121, NEventStore/NEventStore#425. Ids are
+/// assigned before the commit, so a reader with a forward-only cursor skips a row that commits late.
 #[tokio::test(flavor = "multi_thread")]
 async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
     let world = World::migrated().await;
@@ -137,7 +138,7 @@ async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
         world.purchase(order).await.unwrap();
     }
     let others = async || world.count("SENT").await == 19;
-    world.eventually(DEADLINE, "the rows behind it are SENT", others).await;
+    world.eventually(DEADLINE, "the later rows are SENT", others).await;
 
     late.commit().await.unwrap();
 
@@ -147,7 +148,7 @@ async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
     world.assert_whole(20).await;
 }
 
-/// MassTransit/MassTransit#1478, redpanda-data/connect#173: a drain waits for confirms that are on their way.
+/// MassTransit/MassTransit#1478, redpanda-data/connect#173.
 #[tokio::test(flavor = "multi_thread")]
 async fn drain_waits_for_confirms_that_come_late() {
     const ROWS: u32 = 200;
@@ -173,24 +174,23 @@ async fn drain_waits_for_confirms_that_come_late() {
 
     relay.terminate();
     world.eventually(DEADLINE, "the relay drains", async || relay.log().contains("draining")).await;
-    // A drain that does not wait is over by then.
+    // A drain that did not wait for confirms would finish during this sleep.
     tokio::time::sleep(LATE).await;
     proxy.heal();
 
     let status = relay.wait(DEADLINE).await;
     assert_eq!(status.code(), Some(0), "{}", relay.log());
     let (sent, left) = (world.count("SENT").await, world.count("NEW").await);
-    assert!(sent > 0, "the confirms of what was in flight were waited for");
+    assert!(sent > 0, "the drain must wait for in-flight confirms");
     assert_eq!(sent + left, i64::from(ROWS), "no row is left SENDING");
     let published = by_event(world.audit().await);
     assert_eq!(i64::try_from(published.len()).unwrap(), sent, "what was published was settled");
     assert_eq!(repeats(&published), 0);
 }
 
-/// rabbitmq/rabbitmq-server#1399, ruby-amqp/bunny#350: confirms that do not come within the grace are not
-/// waited for, and without them nothing is SENT.
+/// rabbitmq/rabbitmq-server#1399, ruby-amqp/bunny#350. A row must not be marked SENT without a confirm.
 #[tokio::test(flavor = "multi_thread")]
-async fn drain_gives_back_what_is_unconfirmed_when_its_time_is_over() {
+async fn drain_releases_unconfirmed_rows_at_its_deadline() {
     const ROWS: u32 = 50;
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
@@ -214,34 +214,30 @@ async fn drain_gives_back_what_is_unconfirmed_when_its_time_is_over() {
 
     let status = relay.wait(DEADLINE).await;
     assert_eq!(status.code(), Some(0), "{}", relay.log());
-    assert_eq!(
-        world.count("NEW").await,
-        i64::from(ROWS),
-        "given back under their tokens, and not one is SENT"
-    );
+    assert_eq!(world.count("NEW").await, i64::from(ROWS), "every row must be released, and none SENT");
     let _next = Child::start("run", &direct, &[]);
     world.eventually_finished(DEADLINE, ROWS).await;
     let copies = world.assert_whole(ROWS).await;
     assert_eq!(repeats(&copies), ROWS as usize, "every row was published once more, under its own id");
 }
 
-/// dapr/dapr#7653, ag2ai/faststream#1648: a drain lets the handler in hand come to its end. What was not
-/// begun goes back to the queue.
+/// dapr/dapr#7653, ag2ai/faststream#1648. A drain lets running handlers finish and requeues the other
+/// deliveries.
 #[tokio::test(flavor = "multi_thread")]
 async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     const ORDERS: u32 = 30;
     let world = World::migrated().await;
     let config = world.prepare(world.config());
-    let mut consumer = Child::start("consume", &config, LOUD);
+    let mut consumer = Child::start("consume", &config, DEBUG_LOG);
     let accounts = hold_accounts(&world).await;
     world.insert_many(ORDERS).await;
     let _relay = Child::start("relay", &config, &[]);
-    standing_still(&world).await;
+    wait_until_blocked(&world).await;
 
     consumer.terminate();
     let draining = async || consumer.log().contains("draining");
     world.eventually(DEADLINE, "the consumer drains", draining).await;
-    assert!(consumer.is_running(), "a transaction is open");
+    assert!(consumer.is_running(), "the consumer must wait for its open transaction");
     accounts.rollback().await.unwrap();
 
     let status = consumer.wait(DEADLINE).await;
@@ -259,16 +255,16 @@ async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     world.assert_whole(ORDERS).await;
 }
 
-/// On a quorum queue, acknowledgements behind a burst of returns were forgotten by the broker when the channel
-/// closed, and every drain under load caused repeats.
+/// A quorum queue can lose acks that follow a burst of requeues when the channel closes, which causes
+/// duplicates.
 #[tokio::test(flavor = "multi_thread")]
-async fn consumers_that_drain_under_load_cause_no_repeats() {
+async fn consumers_that_drain_under_load_cause_no_duplicates() {
     const ORDERS: u32 = 1_000;
     const DRAINS: u32 = 5;
-    /// How many further orders each consumer may take, however late its signal comes.
+    /// Maximum number of orders that each consumer can apply, however late its signal arrives.
     const SHARE: u32 = 190;
     let world = World::migrated().await;
-    // Small batches, so that a drain finds deliveries that were not begun.
+    // Use small batches, so that some deliveries have not been started when the drain begins.
     let config = world.config().set("consumer.0.batch", "4").set("consumer.1.batch", "4");
     let config = world.prepare(config);
     world.insert_many(ORDERS).await;
@@ -280,7 +276,7 @@ async fn consumers_that_drain_under_load_cause_no_repeats() {
     for drain in 1..=DRAINS {
         let before = markers(&world).await;
         let rest = hold_markers(&world, drain * SHARE + 1..=ORDERS).await;
-        let mut consumer = Child::start("consume", &config, LOUD);
+        let mut consumer = Child::start("consume", &config, DEBUG_LOG);
         let busy = async || markers(&world).await > before + 8;
         world.eventually(DEADLINE, "the consumer is busy", busy).await;
         consumer.terminate();
@@ -290,10 +286,12 @@ async fn consumers_that_drain_under_load_cause_no_repeats() {
 
         let done = markers(&world).await;
         let whole = async || done + i64::from(post.ready(&queue).await) == i64::from(ORDERS);
-        world.eventually(DEADLINE, &format!("drain {drain} left what it had not done"), whole).await;
+        world
+            .eventually(DEADLINE, &format!("drain {drain} has requeued the unprocessed deliveries"), whole)
+            .await;
         assert!(!consumer.log().contains("processed=Duplicate"), "{}", consumer.log());
     }
-    assert!(markers(&world).await < i64::from(ORDERS), "every drain came in the middle of the work");
+    assert!(markers(&world).await < i64::from(ORDERS), "every drain must happen before the work is finished");
     let _last = Child::start("consume", &config, &[]);
     world.eventually_finished(DEADLINE, ORDERS).await;
     world.assert_whole(ORDERS).await;
@@ -321,8 +319,7 @@ destination = \"second\"
     ))
 }
 
-/// JasperFx/wolverine#2361: with two brokers every row is settled by its own destination's answer, and an outage
-/// of one does not hold up the other.
+/// JasperFx/wolverine#2361. Each row's result must come from its own destination.
 #[tokio::test(flavor = "multi_thread")]
 async fn outage_of_one_broker_does_not_hold_up_the_rows_of_another() {
     const EACH: u32 = 40;
@@ -341,11 +338,19 @@ async fn outage_of_one_broker_does_not_hold_up_the_rows_of_another() {
     let created = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'OrderCreated' AND status = 'SENT'";
     let through_second = async || world.number(created).await == i64::from(EACH);
     world.eventually(DEADLINE, "the rows of the second broker are SENT", through_second).await;
-    assert_eq!(world.count("SENT").await, i64::from(EACH), "the first broker has answered nothing");
+    assert_eq!(
+        world.count("SENT").await,
+        i64::from(EACH),
+        "the first broker must not have confirmed anything"
+    );
     assert!(proxy.refused() > 0, "the relay tries to connect to the first broker");
     proxy.heal();
     world.eventually(DEADLINE, "every row is SENT", async || world.is_sent(2 * EACH).await).await;
-    assert_eq!(world.number("SELECT MAX(attempts) FROM outbox_event").await, 1, "an outage burns no attempt");
+    assert_eq!(
+        world.number("SELECT MAX(attempts) FROM outbox_event").await,
+        1,
+        "an outage must not count as an attempt"
+    );
     let audited = by_event(world.audit().await);
     assert!(audited.keys().all(|id| id.starts_with("e-")) && audited.len() == EACH as usize, "{audited:?}");
     let post = Post::open(Broker::RabbitMq4).await;

@@ -1,4 +1,4 @@
-//! The points story over RocketMQ, from its example: nothing is lost, and effects happen once, whoever is killed.
+//! The points example on RocketMQ. No event is lost and each is applied once, even when processes are killed.
 
 use std::os::unix::process::ExitStatusExt;
 use std::time::Duration;
@@ -14,26 +14,25 @@ mod benches;
 mod permission;
 mod transactions;
 
-/// Long enough for deliveries of a killed consumer to come again, several times.
+/// Long enough for several redeliveries of a killed consumer's messages.
 const DEADLINE: Duration = Duration::from_mins(3);
 
-/// The environment of a relay that takes rows again soon after their lease has ended.
+/// Environment that makes a relay recover expired leases quickly.
 const SOON_AGAIN: [(&str, &str); 1] = [("CONSIGN__RELAY__SWEEP_DELAY_SECONDS", "1")];
 
-/// The event of an order.
 fn event(order: u32) -> String {
     format!("e-{order:06}")
 }
 
-/// Starts the program so that it dies at `point`, and returns when it did.
+/// Runs the program until it aborts at the failpoint `point`.
 async fn crash(command: &'static str, site: &Site, point: &str) {
     const SIGABRT: i32 = 6;
     let mut doomed = Child::start(command, &site.config, &[("CONSIGN_FAILPOINTS", point)]);
     let status = doomed.wait(DEADLINE).await;
-    assert_eq!(status.signal(), Some(SIGABRT), "{point} ends the process, its log:\n{}", doomed.log());
+    assert_eq!(status.signal(), Some(SIGABRT), "{point} must abort the process; log:\n{}", doomed.log());
 }
 
-/// SIGKILL for relays and consumers over RocketMQ, again and again, while people buy.
+/// Repeatedly sends SIGKILL to relays and consumers while purchases are being inserted.
 #[tokio::test(flavor = "multi_thread")]
 async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() {
     const PURCHASES: u32 = 200;
@@ -64,19 +63,19 @@ async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() 
     site.clean().await;
 }
 
-/// The cluster finds a message by its id, some moments after it was stored.
+/// RocketMQ can look up a message by its id only after a short indexing delay.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
     let site = Site::prepared().await;
     site.world.purchase(1).await.unwrap();
     let mut relay = Child::start("relay", &site.config, &[]);
-    site.world.eventually(DEADLINE, "it is SENT", async || site.world.count("SENT").await == 1).await;
+    site.world.eventually(DEADLINE, "the event is SENT", async || site.world.count("SENT").await == 1).await;
     relay.terminate();
     assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
     let trace = || run(&["trace", &event(1)], &site.config);
 
     let is_found = async || trace().stdout.matches("and the group has not reached it yet").count() == 2;
-    site.world.eventually(DEADLINE, "both groups have it before them", is_found).await;
+    site.world.eventually(DEADLINE, "the trace shows the message waiting for both groups", is_found).await;
     let waiting = trace();
     let _consumers = Child::start("consume", &site.config, &[]);
     site.world.eventually_finished(DEADLINE, 1).await;
@@ -87,9 +86,8 @@ async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
     site.clean().await;
 }
 
-/// What the broker confirmed and nobody settled is sent again, under the same message id.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_that_dies_after_a_confirm_repeats_the_same_message_ids() {
+async fn a_relay_crash_after_a_confirm_resends_the_same_message_ids() {
     const ORDERS: u32 = 30;
     require_failpoints();
     let site = Site::prepared().await;
@@ -103,13 +101,13 @@ async fn a_relay_that_dies_after_a_confirm_repeats_the_same_message_ids() {
     let _consumers = Child::start("consume", &site.config, &[]);
     site.world.eventually_finished(DEADLINE, ORDERS).await;
     let repeats = site.assert_whole(ORDERS).await;
-    assert!(repeats > 0, "a confirmed message is sent again");
+    assert!(repeats > 0, "a confirmed event without a recorded result must be sent again");
     site.clean().await;
 }
 
-/// The effect is committed and the acknowledgement never sent. The message comes again and changes nothing.
+/// The transaction commits but the ack is never sent. The redelivery must change nothing.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_that_dies_between_commit_and_ack_applies_each_effect_once() {
+async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     const ORDERS: u32 = 30;
     require_failpoints();
     let site = Site::prepared().await;
@@ -119,14 +117,14 @@ async fn a_consumer_that_dies_between_commit_and_ack_applies_each_effect_once() 
     crash("consume", &site, "consume.after_commit=abort@5").await;
 
     let committed = site.world.number("SELECT COUNT(*) FROM consumed_operation").await;
-    assert!(committed >= 5, "five operations were committed before the end, not {committed}");
+    assert!(committed >= 5, "expected five commits before the crash, found {committed}");
     let _second = Child::start("consume", &site.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
     site.world.eventually_finished(DEADLINE, ORDERS).await;
     site.assert_whole(ORDERS).await;
     site.clean().await;
 }
 
-/// Relay, consumers and the answers to the broker, all in one process.
+/// One process runs the relay, the consumers and the transaction checker.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_process_runs_the_whole_chain_over_rocketmq() {
     const ORDERS: u32 = 30;
@@ -146,7 +144,7 @@ async fn one_process_runs_the_whole_chain_over_rocketmq() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_topology_is_checked_made_and_found_as_configured() {
+async fn the_topology_is_checked_and_created() {
     let site = Site::new().await;
 
     let before = run(&["topology", "check", "--json"], &site.config);
@@ -177,7 +175,7 @@ async fn the_topology_is_checked_made_and_found_as_configured() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_without_a_name_server_says_what_cannot_be_seen() {
+async fn topology_commands_report_a_missing_name_server() {
     let site = Site::changed(|table| {
         entry(entry(table, "destination"), "points").remove("name_servers");
     })
@@ -192,8 +190,8 @@ async fn a_cluster_without_a_name_server_says_what_cannot_be_seen() {
     assert!(apply.stderr.contains("destination points has no name_servers: add them"), "{}", apply.stderr);
 }
 
-/// A proxy acknowledges, for the whole group, what a member's own tags do not match: members with different tags lose
-/// each other's messages. So the second does not join.
+/// A proxy acknowledges, for the whole group, messages that do not match a member's tags. Members with
+/// different tags would therefore lose each other's messages.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_with_other_tags_does_not_join_its_group() {
     const CODE: &str = "group-subscription-differs";
@@ -216,20 +214,25 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
     }
     assert!(!run(&["topology", "check", "--json"], &site.config).stdout.contains(CODE));
 
-    // "Stop those members first": then the second may join.
+    // Follow the fix: after the first member stops, the second may join.
     first.terminate();
     assert!(first.wait(DEADLINE).await.success(), "{}", first.log());
-    site.world.eventually(DEADLINE, "the broker has forgotten the first", async || !reported().await).await;
+    site.world
+        .eventually(DEADLINE, "the broker has removed the first member", async || !reported().await)
+        .await;
     let mut second = Child::start("consume", &other, &[]);
-    site.world.eventually(DEADLINE, "the second consumes", async || second.log().contains("running")).await;
+    site.world
+        .eventually(DEADLINE, "the second member is running", async || second.log().contains("running"))
+        .await;
     second.terminate();
     assert!(second.wait(DEADLINE).await.success(), "{}", second.log());
     site.clean().await;
 }
 
-/// The broker has every event, and not one of its answers arrives: nothing is SENT, all is sent again under the same ids.
+/// The broker stores every event, but its responses are dropped. The relay must resend the events under the
+/// same ids.
 #[tokio::test(flavor = "multi_thread")]
-async fn sends_whose_answers_are_lost_are_repeated_and_take_effect_once() {
+async fn sends_with_lost_responses_are_retried_and_applied_once() {
     const ORDERS: u32 = 20;
     let (proxy, through) = proxied(&environment("CONSIGN_TEST_ROCKETMQ_URL")).await;
     let site = Site::prepared().await;
@@ -253,9 +256,9 @@ async fn sends_whose_answers_are_lost_are_repeated_and_take_effect_once() {
         true
     };
     site.world.eventually(DEADLINE, "the broker has all events", stored).await;
-    assert_eq!(site.world.count("SENT").await, 0, "nothing is SENT without an answer");
+    assert_eq!(site.world.count("SENT").await, 0, "no row may be SENT without a response");
     proxy.heal();
-    // What was swallowed is missing in the stream.
+    // The dropped bytes have corrupted the stream, so reset the connection.
     proxy.cut(Cut::Reset);
 
     let _consumers = Child::start("consume", &direct, &[]);
@@ -268,13 +271,13 @@ async fn sends_whose_answers_are_lost_are_repeated_and_take_effect_once() {
     site.clean().await;
 }
 
-/// A consumer freezes in a transaction for longer than its deliveries are hidden. Another gets them again, and waits.
-/// Then the first goes on, and commits, with handles that are worth nothing any more.
+/// A consumer is frozen in a transaction for longer than the invisibility timeout. A second consumer receives
+/// the same messages and blocks. The first then commits, with expired receipt handles.
 #[tokio::test(flavor = "multi_thread")]
-async fn handles_that_expire_in_a_slow_handler_cost_no_effect_and_double_none() {
+async fn messages_are_applied_once_when_receipt_handles_expire() {
     const ORDERS: u32 = 12;
     let site = Site::prepared().await;
-    // What the example sets up before it consumes would wait for the locks of the frozen.
+    // Remove the example's setup step, which would block on the frozen consumer's locks.
     let consuming = site.rewritten("consuming.toml", |table| {
         table.remove("setup");
     });
@@ -293,7 +296,7 @@ async fn handles_that_expire_in_a_slow_handler_cost_no_effect_and_double_none() 
     sqlx::query("SELECT points FROM points_account FOR UPDATE").fetch_all(&mut *accounts).await.unwrap();
     site.world.insert_many(ORDERS).await;
     let working = async || site.world.number(&waits("points_account")).await > 0;
-    // It gives a lock up after two seconds and begins anew, so what counts is where it stands once it is frozen.
+    // The consumer retries after a lock wait of two seconds, so check its state again once it is frozen.
     let caught = async || {
         if !working().await {
             return false;
@@ -305,18 +308,22 @@ async fn handles_that_expire_in_a_slow_handler_cost_no_effect_and_double_none() 
         }
         caught
     };
-    site.world.eventually(DEADLINE, "the first consumer has an effect under way", caught).await;
+    site.world.eventually(DEADLINE, "the first consumer is in a transaction", caught).await;
     accounts.rollback().await.unwrap();
 
     let _second = Child::start("consume", &consuming, &[]);
-    // Only the same order has the same marker.
+    // A lock wait on a marker proves that both consumers have the same order.
     let waiting = async || site.world.number(&waits("consumed_operation")).await > 0;
-    site.world.eventually(DEADLINE, "the second gets what the first has, and waits for it", waiting).await;
+    site.world.eventually(DEADLINE, "the second consumer is blocked on the same order", waiting).await;
     frozen.go_on();
 
     site.world.eventually_finished(DEADLINE, ORDERS).await;
     frozen.terminate();
-    assert!(frozen.wait(DEADLINE).await.success(), "an expired handle is no failure: {}", frozen.log());
+    assert!(
+        frozen.wait(DEADLINE).await.success(),
+        "an expired handle must not be an error: {}",
+        frozen.log()
+    );
     site.assert_whole(ORDERS).await;
     site.clean().await;
 }

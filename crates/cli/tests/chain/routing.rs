@@ -1,4 +1,4 @@
-//! Where messages go: bindings, exchanges, limits, queue types, TLS, renamed tables, and what happens without a route.
+//! Routing of events: bindings, exchanges, size limits, queue types, TLS, renamed tables and missing routes.
 
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, beginning, catch_all, cell, must, run, store_url, write};
@@ -7,10 +7,10 @@ async fn sent(world: &World, rows: i64) {
     world.eventually(SOON, "rows are SENT", async || world.count("SENT").await == rows).await;
 }
 
-/// amqp-node/amqplib#115, jakubkulhan/bunny#25: a message that no queue takes is acknowledged by the broker all
-/// the same, after it was returned.
+/// amqp-node/amqplib#115, jakubkulhan/bunny#25. RabbitMQ returns an unroutable message and then confirms it
+/// anyway.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_that_no_queue_takes_is_never_sent_until_a_binding_exists() {
+async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
     let world = World::migrated().await;
     let name = world.name.clone();
     let unbound =
@@ -43,10 +43,10 @@ async fn a_message_that_no_queue_takes_is_never_sent_until_a_binding_exists() {
     drop(relay);
 }
 
-/// MassTransit/MassTransit#6216: rows for an exchange that does not exist close their channel again and again,
-/// and must not hold up the others.
+/// MassTransit/MassTransit#6216. Each publish to a missing exchange closes the channel, which must not block
+/// other rows.
 #[tokio::test(flavor = "multi_thread")]
-async fn rows_for_a_missing_exchange_wait_while_their_neighbours_go_through() {
+async fn rows_for_a_missing_exchange_do_not_block_other_rows() {
     let world = World::migrated().await;
     let name = world.name.clone();
     let broker = url(Broker::RabbitMq);
@@ -68,7 +68,7 @@ async fn rows_for_a_missing_exchange_wait_while_their_neighbours_go_through() {
     let relay = Child::start("relay", &config, &[]);
     sent(&world, 35).await;
     world
-        .eventually(SOON, "a misdirected row was tried again", async || {
+        .eventually(SOON, "a row for the missing exchange was retried", async || {
             world
                 .number(
                     "SELECT CAST(MAX(attempts) AS SIGNED) FROM outbox_event WHERE destination = 'nowhere'",
@@ -77,7 +77,7 @@ async fn rows_for_a_missing_exchange_wait_while_their_neighbours_go_through() {
                 >= 2
         })
         .await;
-    // A later neighbour is not held up either.
+    // An event inserted later is not blocked either.
     world.insert("late", "OrderPaid", "{}").await;
     sent(&world, 36).await;
 
@@ -92,12 +92,12 @@ async fn rows_for_a_missing_exchange_wait_while_their_neighbours_go_through() {
     drop(relay);
     let post = Post::open(Broker::RabbitMq).await;
     let queue = format!("{name}-audit");
-    assert_eq!(post.take_all(&queue).await.len(), 36, "each neighbour was published once");
+    assert_eq!(post.take_all(&queue).await.len(), 36, "each of the other events must be published once");
 }
 
-/// rabbitmq/rabbitmq-server#1812, rebus-org/Rebus#173: one message over the limit takes nobody along.
+/// rabbitmq/rabbitmq-server#1812, rebus-org/Rebus#173.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_over_the_configured_limit_dies_alone() {
+async fn only_the_event_over_the_configured_size_limit_goes_dead() {
     let world = World::migrated().await;
     let name = world.name.clone();
     let config =
@@ -110,7 +110,7 @@ async fn a_message_over_the_configured_limit_dies_alone() {
 
     let relay = Child::start("relay", &config, &[]);
     sent(&world, 19).await;
-    world.eventually(SOON, "the large one is DEAD", async || world.count("DEAD").await == 1).await;
+    world.eventually(SOON, "the oversized event is DEAD", async || world.count("DEAD").await == 1).await;
 
     let dead =
         cell(&world, "SELECT CONCAT(event_id, ' ', last_error) FROM outbox_event WHERE status = 'DEAD'")
@@ -122,9 +122,9 @@ async fn a_message_over_the_configured_limit_dies_alone() {
     assert_eq!(post.take_all(&queue).await.len(), 19);
 }
 
-/// When only the broker knows its limit, it closes the channel over the message, with the neighbours in flight.
+/// If the limit is not in the config, the broker closes the channel while other publishes are in flight.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_over_the_brokers_own_limit_dies_alone() {
+async fn only_the_event_over_the_brokers_size_limit_goes_dead() {
     let world = World::migrated().await.on(Broker::RabbitMq4);
     let name = world.name.clone();
     let broker = url(Broker::RabbitMq4);
@@ -135,12 +135,12 @@ async fn a_message_over_the_brokers_own_limit_dies_alone() {
     }
     let large = format!("\"{}\"", "x".repeat(17 << 20));
     world.insert("large", "OrderPaid", &large).await;
-    // In the middle of the batch.
+    // Move the oversized event to the middle of the batch.
     world.run("UPDATE outbox_event SET available_at = (SELECT at FROM (SELECT available_at AS at FROM outbox_event WHERE event_id = 'e-09') AS middle) WHERE event_id = 'large'").await;
 
     let relay = Child::start("relay", &config, &[]);
     sent(&world, 20).await;
-    world.eventually(SOON, "the large one is DEAD", async || world.count("DEAD").await == 1).await;
+    world.eventually(SOON, "the oversized event is DEAD", async || world.count("DEAD").await == 1).await;
 
     let dead =
         cell(&world, "SELECT CONCAT(event_id, ' ', last_error) FROM outbox_event WHERE status = 'DEAD'")
@@ -151,7 +151,7 @@ async fn a_message_over_the_brokers_own_limit_dies_alone() {
     let queue = format!("{name}-audit");
     let mut ids: Vec<String> = post.take_all(&queue).await.into_iter().map(|taken| taken.id).collect();
     ids.sort();
-    // Those that were in flight with it may have been published again, under the same ids.
+    // Events that were in flight when the channel closed may have been published twice.
     ids.dedup();
     assert_eq!(ids, (0..20).map(|row| format!("e-{row:02}")).collect::<Vec<_>>());
 }
@@ -201,7 +201,7 @@ async fn classic_queues_quorum_queues_and_streams_of_both_brokers_take_every_row
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rows_are_sent_over_tls_to_a_broker_whose_authority_is_named() {
+async fn rows_are_sent_over_tls_with_a_configured_ca() {
     let (Ok(broker), Ok(authority)) =
         (std::env::var("CONSIGN_TEST_RABBITMQ4_TLS_URL"), std::env::var("CONSIGN_TEST_TLS_CA"))
     else {
@@ -215,7 +215,7 @@ async fn rows_are_sent_over_tls_to_a_broker_whose_authority_is_named() {
     must(&["topology", "apply"], &config);
     world.insert("e-1", "OrderPaid", "{}").await;
 
-    // Without the authority the certificate is refused and nothing is sent.
+    // Without the CA file, the certificate is rejected.
     let refused = run(&["topology", "apply"], &stranger);
     assert_eq!(refused.code, 1, "{}", refused.stderr);
     assert!(refused.stderr.contains("certificate"), "{}", refused.stderr);
@@ -262,7 +262,7 @@ async fn renamed_tables_and_columns_work_from_insert_to_effect() {
         )
         .await;
     world
-        .eventually(SOON, "the effect is there and the row is SENT", async || {
+        .eventually(SOON, "the event is applied and the row is SENT", async || {
             world.number("SELECT COUNT(*) FROM order_messages WHERE state = 'SENT' AND owner IS NULL AND tries = 1").await == 1
                 && world.number("SELECT points FROM points_account WHERE user_id = 70").await == 35
         })
@@ -276,7 +276,7 @@ async fn renamed_tables_and_columns_work_from_insert_to_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_without_a_route_waits_loudly_and_goes_out_once_there_is_one() {
+async fn a_row_without_a_route_is_logged_and_sent_once_a_route_exists() {
     let world = World::migrated().await;
     let all = catch_all(&world, &url(Broker::RabbitMq), "");
     let narrow =
@@ -289,14 +289,14 @@ async fn a_row_without_a_route_waits_loudly_and_goes_out_once_there_is_one() {
     let mut relay = Child::start("relay", &narrow, &[]);
     sent(&world, 1).await;
     world
-        .eventually(SOON, "the relay says what is missing", async || {
+        .eventually(SOON, "the relay logs the missing route", async || {
             let log = relay.log();
             log.contains("no route matches this event")
                 && log.contains("OrderRefunded")
                 && log.contains("[[route]]")
         })
         .await;
-    world.eventually(SOON, "the row is back in line", async || world.count("NEW").await == 1).await;
+    world.eventually(SOON, "the row is NEW again", async || world.count("NEW").await == 1).await;
     let error = cell(&world, "SELECT last_error FROM outbox_event WHERE event_id = 'lost'").await;
     assert!(error.contains("no route matches event type \"OrderRefunded\""), "{error}");
     assert_eq!(world.count("DEAD").await, 0);

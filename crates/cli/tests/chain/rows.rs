@@ -1,5 +1,5 @@
-//! What people write into rows: large and odd payloads, ids, types, dates and headers arrive as written, or the row
-//! goes DEAD with a reason and its neighbours go through.
+//! Unusual outbox rows. Payloads, ids, types and headers arrive unchanged, or the row alone is marked DEAD
+//! with a reason.
 
 use std::collections::BTreeSet;
 
@@ -8,17 +8,17 @@ use sqlx::Executor;
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, Taken, catch_all, cell, must, run, write};
 
-/// Declares the exchange and the audit queue, with which everything here is published.
+/// Writes a config and declares its exchange and audit queue.
 fn prepared(world: &World) -> std::path::PathBuf {
     let config = write(world, "rows.toml", &catch_all(world, &url(Broker::RabbitMq), ""));
     must(&["topology", "apply"], &config);
     config
 }
 
-/// Waits until `sent` rows are SENT and `dead` are DEAD, and takes what arrived.
+/// Waits until `sent` rows are SENT and `dead` rows are DEAD. Returns the published messages.
 async fn arrived(world: &World, sent: i64, dead: i64) -> Vec<Taken> {
     world
-        .eventually(SOON, "every row has come to its end", async || {
+        .eventually(SOON, "every row is SENT or DEAD", async || {
             world.count("SENT").await == sent && world.count("DEAD").await == dead
         })
         .await;
@@ -48,7 +48,7 @@ async fn a_payload_of_eight_mebibytes_arrives_whole() {
 
     let body = &find(&taken, "large").body;
     assert_eq!(body.len(), payload.len());
-    assert!(body == payload.as_bytes(), "the payload changed on its way");
+    assert!(body == payload.as_bytes(), "the payload changed in transit");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +69,7 @@ async fn nul_emoji_and_whole_numbers_up_to_64_bits_survive_a_json_column() {
     assert_eq!(read["text"], "a\0b😀");
 }
 
-/// MySQL's JSON type keeps values, not text: these numbers come out changed, whatever consign does.
+/// MySQL's JSON type stores values rather than text, so MySQL itself changes these numbers.
 #[tokio::test(flavor = "multi_thread")]
 async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
     const EXACT: &str =
@@ -95,14 +95,17 @@ async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
     let _relay = Child::start("relay", &config, &[]);
     let taken = arrived(&world, 1, 0).await;
 
-    assert_eq!(doctor.code, 0, "a warning is no failure: {}", doctor.stdout);
+    assert_eq!(doctor.code, 0, "a warning must not fail doctor: {}", doctor.stdout);
     assert!(
         doctor.stdout.contains("outbox-payload-json") && doctor.stdout.contains("LONGBLOB"),
         "{}",
         doctor.stdout
     );
     let body = std::str::from_utf8(&taken[0].body).unwrap();
-    assert!(!body.contains("0.1234567890123456789"), "MySQL kept it: the warning is out of date ({body})");
+    assert!(
+        !body.contains("0.1234567890123456789"),
+        "MySQL kept the digits, so the warning is out of date ({body})"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -123,7 +126,7 @@ async fn ids_that_differ_in_case_or_a_space_at_the_end_are_different_events() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn event_types_are_sent_up_to_255_bytes_and_longer_ones_die_with_a_reason() {
+async fn event_types_over_255_bytes_go_dead_with_a_reason() {
     let world = World::migrated().await;
     world.run("ALTER TABLE outbox_event MODIFY event_type VARCHAR(255) NOT NULL").await;
     let config = prepared(&world);
@@ -169,10 +172,10 @@ async fn a_row_that_is_due_later_waits_for_its_time() {
     assert_eq!(world.number(waiting).await, 1);
 }
 
-/// humanmade/Cavalcade#55, kestra-io/kestra#13006: a DATETIME has no zone, so a producer whose session lies nine
-/// hours ahead writes dates that are nine hours away for everybody else.
+/// humanmade/Cavalcade#55, kestra-io/kestra#13006. A DATETIME has no time zone, so rows from a producer whose
+/// session is nine hours ahead appear to other sessions to be due in nine hours.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_in_the_producers_time_zone_sends_at_once_and_tells_the_true_time() {
+async fn a_relay_in_the_producers_time_zone_sends_at_once_with_utc_timestamps() {
     let world = World::unmigrated().await;
     let elsewhere = prepared(&world);
     let here = catch_all(&world, &url(Broker::RabbitMq), "").replacen(
@@ -193,7 +196,7 @@ async fn a_relay_in_the_producers_time_zone_sends_at_once_and_tells_the_true_tim
     producer.execute("SET time_zone = @@GLOBAL.time_zone").await.unwrap();
     drop(producer);
 
-    // For a relay in the server's zone the row is not due; a later row of that zone shows that it has looked.
+    // In the server's time zone the row is not due. Sending a later row proves that the relay has polled.
     world.insert("server", "OrderPaid", "{}").await;
     let mut default = Child::start("relay", &elsewhere, &[]);
     world.eventually(SOON, "the other row is SENT", async || world.count("SENT").await == 1).await;
@@ -215,9 +218,9 @@ async fn a_relay_in_the_producers_time_zone_sends_at_once_and_tells_the_true_tim
     assert!(doctor.stdout.contains("+09:00"), "{}", doctor.stdout);
 }
 
-/// DBZ-6760, DBZ-5654: NULL may mean a tombstone, an empty payload means an empty payload.
+/// DBZ-6760, DBZ-5654. NULL may mean a tombstone, so it must stay distinct from an empty payload.
 #[tokio::test(flavor = "multi_thread")]
-async fn null_and_empty_payloads_both_arrive_and_are_told_apart() {
+async fn null_and_empty_payloads_stay_distinct() {
     for column in ["LONGTEXT NULL", "LONGBLOB NULL", "JSON NULL"] {
         let world = World::migrated().await;
         payload_as(&world, column).await;
@@ -240,9 +243,9 @@ async fn null_and_empty_payloads_both_arrive_and_are_told_apart() {
     }
 }
 
-/// watt-mind/factory#1479: one row whose headers do not parse stops nobody.
+/// watt-mind/factory#1479.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_with_broken_headers_dies_with_its_reason_and_its_neighbours_are_sent() {
+async fn only_rows_with_invalid_headers_go_dead() {
     let world = World::migrated().await;
     world.run("ALTER TABLE outbox_event MODIFY headers LONGTEXT NULL").await;
     let config = prepared(&world);
@@ -277,9 +280,9 @@ async fn a_row_with_broken_headers_dies_with_its_reason_and_its_neighbours_are_s
 mod strangers {
     use super::*;
 
-    /// X5: refusing it took minutes of the relay's own task.
+    /// Rejecting such a row must not block the relay's task for minutes.
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_row_with_a_hundred_thousand_headers_is_dead_and_its_neighbours_are_sent() {
+    async fn only_the_row_with_too_many_headers_goes_dead() {
         let world = World::migrated().await;
         let config = prepared(&world);
         for id in ["a", "crowded", "z"] {

@@ -1,4 +1,4 @@
-//! What others can read, write into logs or take of the memory, and what accounts may do.
+//! Insecure connections, readable secrets, log injection, memory limits and least-privilege accounts.
 
 mod strangers {
     use std::fs::{Permissions, set_permissions, write};
@@ -13,7 +13,6 @@ mod strangers {
     use crate::metrics::{LISTEN, get, number};
     use crate::post::{Post, SOON, must, run};
 
-    /// The finding of a code.
     fn finding(config: &Path, code: &str) -> Option<Value> {
         let output = run(&["doctor", "--json"], config);
         let document: Value = serde_json::from_str(&output.stdout)
@@ -26,9 +25,9 @@ mod strangers {
         finding(config, code).map(|finding| finding["severity"].as_str().unwrap().to_owned())
     }
 
-    /// X1: 0.0.0.0 leads to this machine, and looks like another host.
+    /// 0.0.0.0 reaches this machine but does not count as a loopback address.
     #[tokio::test(flavor = "multi_thread")]
-    async fn an_unverified_server_is_complained_about_until_the_advice_was_followed() {
+    async fn an_unverified_server_is_reported_until_the_fix_is_applied() {
         const COMPLAINT: &str = "is not secure";
         let world = World::migrated().await;
         let server = environment("CONSIGN_TEST_MYSQL_TLS_URL").replacen("localhost", "0.0.0.0", 1);
@@ -50,16 +49,16 @@ mod strangers {
         assert!(!relay.log().contains(COMPLAINT));
     }
 
-    /// X4: an id with a line break wrote lines of its own into the log, and one with an escape character drove the terminal.
+    /// A line break in an id could forge a log line, and an escape character could control the terminal.
     #[tokio::test(flavor = "multi_thread")]
-    async fn texts_of_rows_forge_no_lines_of_the_log_and_drive_no_terminal() {
+    async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
         let world = World::migrated().await;
         let config = world.prepare(world.config().set("route.0.event_type", "\"OrderPaid\""));
         let id = "e-1\n2026-01-01T00:00:00Z ERROR consign: forged\u{1b}[2J\u{9b}2J\u{202e}";
         world.insert(id, "Nowhere", "{}").await;
 
         let relay = Child::start("relay", &config, &[]);
-        world.eventually(SOON, "the event is told", async || relay.log().contains("no route")).await;
+        world.eventually(SOON, "the relay logs the event", async || relay.log().contains("no route")).await;
 
         let log = relay.log();
         let hidden =
@@ -69,9 +68,8 @@ mod strangers {
         assert!(matches!(about[..], [line] if line.contains(r"e-1\n2026")), "{log}");
     }
 
-    /// X6: the finding's fix is followed, and it is gone.
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_password_that_everybody_can_read_is_told_until_its_mode_is_changed() {
+    async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
         let world = World::migrated().await;
         let file = world.folder.path().join("password");
         write(&file, "word").unwrap();
@@ -80,7 +78,7 @@ mod strangers {
         let password = format!("{:?}", text(&file));
         let config = world.config().set("store.password_file", &password).write("consign.toml");
 
-        let found = finding(&config, "secret-readable").expect("it is found");
+        let found = finding(&config, "doctor reports the finding").expect("it is found");
 
         let (command, _) = found["fix"].as_str().unwrap().split_once(';').unwrap();
         let followed = Command::new("sh").args(["-c", command]).status().unwrap();
@@ -88,7 +86,7 @@ mod strangers {
         assert_eq!(finding(&config, "secret-readable"), None);
     }
 
-    /// X3: 200 deliveries may be unacknowledged, whatever their length.
+    /// Without a limit in bytes, the consumer would hold up to 200 unacknowledged deliveries of any size.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_backlog_of_long_messages_fits_into_the_memory() {
         const MESSAGES: u32 = 75;
@@ -110,12 +108,13 @@ mod strangers {
             async || world.number("SELECT points FROM points_account WHERE user_id = 7").await == points;
         world.eventually(3 * SOON, "every message was applied", applied).await;
 
-        // The program alone has some 50 MiB when it is built for tests.
+        // A test build uses about 50 MiB when idle.
         let peak = consumer.peak_memory_kib() / 1024;
         assert!(peak < 110, "{peak} MiB for a backlog of {MESSAGES} MiB");
     }
 
-    /// The statements of a block of the page on security, for this world and accounts of its own.
+    /// Returns the statements of one SQL block of the security guide, with this world's database and account
+    /// names.
     fn grants(page: &str, block: &str, world: &World) -> Vec<String> {
         let (_, rest) = page.split_once(&format!("```sql {block}\n")).expect("the page has the block");
         let (statements, _) = rest.split_once("```").unwrap();
@@ -126,12 +125,13 @@ mod strangers {
         statements.lines().map(own).collect()
     }
 
-    /// Accounts have at most 32 characters.
+    /// Returns a short prefix for account names, which MySQL limits to 32 characters.
     fn account(world: &World) -> &str {
         &world.name[6..]
     }
 
-    /// The patterns that the page gives somebody on RabbitMQ, for this world's names.
+    /// Returns the RabbitMQ permission patterns that the security guide lists for `who`, with this world's
+    /// names.
     fn patterns(page: &str, who: &str, world: &World) -> [String; 3] {
         let (_, rest) = page.split_once("\n## RabbitMQ\n").unwrap();
         let row = rest
@@ -157,7 +157,7 @@ mod strangers {
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     }
 
-    /// An account on the broker with patterns for configure, write and read.
+    /// A RabbitMQ user, which is deleted on drop.
     struct Account(Broker, String);
 
     impl Account {
@@ -175,9 +175,8 @@ mod strangers {
         }
     }
 
-    /// X8: the accounts of the page, and no right beyond them.
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_chain_works_with_exactly_the_rights_that_the_page_gives() {
+    async fn the_documented_privileges_are_sufficient() {
         let page = include_str!("../../../../docs/operations/security.md");
         let world = World::unmigrated().await;
         let name = account(&world).to_owned();
@@ -208,7 +207,7 @@ mod strangers {
         must(&["migrate"], &config("migrate"));
         run_all(grants(page, "relay", &world)).await;
         run_all(grants(page, "consume", &world)).await;
-        // What the statements of the second consumer do.
+        // Grant the privilege that the second consumer's statement needs.
         run_all(vec![format!("GRANT INSERT ON {}.sms_message TO '{name}_consume'@'%'", world.name)]).await;
         let _accounts = ["relay", "consume"].map(|role| {
             let patterns = patterns(page, &format!("consign {role}"), &world);
@@ -221,7 +220,7 @@ mod strangers {
             world.purchase(order).await.unwrap();
         }
         let points = async || world.number("SELECT SUM(points) FROM points_account").await == 20 * AMOUNT;
-        world.eventually(SOON, "every order is worth its points", points).await;
+        world.eventually(SOON, "the points of every order are awarded", points).await;
         world.eventually(SOON, "every event is SENT", async || world.count("SENT").await == 20).await;
 
         for (process, series) in [
@@ -231,7 +230,7 @@ mod strangers {
         ] {
             let address = crate::web::Client::of(process).await.address;
             let known = async || number(&get(&address, "/metrics").await.1, series).is_some();
-            world.eventually(SOON, &format!("{series} is known"), known).await;
+            world.eventually(SOON, &format!("{series} is exported"), known).await;
         }
         for process in [&mut relay, &mut consumer] {
             process.terminate();
@@ -247,7 +246,8 @@ mod strangers {
         }
     }
 
-    /// T12, spring-projects/spring-amqp#3428, rabbitmq/rabbitmq-server#16272: whoever runs a service may rarely create anything.
+    /// spring-projects/spring-amqp#3428, rabbitmq/rabbitmq-server#16272. Service accounts often cannot create
+    /// anything.
     #[tokio::test(flavor = "multi_thread")]
     async fn accounts_that_may_create_nothing_are_enough_and_doctor_has_no_error() {
         let world = World::migrated_on(Broker::RabbitMq4).await;
@@ -272,7 +272,7 @@ mod strangers {
         }
 
         let points = async || world.number("SELECT SUM(points) FROM points_account").await == 5 * AMOUNT;
-        world.eventually(SOON, "every order is worth its points", points).await;
+        world.eventually(SOON, "the points of every order are awarded", points).await;
         world.eventually(SOON, "every event is SENT", async || world.count("SENT").await == 5).await;
         everything.terminate();
         assert!(everything.wait(SOON).await.success(), "{}", everything.log());

@@ -7,12 +7,12 @@ use sqlx::{AssertSqlSafe, MySqlPool, raw_sql};
 use crate::harness::{Child, World, environment, proxied, url};
 use crate::post::{SOON, catch_all, must, run, write};
 
-/// An outbox on MariaDB beside the one of a world on MySQL.
+/// A second outbox on MariaDB, next to the world's outbox on MySQL.
 struct Shard {
     pool: MySqlPool,
-    /// Between the program and the server.
-    way: Proxy,
-    /// The world's config, and the shard's outbox in it.
+    /// The proxy between the program and MariaDB.
+    proxy: Proxy,
+    /// The world's config, with the second outbox added.
     config: String,
 }
 
@@ -24,12 +24,12 @@ impl Shard {
         raw_sql(AssertSqlSafe(create)).execute(&administrator).await.unwrap();
         let (server, _) = server.rsplit_once('/').unwrap();
         let store = format!("{server}/{}", world.name);
-        let (way, through) = proxied(&store).await;
+        let (proxy, through) = proxied(&store).await;
         let config = format!(
             "{}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\nurl = \"{through}\"\n",
             catch_all(world, &url(world.broker), "")
         );
-        Self { pool: MySqlPool::connect(&store).await.unwrap(), way, config }
+        Self { pool: MySqlPool::connect(&store).await.unwrap(), proxy, config }
     }
 
     async fn insert(&self, id: &str) {
@@ -45,17 +45,18 @@ impl Shard {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_and_one_relay_work_on_two_databases() {
+async fn commands_and_one_relay_work_on_two_databases() {
     let world = World::unmigrated().await;
     let shard = Shard::beside(&world).await;
     let config = write(&world, "shards.toml", &shard.config);
     let plan = run(&["migrate", "--print"], &config).stdout;
-    let (home, elsewhere) =
-        plan.split_once("-- In the database of outbox bills:\n").expect("both have a part");
+    let (home, elsewhere) = plan
+        .split_once("-- In the database of outbox bills:\n")
+        .expect("the plan has a section for each database");
     assert!(home.contains("ALTER TABLE `outbox_event`") && elsewhere.contains("CREATE TABLE `outbox_event`"));
     assert!(
         elsewhere.contains("CREATE TABLE IF NOT EXISTS `consign_attempt`"),
-        "each has its own log: {elsewhere}"
+        "each database must have its own attempt log: {elsewhere}"
     );
 
     must(&["migrate"], &config);
@@ -83,7 +84,7 @@ async fn people_and_one_relay_work_on_two_databases() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_is_away_holds_up_its_own_events_only() {
+async fn an_unavailable_database_blocks_only_its_own_events() {
     for mode in ["", "mode = \"ordered\"\n"] {
         let world = World::migrated().await;
         let shard = Shard::beside(&world).await;
@@ -92,13 +93,13 @@ async fn a_database_that_is_away_holds_up_its_own_events_only() {
         must(&["migrate"], &config);
         must(&["topology", "apply"], &config);
         shard.insert("bill-1").await;
-        shard.way.refuse();
+        shard.proxy.refuse();
 
         let mut relay = Child::start("relay", &config, &[]);
         world.insert("order-1", "OrderPaid", "{}").await;
         world.eventually(SOON, "the order is SENT", async || world.count("SENT").await == 1).await;
         let missed = async || relay.log().contains("the outbox's database is unavailable");
-        world.eventually(SOON, "the relay says that the other database is away", missed).await;
+        world.eventually(SOON, "the relay logs that the other database is unavailable", missed).await;
         let status = run(&["status", "--json"], &config);
         let told: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);
         assert_eq!((&told["outbox"][0]["sent"], &told["outbox"][1]["sent"]), (&1.into(), &Value::Null));
@@ -112,7 +113,7 @@ async fn a_database_that_is_away_holds_up_its_own_events_only() {
             doctor.stdout.contains("outbox \"bills\": ") && doctor.stdout.contains("[store-unavailable]")
         );
 
-        shard.way.heal();
+        shard.proxy.heal();
         world.eventually(SOON, "the bill is SENT", async || shard.count("SENT").await == 1).await;
         relay.terminate();
         assert!(relay.wait(SOON).await.success(), "{}", relay.log());

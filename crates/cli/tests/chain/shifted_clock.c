@@ -1,6 +1,5 @@
-/* A library to preload: the process sees a wall clock that is ahead (negative: behind) by the seconds that the file
-   CLOCK_SHIFT_FILE holds at that moment. Clocks that only measure spans of time stay as they are, as on a host whose
-   clock is set. */
+/* A preload library that shifts the wall clock by the number of seconds in the file CLOCK_SHIFT_FILE. The file may change
+   while the process runs. Monotonic clocks are not shifted, just as when a host's clock is set. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>

@@ -1,7 +1,8 @@
-//! Consumers killed at random while repeats, contradictions and poison come in between.
+//! Consumers are killed at random while they process a mix of orders, duplicates, conflicts and poison
+//! messages.
 //!
-//! The audit is a query: every account has exactly the points of its orders, every order one marker, every
-//! contradiction one record, and every poisonous delivery a place among the dead.
+//! Afterwards each account must have exactly the points of its orders. Each order must have one marker, each
+//! conflict one record, and each poison message one dead letter.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,13 +10,13 @@ use std::time::Duration;
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, beginning, must, store_url, write};
 
-/// Long enough for a loaded machine; conditions end the wait as soon as they hold.
+/// Long enough for a loaded machine.
 const DEADLINE: Duration = Duration::from_mins(5);
 const CONSUMERS: usize = 4;
 const ACCOUNTS: u64 = 500;
 const AMOUNT: u64 = 5;
 
-/// A sequence of numbers that is the same in every run.
+/// A pseudo-random sequence that is the same in every run.
 struct Sequence(u64);
 
 impl Sequence {
@@ -25,7 +26,7 @@ impl Sequence {
     }
 }
 
-/// What is sent, and what must come of it.
+/// The messages to send, and the expected results.
 #[derive(Default)]
 struct Traffic {
     messages: Vec<(String, String)>,
@@ -37,8 +38,7 @@ struct Traffic {
 }
 
 impl Traffic {
-    /// Three in ten repeat an order of a while ago, one in a hundred contradicts one of long ago, and one in a hundred
-    /// is poison: it names an account that does not exist, or cannot be read.
+    /// Generates 30 % duplicates, 1 % conflicts and 1 % poison messages (unknown account or invalid JSON).
     fn new(deliveries: u64) -> Self {
         let mut traffic = Self::default();
         let mut sequence = Sequence(42);
@@ -49,7 +49,7 @@ impl Traffic {
                     let back = sequence.below(known.min(2000));
                     order(known - 1 - back, AMOUNT)
                 }
-                // Far behind what consumers hold at once, so that the order itself certainly came before.
+                // Conflict only with a much older order, which is certain to have been applied first.
                 30 if known > deliveries / 4 => {
                     traffic.conflicts += 1;
                     order(traffic.conflicts, AMOUNT + 1)
@@ -76,7 +76,7 @@ impl Traffic {
         traffic
     }
 
-    /// One more order.
+    /// Adds a new order and returns its message.
     fn another(&mut self) -> (String, String) {
         let number = self.orders;
         self.orders += 1;
@@ -139,7 +139,7 @@ expect_rows = 1
     .concat()
 }
 
-/// How many deliveries; the environment may ask for more.
+/// Returns the number of deliveries, which `CONSIGN_TEST_DELIVERIES` can override.
 fn deliveries() -> u64 {
     std::env::var("CONSIGN_TEST_DELIVERIES").ok().and_then(|text| text.parse().ok()).unwrap_or(12_000)
 }
@@ -149,8 +149,8 @@ async fn open_accounts(world: &World) {
     world.run(&format!("INSERT INTO points_account (user_id, points) VALUES {}", accounts.join(", "))).await;
 }
 
-/// What a killed consumer had taken stays parked for the minute of its lease, however many orders come meanwhile. One row at a
-/// time, which cannot deadlock with the consumers that live.
+/// Expires the one-minute leases that killed consumers hold on parked messages. Updates one row at a time, to
+/// avoid deadlocks with the running consumers.
 async fn end_leases(world: &World) {
     let leased = "SELECT id FROM consign_parked_delivery WHERE locked_until > NOW(6)";
     for id in sqlx::query_scalar::<_, i64>(leased).fetch_all(&world.pool).await.unwrap() {
@@ -169,7 +169,7 @@ async fn assert_exact(world: &World, traffic: &Traffic) {
         .map(|(user, points)| (*user, *points, traffic.points.get(user).copied().unwrap_or_default()))
         .filter(|(_, found, expected)| u64::try_from(*found).ok() != Some(*expected))
         .collect();
-    assert!(wrong.is_empty(), "{} accounts have other points than their orders: {wrong:?}", wrong.len());
+    assert!(wrong.is_empty(), "{} accounts have the wrong points: {wrong:?}", wrong.len());
     for (what, query, expected) in [
         ("markers", "SELECT COUNT(*) FROM consumed_operation", traffic.orders),
         ("conflicts", "SELECT COUNT(*) FROM consign_conflict", traffic.conflicts),
@@ -181,7 +181,7 @@ async fn assert_exact(world: &World, traffic: &Traffic) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn consumers_killed_at_random_lose_and_double_nothing() {
+async fn randomly_killed_consumers_apply_each_order_once() {
     let world = World::migrated().await;
     let config = write(&world, "storm.toml", &config(&world, ""));
     must(&["migrate"], &config);
@@ -201,7 +201,7 @@ async fn consumers_killed_at_random_lose_and_double_nothing() {
         world
             .eventually(DEADLINE, "everything is processed in spite of the kills", async || {
                 let markers = world.number("SELECT COUNT(*) FROM consumed_operation").await;
-                // A kill after every so many effects: the pace of the machine decides, not a clock.
+                // Kill by progress rather than by time, so that the machine's speed does not matter.
                 if markers >= seen + 1000 {
                     seen = markers;
                     let victim = usize::try_from(sequence.below(CONSUMERS as u64)).unwrap();
@@ -219,16 +219,16 @@ async fn consumers_killed_at_random_lose_and_double_nothing() {
     tokio::join!(sending, storm);
     let planned = traffic.orders;
     end_leases(&world).await;
-    // Poison is given up when the process that refuses it has applied others since.
+    // A consumer dead-letters a poison message only after it has applied other messages, so send more orders.
     while world.number("SELECT COUNT(*) FROM consign_parked_delivery").await > 0 {
-        assert!(traffic.orders < planned + 1000, "poison is never given up");
+        assert!(traffic.orders < planned + 1000, "the poison messages were never dead-lettered");
         let next = traffic.another();
         post.send_all(&queue, "OrderPaid", [next]).await;
         let applied = async || {
             world.number("SELECT COUNT(*) FROM consumed_operation").await
                 >= i64::try_from(traffic.orders).unwrap()
         };
-        world.eventually(DEADLINE, "one more is applied", applied).await;
+        world.eventually(DEADLINE, "the additional order is applied", applied).await;
     }
     for consumer in &mut consumers {
         consumer.terminate();

@@ -1,4 +1,4 @@
-//! Messages, tables, servers and mistakes as people have them. The comment above a case names the public one that it is made after.
+//! Tables, queues and messages that other systems created. Tests cite the public reports that they reproduce.
 
 mod blame;
 mod envelopes;

@@ -1,4 +1,4 @@
-//! What a collector of OpenTelemetry is told, and what becomes of trace contexts.
+//! OpenTelemetry export and the propagation of trace contexts.
 
 use std::sync::{Arc, Mutex};
 
@@ -23,7 +23,7 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
         while let Ok((mut stream, _)) = listener.accept().await {
             let request = Http::read(&mut stream).await;
             hearing.lock().unwrap().extend(request);
-            // A collector that takes nothing holds up no event.
+            // A collector that rejects every export must not delay events.
             let _ = stream.write_all(b"HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n").await;
         }
     });
@@ -67,7 +67,7 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
         spans().len() >= 3
             && told("of-its-own?tenant=7", "/resourceMetrics/0/scopeMetrics/0/metrics").iter().any(counts_all)
     };
-    world.eventually(SOON, "the collector is told, which needs the feature otel", is_told).await;
+    world.eventually(SOON, "the collector receives data (needs the feature otel)", is_told).await;
     let mut names: Vec<String> =
         spans().iter().map(|span| span["name"].as_str().unwrap().to_owned()).collect();
     names.sort();
@@ -95,7 +95,11 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     };
     assert_eq!(header("traceparent"), contexts);
     assert_eq!(header("tracestate"), ["a=b"; 3]);
-    // One failure a minute is told, and after a stall the first one is that no answer came in time.
-    world.eventually(3 * SOON, "the log tells", async || program.log().contains("it answered 503")).await;
+    // Only one export failure is logged per minute, and on a slow machine the first may be a timeout.
+    world
+        .eventually(3 * SOON, "the export failure is logged", async || {
+            program.log().contains("it answered 503")
+        })
+        .await;
     assert!(!program.log().contains("cret"));
 }

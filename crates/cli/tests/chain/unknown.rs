@@ -1,4 +1,5 @@
-//! The broker has the message and its answer gets lost: Unknown, published again under the same event id, applied once.
+//! The broker stores a message but its confirm is lost. The event is published again under the same id and
+//! applied once.
 
 use std::time::Duration;
 
@@ -9,17 +10,17 @@ use crate::harness::{Child, HURRIED, World};
 
 const DEADLINE: Duration = Duration::from_mins(1);
 
-/// OpenSDN-io/community#129, rabbitmq/rabbitmq-dotnet-client#1928, amqp-node/amqplib#530: confirms that never
-/// come end by their deadline.
+/// OpenSDN-io/community#129, rabbitmq/rabbitmq-dotnet-client#1928, amqp-node/amqplib#530. A publish must time
+/// out if its confirm never arrives.
 #[tokio::test(flavor = "multi_thread")]
-async fn withheld_confirms_lead_to_repeats_that_take_effect_once() {
+async fn withheld_confirms_cause_duplicates_that_are_applied_once() {
     const ORDERS: u32 = 20;
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
     let direct = world.prepare(world.config());
     let proxied = world.config().broker(through).write("proxied.toml");
     let _consumers = Child::start("consume", &direct, &[]);
-    // The lease stays long: a sweep would come before a late settle, and its rows would never end as unknown.
+    // Keep the lease long. Otherwise a sweep could recover the rows before their unknown outcome is recorded.
     let [_, short_deadline] = HURRIED;
     let relay = Child::start("relay", &proxied, &[short_deadline]);
     let connected = async || relay.log().contains("destination is available");
@@ -29,10 +30,10 @@ async fn withheld_confirms_lead_to_repeats_that_take_effect_once() {
     world.insert_many(ORDERS).await;
     let doubted = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE 'unknown%'";
     let unknown = async || world.number(doubted).await == i64::from(ORDERS);
-    world.eventually(DEADLINE, "every publish ends as unknown", unknown).await;
-    assert_eq!(world.count("SENT").await, 0, "nothing is SENT without a proof");
+    world.eventually(DEADLINE, "every publish has an unknown outcome", unknown).await;
+    assert_eq!(world.count("SENT").await, 0, "no row may be SENT without a confirm");
     let published = by_event(world.audit().await).len();
-    assert!(published > 0, "the broker had messages all the while");
+    assert!(published > 0, "the broker must have stored messages");
     proxy.heal();
 
     world.eventually_finished(DEADLINE, ORDERS).await;
@@ -40,7 +41,7 @@ async fn withheld_confirms_lead_to_repeats_that_take_effect_once() {
     assert!(repeats(&copies) >= published, "every event in doubt was published again");
 }
 
-/// The connection is reset in the middle of a window, several times.
+/// Resets the connection several times while publishes are in flight.
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_that_is_reset_under_load_loses_nothing() {
     const ORDERS: u32 = 3_000;
@@ -60,14 +61,17 @@ async fn connection_that_is_reset_under_load_loses_nothing() {
     }
 
     world.eventually_finished(2 * DEADLINE, ORDERS).await;
-    assert!(proxy.connections() > 1, "the relay came back through the proxy");
-    assert_eq!(world.number("SELECT MAX(attempts) FROM outbox_event").await, 1, "no row is to blame");
+    assert!(proxy.connections() > 1, "the relay must reconnect through the proxy");
+    assert_eq!(
+        world.number("SELECT MAX(attempts) FROM outbox_event").await,
+        1,
+        "a reset must not count as an attempt"
+    );
     world.assert_whole(ORDERS).await;
 }
 
-/// A broker that is away for a while costs time, and no attempts.
 #[tokio::test(flavor = "multi_thread")]
-async fn outage_of_the_broker_burns_no_attempts() {
+async fn broker_outage_counts_no_attempts() {
     const ORDERS: u32 = 100;
     const TRIES: u64 = 5;
     let world = World::migrated().await;
@@ -83,8 +87,9 @@ async fn outage_of_the_broker_burns_no_attempts() {
     let before = outages();
     proxy.refuse();
     proxy.cut(Cut::Reset);
-    // A row that is alone on a connection when that ends may have ended it, and its attempt counts.
-    world.eventually(DEADLINE, "the relay notices", async || outages() > before).await;
+    // Wait, because a publish that is alone on a failing connection may have caused the failure, and counts
+    // as an attempt.
+    world.eventually(DEADLINE, "the relay logs the outage", async || outages() > before).await;
     for order in ORDERS / 2 + 1..=ORDERS {
         world.purchase(order).await.unwrap();
     }

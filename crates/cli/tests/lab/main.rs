@@ -1,4 +1,4 @@
-//! `consign lab` on embedded parts, as a user runs it; `rocketmq`: on MySQL and RocketMQ.
+//! Runs `consign lab` on SQLite and the embedded queue. The `rocketmq` module runs it on MySQL and RocketMQ.
 
 mod rocketmq;
 
@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::Value;
 
-/// Every window that exists on embedded parts.
+/// The scenarios that run on the embedded backend.
 const WINDOWS: [&str; 19] = [
     "commit-then-send",
     "send-then-commit",
@@ -31,7 +31,7 @@ const WINDOWS: [&str; 19] = [
     "purge-before-horizon",
 ];
 
-/// The windows at providers and APIs.
+/// The scenarios about HTTP providers and APIs.
 const EFFECTS: [&str; 11] = [
     "charge-inside-transaction",
     "charge-after-commit",
@@ -46,7 +46,7 @@ const EFFECTS: [&str; 11] = [
     "late-token",
 ];
 
-/// Where the lab finds servers that nobody named.
+/// Environment variables that supply servers when no flag names them.
 const SERVERS: [&str; 5] = [
     "CONSIGN_TEST_MYSQL_URL",
     "CONSIGN_TEST_RABBITMQ_URL",
@@ -55,7 +55,7 @@ const SERVERS: [&str; 5] = [
     "CONSIGN_TEST_ROCKETMQ_NAMESRV",
 ];
 
-/// A whole run of the lab keeps a machine busy: two at once would take each other's time for a window.
+/// Serializes full lab runs. Two at once would overload the machine and disturb each other's timing.
 static WHOLE_RUN: Mutex<()> = Mutex::new(());
 
 fn command(arguments: &[&str]) -> Command {
@@ -77,7 +77,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn every_naive_side_shows_its_defect_and_no_side_with_consign_has_one() {
+fn every_scenario_fails_without_consign_and_passes_with_it() {
     let _alone = WHOLE_RUN.lock().unwrap_or_else(PoisonError::into_inner);
 
     let output = lab(&["--json"]);
@@ -86,7 +86,7 @@ fn every_naive_side_shows_its_defect_and_no_side_with_consign_has_one() {
     assert_proven(&output, "embedded", &[&WINDOWS[..], &EFFECTS].concat());
 }
 
-/// The document has these scenarios: every naive side shows its defect, and no side with consign has one.
+/// Asserts that the output has these scenarios, and that each fails without consign and passes with it.
 fn assert_proven(output: &Output, backend: &str, windows: &[&str]) {
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     let scenarios = document["scenarios"].as_array().unwrap();
@@ -117,7 +117,7 @@ fn the_document_has_the_promised_shape() {
 }
 
 #[test]
-fn the_report_is_one_page_that_needs_nothing_else_in_either_language() {
+fn the_report_is_self_contained_in_both_languages() {
     let folder = tempfile::tempdir().unwrap();
     for (language, code, dies) in [("en", "en", "dies"), ("zh", "zh-CN", "进程死亡")] {
         let file = folder.path().join(format!("{language}.html"));
@@ -128,8 +128,8 @@ fn the_report_is_one_page_that_needs_nothing_else_in_either_language() {
         assert!(output.status.success(), "{}", text(&output.stderr));
         let page = std::fs::read_to_string(&file).unwrap();
         assert!(page.contains(&format!("<html lang=\"{code}\">")));
-        assert_eq!(page.matches("<svg").count(), 2, "a picture for each side");
-        assert_eq!(page.matches("class=\"cross\"").count(), 2, "each side's death is drawn");
+        assert_eq!(page.matches("<svg").count(), 2, "expected one diagram for each side");
+        assert_eq!(page.matches("class=\"cross\"").count(), 2, "each side's crash must be drawn");
         assert!(page.contains(dies) && page.contains("send-then-commit"));
         for foreign in
             ["http:", "https:", "<script", "<link", "<img", "url(", "@import", path_of(folder.path())]
@@ -144,7 +144,7 @@ fn path_of(folder: &Path) -> &str {
 }
 
 #[test]
-fn a_word_that_means_nothing_is_a_usage_error_that_names_what_there_is() {
+fn an_unknown_name_is_a_usage_error_that_lists_the_choices() {
     let output = lab(&["--only", "everything"]);
 
     assert_eq!(output.status.code(), Some(2));
@@ -177,7 +177,7 @@ fn a_backend_without_its_servers_is_a_usage_error() {
 }
 
 #[test]
-fn a_server_that_is_not_there_is_named_and_the_password_is_not() {
+fn an_unreachable_server_is_named_without_its_password() {
     let output = lab(&["--mysql", "mysql://root:s3cret@127.0.0.1:1/x", "--rabbitmq", "amqp://127.0.0.1:1/"]);
 
     assert_eq!(output.status.code(), Some(1));

@@ -1,11 +1,11 @@
-//! The windows on MySQL and RocketMQ, found by `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_ROCKETMQ_URL` and
+//! The lab on MySQL and RocketMQ. Needs `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_ROCKETMQ_URL` and
 //! `CONSIGN_TEST_ROCKETMQ_NAMESRV`.
 
 use std::sync::PoisonError;
 
 use super::{WHOLE_RUN, assert_proven, command, text};
 
-/// Every window that exists on RocketMQ.
+/// The scenarios that run on RocketMQ.
 const WINDOWS: [&str; 24] = [
     "commit-then-send",
     "send-then-commit",
@@ -34,7 +34,7 @@ const WINDOWS: [&str; 24] = [
 ];
 
 #[test]
-fn every_naive_side_shows_its_defect_on_rocketmq_and_no_side_with_consign_has_one() {
+fn every_rocketmq_scenario_fails_without_consign_and_passes_with_it() {
     for variable in ["CONSIGN_TEST_MYSQL_URL", "CONSIGN_TEST_ROCKETMQ_URL", "CONSIGN_TEST_ROCKETMQ_NAMESRV"] {
         assert!(
             std::env::var(variable).is_ok(),

@@ -1,4 +1,4 @@
-//! Outages of what consumers lean on: the filter of repeats, and a database that stops taking writes.
+//! Outages of a consumer's dependencies: the Redis duplicate filter, and a database that becomes read-only.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -13,7 +13,7 @@ use crate::servers::Scene;
 
 pub const REDIS: &str = "redis";
 
-/// Puts a true copy of some events behind the others, as a broker does that lost acknowledgements.
+/// Publishes duplicates of these orders, as a broker does after it loses acks.
 async fn repeat(scene: &Scene, orders: std::ops::RangeInclusive<u32>) {
     let connection = connect(Broker::RabbitMq4).await;
     let publisher = connection.open_publisher().await.unwrap();
@@ -35,7 +35,7 @@ async fn repeat(scene: &Scene, orders: std::ops::RangeInclusive<u32>) {
     connection.close(Duration::from_secs(5)).await;
 }
 
-/// Sends one command and gives the answer's first bytes.
+/// Sends one Redis command and returns the start of the reply.
 fn redis(command: &[&str]) -> String {
     let url = std::env::var("CONSIGN_TEST_REDIS_URL").expect("CONSIGN_TEST_REDIS_URL is set");
     let address = url.trim_start_matches("redis://").trim_end_matches('/');
@@ -50,8 +50,8 @@ fn redis(command: &[&str]) -> String {
     String::from_utf8_lossy(&answer[..read]).into_owned()
 }
 
-/// A filter that was slow to answer once is left alone for a while, which the orders up to `last` may not outlast. Gives the
-/// last order after it.
+/// Inserts orders after `last` until the filter has entries, and returns the last order. After one slow
+/// reply, consumers bypass the filter for a while, so the earlier orders may not be enough.
 async fn buy_until_remembered(scene: &Scene, mut last: u32) -> u32 {
     let remembered = async || {
         let remembered = redis(&["DBSIZE"]).trim() != ":0";
@@ -61,17 +61,17 @@ async fn buy_until_remembered(scene: &Scene, mut last: u32) -> u32 {
         }
         remembered
     };
-    scene.place.eventually(DEADLINE, "operations are remembered", remembered).await;
+    scene.place.eventually(DEADLINE, "the filter has entries", remembered).await;
     last
 }
 
-/// The filter only hints: flushed, filled with lies and dead, it costs no effect and doubles none.
+/// The filter is only a hint. Each order must be applied once while Redis is flushed, corrupted and killed.
 #[tokio::test(flavor = "multi_thread")]
-async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
+async fn flushed_corrupted_or_killed_filter_does_not_affect_results() {
     const FIRST: u32 = 400;
     const SECOND: u32 = 800;
     const ORDERS: u32 = 1_200;
-    const LIE: &str = "for _,k in ipairs(redis.call('KEYS','*')) do redis.call('SET',k,string.rep('f',64)) end return #redis.call('KEYS','*')";
+    const CORRUPT_ENTRIES: &str = "for _,k in ipairs(redis.call('KEYS','*')) do redis.call('SET',k,string.rep('f',64)) end return #redis.call('KEYS','*')";
     let scene = Scene::set().await;
     let world = &scene.place;
     scene.control(&["up", REDIS]);
@@ -90,8 +90,11 @@ async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
     }
     world.eventually_finished(DEADLINE, SECOND).await;
     let second = buy_until_remembered(&scene, SECOND).await;
-    let lies = redis(&["EVAL", LIE, "0"]);
-    assert!(lies.starts_with(':') && lies.trim() != ":0", "some operations were remembered: {lies:?}");
+    let corrupted = redis(&["EVAL", CORRUPT_ENTRIES, "0"]);
+    assert!(
+        corrupted.starts_with(':') && corrupted.trim() != ":0",
+        "the filter must have entries to corrupt: {corrupted:?}"
+    );
     repeat(&scene, 1..=second).await;
     scene.control(&["kill", REDIS]);
     for order in second + 1..=ORDERS {
@@ -108,14 +111,18 @@ async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
         connection.close(Duration::from_secs(5)).await;
         queue.messages == 0
     };
-    world.eventually(DEADLINE, "every repeat is taken", drained).await;
+    world.eventually(DEADLINE, "every duplicate is consumed", drained).await;
     chain.terminate();
     assert!(chain.wait(DEADLINE).await.success(), "{}", chain.log());
-    assert_eq!(world.number("SELECT COUNT(*) FROM consign_conflict").await, 0, "a lie is no conflict");
+    assert_eq!(
+        world.number("SELECT COUNT(*) FROM consign_conflict").await,
+        0,
+        "a corrupt filter entry must not cause a conflict"
+    );
     world.assert_effects_once(ORDERS).await;
 }
 
-/// A primary that turns read-only in the middle (1290) is waited for: nothing is dead-lettered, nothing is lost.
+/// While the primary is read-only (MySQL error 1290), consumers wait and dead-letter nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn database_that_turns_read_only_is_waited_for() {
     const ORDERS: u32 = 600;
@@ -124,7 +131,7 @@ async fn database_that_turns_read_only_is_waited_for() {
     let config = world.prepare(world.config());
     world.insert_many(ORDERS).await;
     let mut relay = Child::start("relay", &config, &[]);
-    world.eventually(DEADLINE, "all is sent", async || world.is_sent(ORDERS).await).await;
+    world.eventually(DEADLINE, "all events are SENT", async || world.is_sent(ORDERS).await).await;
     relay.terminate();
     assert!(relay.wait(DEADLINE).await.success());
     let mut consumers = Child::start("consume", &config, &[]);
@@ -134,7 +141,7 @@ async fn database_that_turns_read_only_is_waited_for() {
     world.run("SET GLOBAL super_read_only = 1").await;
     repeat(&scene, 1..=ORDERS).await;
     let waits = async || consumers.log().contains("they stay unacknowledged and will be retried");
-    world.eventually(DEADLINE, "the consumers wait in hand", waits).await;
+    world.eventually(DEADLINE, "the consumers log that they will retry", waits).await;
     world.run("SET GLOBAL super_read_only = 0; SET GLOBAL read_only = 0").await;
 
     world.eventually(DEADLINE, "everything is consumed", async || world.is_consumed(ORDERS).await).await;

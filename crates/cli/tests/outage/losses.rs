@@ -1,4 +1,4 @@
-//! Ways in which messages were lost or repeated on a RocketMQ that is set up in another way than the one of the other tests.
+//! RocketMQ server configurations that can lose or duplicate messages. These tests reconfigure the servers.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ use crate::harness::rocketmq::entry;
 use crate::harness::{Child, consign, text};
 use crate::servers::{FURTHER_PROXY, STRICT_ROCKETMQ, Scene, told};
 
-/// What `topology check` says about a config.
+/// Returns the JSON output of `topology check`.
 fn checked(config: &std::path::Path) -> String {
     let output = consign(&["topology", "check", "--json", "--config", text(config)]);
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// apache/rocketmq#6950, #9567: a broker knows nobody behind a proxy in cluster mode, and consumers with other tags joined the
-/// group: each side lost the other's messages.
+/// apache/rocketmq#6950, #9567. A broker cannot see the consumers behind a proxy in cluster mode. If
+/// consumers with different tags join one group, they lose each other's messages.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_with_other_tags_does_not_join_a_group_behind_a_proxy_in_cluster_mode() {
     const DIFFERS: &str = "group-subscription-differs";
@@ -57,8 +57,8 @@ async fn a_member_with_other_tags_does_not_join_a_group_behind_a_proxy_in_cluste
     site.clean().await;
 }
 
-/// A broker answers "not found" also where it writes no index (`DefaultMessageStore` of apache/rocketmq). Every committed
-/// message looked missing, and was sent again at each look, some 40 times.
+/// A broker without a message index also responds "not found" (`DefaultMessageStore` of apache/rocketmq).
+/// Treating that as a missing message would resend every committed message at each lookup.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_committed_message_is_not_missing_where_the_broker_writes_no_index() {
     const WAIT: Duration = Duration::from_secs(5);
@@ -74,7 +74,7 @@ async fn a_committed_message_is_not_missing_where_the_broker_writes_no_index() {
             body: "{}".into(),
             ..Message::default()
         };
-        // This broker calls nothing safe that it stores.
+        // This broker never confirms that a message is durable, so ignore the result.
         drop(producer.send(message, Instant::now() + WAIT).await);
         site.behind(&group, &topic).await > 0
     };
@@ -90,23 +90,24 @@ async fn a_committed_message_is_not_missing_where_the_broker_writes_no_index() {
     };
     let answers = RocketMqLedger::new(site.admin.clone()).holds(&[sought]).await;
 
-    let error = answers[0].as_ref().expect_err("the broker cannot know");
+    let error = answers[0].as_ref().expect_err("a lookup without an index must fail");
     assert!(error.to_string().contains("indexFileWriteEnable=true"), "{error}");
     assert!(checked(&site.config).contains("messages-not-indexed"));
     site.clean().await;
 }
 
-/// apache/rocketmq#7306: proxies in cluster mode tell each other of their clients in a group that nobody makes. Where the broker
-/// does not make it either, members behind different proxies all get every message.
+/// apache/rocketmq#7306. Proxies in cluster mode share their client lists through a consumer group that they
+/// do not create. If the broker does not create it either, members behind different proxies each receive
+/// every message.
 #[tokio::test(flavor = "multi_thread")]
-async fn proxies_that_a_broker_keeps_apart_are_an_error_until_their_group_is_made() {
+async fn a_missing_proxy_sync_group_is_an_error_until_it_is_created() {
     const TOPIC: &str = "DefaultHeartBeatSyncerTopic";
     const APART: &str = "proxies-apart";
     let scene = Scene::over_strict_rocketmq(|_| {}).await;
     let site = &scene.place;
     assert!(!checked(&site.config).contains(APART), "no proxy is in cluster mode");
 
-    // As the first such proxy does at its start.
+    // Create the topic, as the first proxy in cluster mode does at startup.
     site.admin.create_topic(TOPIC, TopicKind::Normal, 1).await.unwrap();
     let apart = checked(&site.config);
     site.prepare();

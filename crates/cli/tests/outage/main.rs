@@ -1,10 +1,10 @@
-//! Outages of the servers themselves: killed, frozen, out of memory. Nothing is lost, effects happen once, and the
-//! program goes on by itself.
+//! Servers are killed, frozen or run out of memory. The program must recover by itself and apply each event
+//! once.
 //!
-//! The servers behind `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_RABBITMQ4_URL`, `CONSIGN_TEST_ROCKETMQ_URL` and
-//! `CONSIGN_TEST_REDIS_URL` must be those that `cargo xtask services` runs, and nobody else may use them meanwhile.
-//! `cargo xtask test` sees to it; to run these tests alone, export `CONSIGN_XTASK`, the path of the task runner, and the
-//! urls.
+//! These tests need exclusive use of the MySQL, RabbitMQ 4, RocketMQ and Redis servers that
+//! `cargo xtask services` runs. `cargo xtask test` arranges that. To run them alone, export `CONSIGN_XTASK`
+//! (the path of the xtask binary), `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_RABBITMQ4_URL`,
+//! `CONSIGN_TEST_ROCKETMQ_URL` and `CONSIGN_TEST_REDIS_URL`.
 
 #[path = "../chain/harness.rs"]
 mod harness;
@@ -22,23 +22,25 @@ const DEADLINE: Duration = Duration::from_secs(90);
 const MYSQL: &str = "mysql";
 const RABBITMQ: &str = "rabbitmq4";
 
-/// rabbitmq/rabbitmq-server#23, amqp-rs/lapin#192: while the broker blocks publishers, claims pause; no attempt
-/// is counted and no row dies, and the relay goes on as soon as it may.
+/// rabbitmq/rabbitmq-server#23, amqp-rs/lapin#192. While the broker blocks publishers, the relay stops
+/// claiming. It must count no attempts, and resume as soon as the alarm clears.
 #[tokio::test(flavor = "multi_thread")]
-async fn memory_alarm_pauses_the_relay_and_burns_no_attempts() {
+async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
     const ORDERS: u32 = 150;
     const BEFORE: u32 = 50;
     const RESUMES_WITHIN: Duration = Duration::from_secs(15);
     let scene = Scene::set().await;
     let world = &scene.place;
     let config = world.prepare(world.config());
-    // The deadline of one publish is waited for, and no other may pass.
+    // The test waits for one publish to time out. The deadline must be long enough that no other publish
+    // does.
     let mut chain = Child::start("run", &config, &[("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "10")]);
     world.insert_many(BEFORE).await;
     world.eventually_finished(DEADLINE, BEFORE).await;
 
     scene.alarm();
-    // The broker tells a publisher only when it publishes; that one row is alone, so all the blame could fall on it.
+    // The broker reports the alarm only after a publish. This row is alone, so the failure could be
+    // attributed to it.
     world.purchase(BEFORE + 1).await.unwrap();
     let blocked = async || chain.log().contains("blocked by the broker");
     world.eventually(DEADLINE, "the broker blocks the relay", blocked).await;
@@ -49,25 +51,25 @@ async fn memory_alarm_pauses_the_relay_and_burns_no_attempts() {
     world.eventually(DEADLINE, "every row was released", waiting).await;
     let claimed = "SELECT SUM(attempts) FROM outbox_event";
     let before = world.number(claimed).await;
-    // A row that is due from now on, and other people's time to claim it: a second sight of an idle outbox.
+    // Insert another row and give the relay time to claim it, which it must not do.
     world.purchase(ORDERS).await.unwrap();
     let due = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND available_at < NOW(6) - INTERVAL 2 SECOND";
     let all_due = async || world.number(due).await == i64::from(ORDERS - BEFORE);
     world.eventually(DEADLINE, "every row has been due for two seconds", all_due).await;
-    assert_eq!(world.number(claimed).await, before, "nothing is claimed while the broker blocks");
+    assert_eq!(world.number(claimed).await, before, "no row may be claimed during the alarm");
     assert_eq!(world.count("SENT").await, i64::from(BEFORE));
 
     scene.calm();
 
     let all_sent = async || world.is_sent(ORDERS).await;
-    world.eventually(RESUMES_WITHIN, "the relay goes on by itself", all_sent).await;
+    world.eventually(RESUMES_WITHIN, "the relay resumes without a restart", all_sent).await;
     world.eventually_finished(DEADLINE, ORDERS).await;
     assert!(chain.is_running());
     assert_eq!(world.number("SELECT MAX(attempts) FROM outbox_event").await, 1);
     world.assert_whole(ORDERS).await;
 }
 
-/// The broker dies with publishes and acknowledgements under way.
+/// The broker is killed while publishes and acks are in flight.
 #[tokio::test(flavor = "multi_thread")]
 async fn broker_that_is_killed_under_load_loses_nothing() {
     const WAITING: u32 = 3_000;
@@ -82,17 +84,21 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
     world.eventually(DEADLINE, "the relay is busy", busy).await;
 
     scene.control(&["kill", RABBITMQ]);
-    assert!(world.count("SENT").await < i64::from(WAITING), "the broker died in the middle of the work");
+    assert!(
+        world.count("SENT").await < i64::from(WAITING),
+        "the broker must be killed before the work is finished"
+    );
     for order in WAITING + 1..=ORDERS {
         world.purchase(order).await.unwrap();
     }
     let noticed = async || relay.log().contains("destination is unavailable");
-    world.eventually(DEADLINE, "the relay notices", noticed).await;
+    world.eventually(DEADLINE, "the relay logs the outage", noticed).await;
     scene.control(&["up", RABBITMQ]);
 
     world.eventually_finished(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
-    // The end of a connection counts for nobody. A deadline that passes while the broker recovers does.
+    // A lost connection does not count as an attempt, but a publish timeout during the broker's recovery
+    // does.
     let counted = "SELECT COUNT(*) FROM outbox_event e WHERE e.attempts > 1 + (
                    SELECT COUNT(*) FROM consign_attempt a WHERE a.event_id = e.event_id
                    AND a.detail LIKE '%no confirm before the publish deadline%')";
@@ -102,7 +108,7 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
     world.assert_whole(ORDERS).await;
 }
 
-/// The broker freezes with its sockets open, so that only deadlines tell.
+/// The frozen broker keeps its sockets open, so only timeouts can detect the outage.
 #[tokio::test(flavor = "multi_thread")]
 async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     const WAITING: u32 = 2_000;
@@ -111,7 +117,7 @@ async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     let world = &scene.place;
     let config = world.prepare(world.config());
     world.insert_many(WAITING).await;
-    // The lease stays long: rows that a busy machine lets be swept twice go out one at a time.
+    // Keep the lease long, because rows whose lease expired twice are published one at a time.
     let [_, short_deadline] = HURRIED;
     let mut relay = Child::start("relay", &config, &[short_deadline]);
     let mut consumers = Child::start("consume", &config, &[]);
@@ -119,13 +125,13 @@ async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     world.eventually(DEADLINE, "the relay is busy", busy).await;
 
     scene.control(&["pause", RABBITMQ]);
-    // Something is published to the frozen broker, however far the relay had come.
+    // Ensure that the relay publishes to the frozen broker, even if it has finished the backlog.
     for order in WAITING + 1..=ORDERS {
         world.purchase(order).await.unwrap();
     }
     let doubted = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
     let unknown = async || world.number(doubted).await > 0 && world.count("SENDING").await == 0;
-    world.eventually(DEADLINE, "the publishes in flight end as unknown", unknown).await;
+    world.eventually(DEADLINE, "the in-flight publishes have an unknown outcome", unknown).await;
     scene.control(&["resume", RABBITMQ]);
 
     world.eventually_finished(DEADLINE, ORDERS).await;
@@ -133,7 +139,7 @@ async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     world.assert_whole(ORDERS).await;
 }
 
-/// The database dies, and claims, settles, markers and purchases get no answer to their COMMIT.
+/// The database is killed while claims, results, markers and purchases are waiting for their COMMIT.
 #[tokio::test(flavor = "multi_thread")]
 async fn database_that_is_killed_under_load_loses_nothing() {
     const WAITING: u32 = 1_500;
@@ -155,12 +161,12 @@ async fn database_that_is_killed_under_load_loses_nothing() {
     let outage = async {
         let bought = format!("SELECT COUNT(*) FROM purchase_order WHERE id > {WAITING}");
         let some = async || world.number(&bought).await > 20;
-        world.eventually(DEADLINE, "people buy", some).await;
+        world.eventually(DEADLINE, "purchases are being inserted", some).await;
         scene.control_aside(&["kill", MYSQL]).await;
         let noticed = async || relay.log().contains("database operation failed");
-        world.eventually(DEADLINE, "the relay notices", noticed).await;
+        world.eventually(DEADLINE, "the relay logs the outage", noticed).await;
         scene.control_aside(&["up", MYSQL]).await;
-        // A claim whose COMMIT got no answer leaves its rows to their lease.
+        // If a claim's COMMIT got no response, its rows wait until their lease expires.
         world.pass_leases().await;
     };
     tokio::join!(buyer, outage);

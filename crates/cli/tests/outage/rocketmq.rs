@@ -1,5 +1,5 @@
-//! Outages of RocketMQ: killed, restarted, frozen, closed to strangers, late with its disk. What the topic holds is read
-//! from the broker, copy by copy.
+//! RocketMQ outages: kills, restarts, freezes, rejected credentials and unflushed writes. Tests count the
+//! stored messages.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -17,29 +17,31 @@ use crate::harness::{Child, consign, environment, proxied, text};
 use crate::servers::Scene;
 
 pub const ROCKETMQ: &str = "rocketmq";
-/// A broker takes half a minute to start on a busy machine; what its consumers had in hand comes again later still.
+/// On a busy machine a broker needs half a minute to start, and redelivers unacknowledged messages even
+/// later.
 const DEADLINE: Duration = Duration::from_mins(3);
 
-/// A deadline to wait for. The lease stays long: rows that a busy machine lets be swept twice go out one at a time.
+/// Sets a short publish deadline. The lease stays long, because rows whose lease expired twice are published
+/// one at a time.
 fn hurry(config: &mut Table) {
     let mut times: Table = TIMES.parse().unwrap();
     times["relay"]["publish_deadline_seconds"] = 1.into();
     config.extend(times);
 }
 
-/// Where no test waits for a deadline: a broker that has just started on a busy machine would miss short ones.
+/// Sets a long publish deadline, because a newly started broker on a busy machine would miss a short one.
 fn patient(config: &mut Table) {
     hurry(config);
     config["relay"]["lease_seconds"] = 40.into();
     config["relay"]["publish_deadline_seconds"] = 15.into();
 }
 
-/// A relay and consumers.
+/// Starts a relay and consumers.
 fn start(config: &Path) -> [Child; 2] {
     ["relay", "consume"].map(|command| Child::start(command, config, &[]))
 }
 
-/// The same in the middle of their work.
+/// Inserts a backlog, starts a relay and consumers, and waits until the relay is sending.
 async fn busy(site: &Site, waiting: u32) -> [Child; 2] {
     site.world.insert_many(waiting).await;
     let children = start(&site.config);
@@ -48,8 +50,8 @@ async fn busy(site: &Site, waiting: u32) -> [Child; 2] {
     children
 }
 
-/// Leaves in the log of the dead broker what a kill leaves now and then: a further message of this topic, whose properties were
-/// not written any more. The places are those of `MessageExtEncoder`, for hosts with IPv4.
+/// Appends a torn record to the stopped broker's commit log, as a kill sometimes does: a message of this
+/// topic without its properties. The offsets are those of `MessageExtEncoder` for IPv4 hosts.
 fn tear_a_record(topic: &str) {
     const MESSAGE: [u8; 4] = [0xda, 0xa3, 0x20, 0xa7];
     const QUEUE_OFFSET: usize = 20;
@@ -86,9 +88,9 @@ fn tear_a_record(topic: &str) {
     File::options().write(true).open(file).unwrap().write_all_at(&torn, at as u64).unwrap();
 }
 
-/// Name server, broker and proxy die together with sends and acknowledgements under way, and in the middle of a record. Later
-/// they end and start again as they are asked to, under sources that have nothing to do (apache/rocketmq#9170). Nobody restarts
-/// relay or consumers.
+/// The name server, broker and proxy are killed under load, in the middle of a record. Later they are
+/// restarted cleanly while the consumers are idle (apache/rocketmq#9170). The relay and the consumers are
+/// never restarted.
 #[tokio::test(flavor = "multi_thread")]
 async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     const WAITING: u32 = 3_000;
@@ -99,10 +101,13 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     let [mut relay, mut consumers] = busy(site, WAITING).await;
 
     scene.control(&["kill", ROCKETMQ]);
-    assert!(world.count("SENT").await < i64::from(WAITING), "it died in the middle of the work");
+    assert!(
+        world.count("SENT").await < i64::from(WAITING),
+        "RocketMQ must be killed before the work is finished"
+    );
     tear_a_record(&site.topic());
     let noticed = async || relay.log().contains("destination is unavailable");
-    world.eventually(DEADLINE, "the relay notices", noticed).await;
+    world.eventually(DEADLINE, "the relay logs the outage", noticed).await;
     for order in WAITING + 1..=KILLED {
         world.purchase(order).await.unwrap();
     }
@@ -120,8 +125,8 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     site.clean().await;
 }
 
-/// Everything freezes with its sockets open, so that only deadlines tell: the sends in flight are unknown, and go out
-/// again under the same event ids (apache/rocketmq#1921, #1864, #7295).
+/// The frozen servers keep their sockets open, so only timeouts can detect the outage. In-flight sends have
+/// an unknown outcome and are repeated under the same event ids (apache/rocketmq#1921, #1864, #7295).
 #[tokio::test(flavor = "multi_thread")]
 async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     const WAITING: u32 = 2_000;
@@ -131,13 +136,13 @@ async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     let [mut relay, mut consumers] = busy(site, WAITING).await;
 
     scene.control(&["pause", ROCKETMQ]);
-    // Something is sent to the frozen broker, however far the relay had come.
+    // Ensure that the relay sends to the frozen broker, even if it has finished the backlog.
     for order in WAITING + 1..=ORDERS {
         world.purchase(order).await.unwrap();
     }
     let doubted = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
     let unknown = async || world.number(doubted).await > 0 && world.count("SENDING").await == 0;
-    world.eventually(DEADLINE, "the sends in flight end as unknown", unknown).await;
+    world.eventually(DEADLINE, "the in-flight sends have an unknown outcome", unknown).await;
     scene.control(&["resume", ROCKETMQ]);
 
     world.eventually_finished(DEADLINE, ORDERS).await;
@@ -146,7 +151,8 @@ async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     site.clean().await;
 }
 
-/// The site's config with another destination. Nothing is made at the start, which who may not sign in would fail at.
+/// Writes the site's config with a changed destination. It skips the startup setup, which fails with wrong
+/// credentials.
 fn altered(site: &Site, file: &str, alter: impl FnOnce(&mut Table)) -> PathBuf {
     site.rewritten(file, |table| {
         entry(table, "setup").insert("on_start".into(), false.into());
@@ -154,10 +160,10 @@ fn altered(site: &Site, file: &str, alter: impl FnOnce(&mut Table)) -> PathBuf {
     })
 }
 
-/// Who signs in with a wrong secret hears it everywhere and sends nothing. Who signs in rightly meets a broker that does not
-/// wait for its disk: what it stores is sent again, until the config takes its word.
+/// With a wrong secret, every command reports the error and nothing is sent. With the right secret, the
+/// broker does not wait for its disk, so messages are resent until the config accepts unflushed writes.
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_are_turned_away_and_an_unflushed_message_is_no_proof_unless_it_is_accepted() {
+async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_default() {
     const ORDERS: u32 = 30;
     const SECRET: &str = "mistaken-secret";
     let scene = Scene::over_strict_rocketmq(hurry).await;
@@ -182,7 +188,7 @@ async fn strangers_are_turned_away_and_an_unflushed_message_is_no_proof_unless_i
     let [mut relay, mut consumers] = start(&stranger);
     let unauthorized = |child: &Child| child.log().contains("UNAUTHORIZED");
     let turned_away = async || unauthorized(&relay) && unauthorized(&consumers);
-    world.eventually(DEADLINE, "relay and consumers are turned away", turned_away).await;
+    world.eventually(DEADLINE, "the relay and the consumers are rejected", turned_away).await;
     assert!(relay.is_running() && consumers.is_running());
     assert!(!relay.log().contains(SECRET) && !consumers.log().contains(SECRET));
     assert_eq!(
@@ -194,7 +200,7 @@ async fn strangers_are_turned_away_and_an_unflushed_message_is_no_proof_unless_i
     let [mut relay, _consumers] = start(&site.config);
     let doubted = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%MASTER_PERSISTENCE_TIMEOUT%'";
     let mut orders = ORDERS;
-    // It asks the disk all the same, and an idle disk may answer first: then the next order shows it.
+    // An idle disk may flush in time anyway. In that case, try again with another order.
     let doubt = async || {
         let seen = world.number(doubted).await > 0;
         if !seen {
@@ -208,14 +214,17 @@ async fn strangers_are_turned_away_and_an_unflushed_message_is_no_proof_unless_i
     assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
     let _relay = Child::start("relay", &trusting, &[]);
     world.eventually_finished(DEADLINE, orders).await;
-    assert!(site.assert_whole(orders).await > 0, "what was doubted had been stored, and was sent again");
+    assert!(
+        site.assert_whole(orders).await > 0,
+        "messages with an unknown outcome must have been stored and resent"
+    );
     site.clean().await;
 }
 
-/// apache/rocketmq#9431: a load balancer leads the end of a half message to another proxy than the one that took it, and that
-/// one knows nothing of it. The broker asks, and the answer counts through whichever proxy it comes.
+/// apache/rocketmq#9431. A load balancer sends the end-transaction request to a proxy that did not accept the
+/// half message, and that proxy rejects it. The answer to the broker's check-back works through any proxy.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_end_that_reaches_another_proxy_is_refused_and_the_answer_to_the_broker_counts() {
+async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
     const ANSWER: Duration = Duration::from_mins(1);
     let (scene, other) = Scene::behind_two_proxies(hurry).await;
     let site = &scene.place;
@@ -232,7 +241,7 @@ async fn an_end_that_reaches_another_proxy_is_refused_and_the_answer_to_the_brok
         let mut connected = async || {
             let waited =
                 timeout(DEADLINE, readiness.wait_for(|readiness| *readiness == Readiness::Connected));
-            waited.await.expect("a proxy takes the producer").unwrap();
+            waited.await.expect("a proxy accepts the producer").unwrap();
         };
         connected().await;
         let message =
@@ -243,13 +252,14 @@ async fn an_end_that_reaches_another_proxy_is_refused_and_the_answer_to_the_brok
         balancer.lead_to(other);
         balancer.cut(Cut::Reset);
         let moved = async || balancer.connections() > connections;
-        site.world.eventually(DEADLINE, "the producer is led to the other proxy", moved).await;
+        site.world.eventually(DEADLINE, "the producer is routed to the other proxy", moved).await;
         connected().await;
         let refused = producer.end(half, resolution, Instant::now() + ANSWER).await.unwrap_err();
         let orphans = producer.orphans();
         let question = loop {
-            let question = timeout(DEADLINE, orphans.next()).await.expect("the broker asks").unwrap();
-            // It may have asked about the one before a second time before it had the answer.
+            let question =
+                timeout(DEADLINE, orphans.next()).await.expect("the broker sends a check-back").unwrap();
+            // The broker may repeat the check-back for the previous message.
             if question.message_id == id {
                 break question;
             }

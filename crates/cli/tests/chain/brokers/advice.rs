@@ -1,4 +1,4 @@
-//! One finding about a topology of RabbitMQ, what its fix says, and the config that does it.
+//! Test cases that provoke a RabbitMQ topology finding, follow its fix, and check that the finding is gone.
 
 use super::{Site, V3, V4, V43};
 
@@ -6,25 +6,24 @@ pub const ALL: &[&str] = &[V3, V4, V43];
 pub const FROM_4: &[&str] = &[V4, V43];
 pub const BEFORE_43: &[&str] = &[V3, V4];
 
-/// One finding.
 pub struct Advice {
-    /// Its code; of a config that is refused, the key that the refusal names.
+    /// The finding code or, for an invalid config, the key that the error names.
     code: &'static str,
     on: &'static [&'static str],
-    /// What is on the broker: a topology that was applied before. NAME is a name of its own.
+    /// The topology that already exists on the broker. NAME is replaced by a unique name.
     there: &'static str,
     wrong: &'static str,
-    /// What the fix says.
+    /// Text that the fix must contain.
     says: &'static str,
-    /// What it tells to delete.
+    /// The objects that the fix says to delete.
     delete: &'static [&'static str],
-    /// The topology that does what the fix says.
+    /// The topology after the fix.
     right: &'static str,
-    /// Warnings that the reader chose with that.
+    /// Warnings that are expected to remain after the fix.
     chosen: &'static [&'static str],
 }
 
-/// The fix is a change of the config, and a new declaration.
+/// Creates a case that is fixed by changing the config and applying the topology.
 pub const fn advice(
     code: &'static str,
     on: &'static [&'static str],
@@ -36,14 +35,14 @@ pub const fn advice(
 }
 
 impl Advice {
-    /// The topology was applied before anybody looked at the findings, and `delete` must go first.
+    /// Applies the wrong topology first, so that the fix must delete the objects in `delete`.
     pub const fn existing(mut self, delete: &'static [&'static str]) -> Self {
         self.there = self.wrong;
         self.delete = delete;
         self
     }
 
-    /// Something else is there.
+    /// Applies the topology `there` first.
     pub const fn beside(mut self, there: &'static str) -> Self {
         self.there = there;
         self
@@ -59,7 +58,7 @@ impl Advice {
         self
     }
 
-    /// Gives what went otherwise.
+    /// Runs the case on one server and returns the failures.
     async fn follow(&self, server: &str) -> Vec<String> {
         let site = Site::on(server);
         let mut failures = Vec::new();
@@ -69,7 +68,7 @@ impl Advice {
         if !self.there.is_empty() {
             let applied = site.force(self.there);
             if applied.code != 0 {
-                fail("what should be there cannot be made", applied.stderr);
+                fail("cannot create the initial topology", applied.stderr);
             }
         }
         let before = site.check(self.wrong);
@@ -80,21 +79,21 @@ impl Advice {
             before.refusal.contains(self.code) && before.refusal.contains(&says)
         };
         if !told {
-            fail("not told", format!("{:#?}{}", before.troubles, before.refusal));
+            fail("the expected fix is not reported", format!("{:#?}{}", before.troubles, before.refusal));
         }
         for name in self.delete {
             site.delete(name).await;
         }
         let applied = site.apply(self.right);
         if applied.code != 0 {
-            fail("what the fix says cannot be applied", applied.stderr);
+            fail("cannot apply the fixed topology", applied.stderr);
         }
         let after = site.check(self.right);
         let new = |code: &&str| {
             *code == self.code || !(before.codes().contains(code) || self.chosen.contains(code))
         };
         if !after.refusal.is_empty() || after.codes().iter().any(new) {
-            fail("findings stay or come", format!("{:#?}{}", after.troubles, after.refusal));
+            fail("unexpected findings after the fix", format!("{:#?}{}", after.troubles, after.refusal));
         }
         for name in ["NAME-tasks", "NAME-other", "NAME-orders", "NAME-dead"] {
             site.delete(name).await;

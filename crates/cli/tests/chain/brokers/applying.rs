@@ -17,7 +17,7 @@ async fn a_topology_with_errors_is_refused_and_nothing_of_it_is_created() {
         (V3, bound("direct", "order.*"), "binding-pattern-literal"),
         (V4, queue("type = 'classic', durable = false"), "queue-not-durable"),
         (V4, queue("dead_letter_exchange = 'NAME-dead'"), "exchange-missing"),
-        // An error on this version of the broker only.
+        // Only this RabbitMQ version rejects the topology.
         (
             V3,
             queue("type = 'classic', arguments = { x-queue-leader-locator = 'balanced' }"),

@@ -2,7 +2,7 @@
 
 use super::Site;
 
-/// No folder, no queue file, and a folder in its place.
+/// Covers paths that cannot be opened: a missing directory, a file that is not a queue file, and a directory.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_queue_file_is_opened_after_the_fix() {
     const FIX: &str = "set path to an existing queue file or a new file, in a directory that exists";

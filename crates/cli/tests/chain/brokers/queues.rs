@@ -1,10 +1,11 @@
-//! Queues and exchanges of RabbitMQ that are missing, differ, lose messages or say what no broker does.
+//! Fixes for RabbitMQ queues and exchanges that are missing, differ from the config, lose messages or are
+//! invalid.
 
 use super::advice::{ALL, BEFORE_43, FROM_4, advice, follow_all};
 use super::{V3, V4, V43};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_missing_is_made_as_the_fix_says() {
+async fn fixes_create_missing_objects() {
     follow_all(&[
         advice(
             "queue-missing",
@@ -71,7 +72,7 @@ async fn what_is_missing_is_made_as_the_fix_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_differs_is_written_down_as_the_fix_says() {
+async fn fixes_resolve_differences_between_config_and_broker() {
     follow_all(&[
         advice(
             "exchange-differs",
@@ -153,9 +154,9 @@ async fn what_differs_is_written_down_as_the_fix_says() {
     .await;
 }
 
-/// Everything exists as the config says, when somebody first reads what is wrong with it.
+/// Each unsafe object already exists on the broker when the finding is first reported.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_loses_messages_is_declared_anew_as_the_fix_says() {
+async fn fixes_replace_objects_that_lose_messages() {
     follow_all(&[
         advice(
             "exchange-not-durable",
@@ -231,9 +232,9 @@ async fn what_loses_messages_is_declared_anew_as_the_fix_says() {
     .await;
 }
 
-/// An argument that the broker does not know, or not any more, or that the type of the queue does not take.
+/// Covers arguments that are unknown to the RabbitMQ version, or invalid for the queue type.
 #[tokio::test(flavor = "multi_thread")]
-async fn arguments_are_taken_after_the_fix() {
+async fn fixes_remove_unsupported_arguments() {
     follow_all(&[
         advice(
             "queue-argument-unsupported",
@@ -267,9 +268,9 @@ async fn arguments_are_taken_after_the_fix() {
     .await;
 }
 
-/// What no version of the broker does keeps the program from starting. The message names the key, and what to write.
+/// Settings that no RabbitMQ version supports are config errors, which name the key and the fix.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_queue_is_taken_after_the_fix() {
+async fn fixes_correct_invalid_queue_settings() {
     follow_all(&[
         advice(
             "queue[0].delivery_limit",

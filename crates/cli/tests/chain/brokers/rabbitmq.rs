@@ -1,4 +1,4 @@
-//! What a config alone cannot provoke at RabbitMQ: servers that do not answer, and what other programs declared.
+//! Fixes for RabbitMQ connection failures, and for objects that other applications declared.
 
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
 
@@ -9,12 +9,12 @@ const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
-/// A port on which nothing listens: bound once and given back.
+/// Returns a port on which nothing listens.
 pub fn closed_port() -> u16 {
     std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
-/// Each end of a connection names what to correct, in a check and where the topology is applied.
+/// Both checking and applying the topology must name the fix for each kind of connection failure.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
     let site = Site::on(V4);
@@ -43,7 +43,7 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_with_a_certificate_of_its_own_is_reached_after_the_fix() {
+async fn a_broker_with_a_private_ca_is_reached_after_the_fix() {
     let (site, authority) = (Site::on("CONSIGN_TEST_RABBITMQ4_TLS_URL"), environment("CONSIGN_TEST_TLS_CA"));
 
     let before = site.check("");
@@ -54,9 +54,9 @@ async fn a_broker_with_a_certificate_of_its_own_is_reached_after_the_fix() {
     assert_eq!(after.codes(), Vec::<&str>::new());
 }
 
-/// As `RabbitMQ`'s own tools write it.
+/// RabbitMQ's own tools give the timeout in milliseconds.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_timeout_in_milliseconds_is_one_in_seconds_after_the_fix() {
+async fn the_fix_converts_a_timeout_from_milliseconds_to_seconds() {
     let site = Site::on(V4);
     let checked = |timeout: &str| {
         let text = format!("url = \"URL?connection_timeout={timeout}\"");
@@ -67,7 +67,7 @@ async fn a_timeout_in_milliseconds_is_one_in_seconds_after_the_fix() {
     assert_eq!(checked("30").codes(), Vec::<&str>::new());
 }
 
-/// A queue of a living connection, one that the server named, and one that goes with its consumers.
+/// Covers an exclusive queue, a server-named queue and an auto-delete queue.
 #[tokio::test(flavor = "multi_thread")]
 async fn queues_of_other_programs_can_be_used_after_the_fix() {
     const FIX: &str = "ask its owner to declare it without exclusive";
@@ -109,9 +109,10 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
     }
 }
 
-/// Before 4.0 a limit of -1 drops a message the first time it comes back. Whoever went back from 4.0 has such queues.
+/// Before RabbitMQ 4.0, a delivery limit of -1 drops a message at its first requeue. A downgrade from 4.0
+/// leaves such queues.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_queue_that_drops_what_comes_back_is_replaced_as_the_fix_says() {
+async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
     let site = Site::on(V3);
     let arguments = FieldTable::new().with("x-queue-type", "quorum").with("x-delivery-limit", -1);
     let declaration = QueueDeclaration::durable(arguments);
@@ -129,9 +130,8 @@ async fn a_queue_that_drops_what_comes_back_is_replaced_as_the_fix_says() {
     site.delete("NAME-tasks").await;
 }
 
-/// What `topology apply` says when the broker refuses something.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_topology_is_applied_after_the_fix() {
+async fn a_rejected_topology_is_applied_after_the_fix() {
     let others = r#"queue = [{ name = "NAME-tasks", external = true }]"#;
     let elsewhere = r##"
         [[destination.main.queue]]
@@ -164,9 +164,9 @@ async fn a_refused_topology_is_applied_after_the_fix() {
     }
 }
 
-/// An exchange that goes with its last binding is nobody's but its owner's.
+/// An auto-delete exchange must be declared by the application that owns it.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_exchange_that_consign_cannot_make_is_left_to_its_owner_as_the_fix_says() {
+async fn the_fix_marks_an_auto_delete_exchange_as_external() {
     for server in ALL {
         let site = Site::on(server);
         let fleeting = ExchangeDeclaration { auto_delete: true, ..ExchangeDeclaration::durable("topic") };

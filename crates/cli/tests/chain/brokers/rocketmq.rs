@@ -1,4 +1,4 @@
-//! Topics, groups and proxies of RocketMQ: each finding that its servers can be brought to, and what its fix does.
+//! Fixes for findings about RocketMQ topics, groups and proxies.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use super::{Checked, Site};
 use crate::harness::environment;
 use crate::post::SOON;
 
-/// What is said of the test cluster whatever the topology is: its disk, its replicas, what it makes by itself.
+/// Findings about the test cluster itself (disk, replicas, automatic creation), which do not depend on the
+/// topology.
 const OF_THE_CLUSTER: [&str; 7] = [
     "broker-disk",
     "broker-not-durable",
@@ -22,7 +23,7 @@ const OF_THE_CLUSTER: [&str; 7] = [
     "pop-redelivery",
 ];
 
-/// A topic and its group, as a config has them. NAMESRV is the name server.
+/// The config of one topic and its group. NAMESRV is replaced by the name server's address.
 const FIFO: &str = r#"
     name_servers = ["NAMESRV"]
     topic = [{ name = "NAME", type = "fifo", queues = 2 }]
@@ -46,7 +47,7 @@ impl Site {
         self.check(&text.replace("NAMESRV", &name_server()))
     }
 
-    /// What is said of this site's topics and groups.
+    /// Returns the codes of the findings about this site's topics and groups.
     fn codes(&self, text: &str) -> Vec<String> {
         let found = self.look(text);
         assert_eq!(found.refusal, "");
@@ -54,7 +55,7 @@ impl Site {
         ours.map(str::to_owned).collect()
     }
 
-    /// Waits until nothing is said any more: name servers hear of new topics after a moment.
+    /// Waits until no finding is left. Name servers learn of new topics with a delay.
     async fn settled(&self, text: &str) {
         let end = Instant::now() + SOON;
         while !self.codes(text).is_empty() {
@@ -63,7 +64,7 @@ impl Site {
         }
     }
 
-    /// Makes it, and waits until it is as configured.
+    /// Applies the topology and waits until it matches the config.
     async fn made(&self, text: &str) {
         let applied = self.apply(&text.replace("NAMESRV", &name_server()));
         assert_eq!(applied.code, 0, "{}", applied.stderr);
@@ -76,7 +77,7 @@ impl Site {
     }
 }
 
-/// Does what a fix tells `mqadmin` to do, with the defaults of apache/rocketmq 5.5.0 for what it does not say
+/// Emulates the `mqadmin` command in a fix. Omitted options get the defaults of apache/rocketmq 5.5.0
 /// (`UpdateSubGroupSubCommand`, `UpdateTopicSubCommand`).
 async fn mqadmin(fix: &str) {
     let command = fix.split_once("mqadmin ").unwrap_or_else(|| panic!("no command: {fix}")).1;
@@ -125,7 +126,7 @@ async fn topics_and_groups_are_made_as_the_fix_says() {
     site.clean().await;
 }
 
-/// The command that a fix names sets everything else to its default, unless it is told.
+/// `mqadmin` resets every omitted option to its default, so the fix must name all options that matter.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_is_as_configured_after_the_command_of_each_fix() {
     let site = site();
@@ -184,9 +185,9 @@ async fn a_topic_is_as_configured_after_the_command_of_each_fix() {
     site.clean().await;
 }
 
-/// A broker takes topics for every type only when it is told to.
+/// A broker accepts mixed-type topics only with `enableMixedMessageType`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_topic_is_made_after_the_fix() {
+async fn a_rejected_topic_is_created_after_the_fix() {
     let site = site();
     let mixed = FIFO.replace("fifo", "mixed");
 
@@ -202,9 +203,8 @@ async fn a_refused_topic_is_made_after_the_fix() {
     site.clean().await;
 }
 
-/// What a key of the config makes visible, or reachable.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_is_seen_after_the_fix() {
+async fn fixes_make_the_cluster_visible_and_reachable() {
     let site = site();
     let (proxy, closed) = (environment("CONSIGN_TEST_ROCKETMQPROXY_REMOTING"), closed_port());
     let seen = r#"name_servers = ["NAMESRV"]"#;
@@ -225,9 +225,9 @@ async fn a_cluster_is_seen_after_the_fix() {
     site.clean().await;
 }
 
-/// What is said of the config before anybody is asked, and what is written instead.
+/// These findings come from the config alone, without a request to the cluster.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_config_for_rocketmq_has_no_mistake_after_the_fix() {
+async fn fixes_correct_rocketmq_config_errors() {
     let site = site();
     let plain = site.url.replace("rocketmq://", "");
     let ordered =

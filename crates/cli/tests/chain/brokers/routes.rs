@@ -1,4 +1,5 @@
-//! Where messages of RabbitMQ go: bindings, dead letters, and what relays and consumers need.
+//! Fixes for RabbitMQ bindings and dead-letter settings, and for queues that do not fit a route or a
+//! consumer.
 
 use super::V4;
 use super::advice::{ALL, BEFORE_43, advice, follow_all};
@@ -143,7 +144,7 @@ async fn dead_letters_are_moved_with_confirms_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bindings_select_what_they_say_after_the_fix() {
+async fn fixes_correct_bindings_that_do_not_fit_the_exchange_type() {
     follow_all(&[
         advice(
             "binding-key-ignored",
@@ -258,7 +259,6 @@ async fn a_full_queue_is_alone_on_its_exchange_after_the_fix() {
     .await;
 }
 
-/// What depends on the relay or a consumer, too.
 #[tokio::test(flavor = "multi_thread")]
 async fn consumers_and_routes_fit_their_queues_after_the_fix() {
     follow_all(&[
@@ -294,7 +294,8 @@ async fn consumers_and_routes_fit_their_queues_after_the_fix() {
             "#,
         )
         .existing(&["NAME-tasks"]),
-        // No server of the tests has the plugin, and nothing is asked about an exchange of others but whether it is there.
+        // No test server has the plugin for this exchange type. The check only tests that an external
+        // exchange exists.
         advice(
             "order-lost-by-key",
             ALL,

@@ -1,4 +1,4 @@
-//! Processes that are started before their topology: the log says what to do, and they go on by themselves after it.
+//! A process that starts before its topology exists logs the fix, and recovers without a restart.
 
 use crate::harness::rocketmq::{Site, entry};
 use crate::harness::{Child, World, succeed, text};
@@ -16,7 +16,7 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
         log.contains("add the binding or correct the route, then run `consign topology apply`")
             && log.contains("run consign topology apply, or let the queue's owner create it")
     };
-    world.eventually(SOON, "relay and consumer say what to do", told).await;
+    world.eventually(SOON, "the relay and the consumer log the fix", told).await;
     must(&["topology", "apply"], &config);
 
     world.eventually(SOON, "the event is SENT", async || world.count("SENT").await == 1).await;
@@ -38,7 +38,7 @@ async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
             .iter()
             .all(|what| log.lines().any(|line| line.contains(what) && line.contains(FIX)))
     };
-    site.world.eventually(SOON, "relay and consumer say what to do", told).await;
+    site.world.eventually(SOON, "the relay and the consumer log the fix", told).await;
     must(&["topology", "apply"], &site.config);
 
     site.world.eventually(SOON, "the event is SENT", async || site.world.count("SENT").await == 1).await;

@@ -24,7 +24,8 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// It knows no name but `consign.test`, which leads here and which it does not take for a loopback address.
+    /// Starts a browser that resolves only `consign.test`. That name leads to this machine but does not count
+    /// as loopback.
     pub async fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("driver.log");
@@ -68,7 +69,7 @@ impl Browser {
         browser
     }
 
-    /// A command that must succeed. None does while a dialog is open.
+    /// Sends a WebDriver command and panics if it fails. Every command fails while a dialog is open.
     pub async fn call(&self, command: &str, body: Value) -> Value {
         self.attempt(command, body).await.unwrap_or_else(|error| panic!("{command}: {error}"))
     }
@@ -87,7 +88,8 @@ impl Browser {
         self.call("/url", json!({ "url": url })).await;
     }
 
-    /// What an expression gives in the page, once that is something. The page may be loading meanwhile.
+    /// Evaluates a JavaScript expression until its value is truthy, and returns the value. The page may still
+    /// be loading.
     pub async fn until(&self, expression: &str) -> Value {
         const LOOK_EVERY: Duration = Duration::from_millis(200);
         let script = json!({ "script": format!("return document.readyState == 'complete' && ({expression})"), "args": [] });

@@ -1,4 +1,4 @@
-//! What `doctor` and `consume --check` say about a config, followed word for word: the finding is gone.
+//! Following a fix from `doctor` or `consume --check` removes the finding.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use super::{json, points};
 use crate::harness::{Broker, World, url};
 use crate::post::{must, run, store_url, write};
 
-/// The fix of a finding, wherever it stands in the document.
+/// Returns the fix of the finding with this code, at any depth of the JSON output.
 fn fix(command: &[&str], config: &Path, code: &str) -> Option<String> {
     fn search<'v>(value: &'v Value, code: &str) -> Option<&'v Value> {
         if value["code"] == code && value["severity"] != "fine" {
@@ -27,15 +27,15 @@ const DOCTOR: [&str; 2] = ["doctor", "--json"];
 const CHECK: [&str; 3] = ["consume", "--check", "--json"];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_found_about_a_config_is_gone_when_it_was_written_as_the_fix_says() {
+async fn config_findings_disappear_after_their_fix() {
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
     let config = write(&world, "good.toml", &good);
     must(&["migrate"], &config);
     must(&["topology", "apply"], &config);
     let store = format!("{}\"\n\n", store_url(&world));
-    // What is written first, what the fix says, and what is written then.
-    for (command, code, right, wrong, said, mended) in [
+    // Each case has an edit that breaks the config, the expected fix, and the corrected text.
+    for (command, code, right, wrong, said, corrected) in [
         (
             &DOCTOR[..],
             "url-key-unknown",
@@ -76,14 +76,14 @@ async fn what_is_found_about_a_config_is_gone_when_it_was_written_as_the_fix_say
 
         let found = found.unwrap_or_else(|| panic!("{wrong} has no finding {code}"));
         assert!(found.contains(said), "{code}: {found}");
-        let mended = write(&world, "mended.toml", &good.replace(right, mended));
-        assert_eq!(fix(command, &mended, code), None, "{code}");
+        let corrected = write(&world, "mended.toml", &good.replace(right, corrected));
+        assert_eq!(fix(command, &corrected, code), None, "{code}");
     }
 }
 
-/// What a command refuses to work with, and the same errors stop a relay or a consumer at its start.
+/// The same errors stop a relay or a consumer at startup.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_refused_its_tables_works_when_its_advice_was_followed() {
+async fn a_command_that_rejects_its_tables_works_after_the_fix() {
     const MIGRATE: &str = "run `consign migrate`";
     let world = World::migrated().await;
     // A second version of the comparison needs its own column.

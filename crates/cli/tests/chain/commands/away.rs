@@ -1,4 +1,5 @@
-//! Servers that are away or refuse: clear messages, exit codes, patience, and no secrets anywhere.
+//! Commands when a server is unavailable or rejects the login: messages, exit codes, retries and redacted
+//! passwords.
 
 use std::time::Duration;
 
@@ -8,16 +9,16 @@ use super::{findings, json, points};
 use crate::harness::{Broker, Child, World, proxied, url};
 use crate::post::{SOON, catch_all, must, run, store_url, write};
 
-/// A port on which nothing listens, and the socket that keeps other tests from getting it.
+/// Returns a port on which nothing listens, and the socket that reserves it.
 fn closed_port() -> (u16, TcpSocket) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
     (socket.local_addr().unwrap().port(), socket)
 }
 
-/// wagslane/go-rabbitmq#190, redpanda-data/connect#111: urls with passwords in error messages.
+/// wagslane/go-rabbitmq#190, redpanda-data/connect#111: error messages contained URLs with passwords.
 #[tokio::test(flavor = "multi_thread")]
-async fn passwords_are_in_no_output_whatever_goes_wrong() {
+async fn errors_never_contain_passwords() {
     const PASSWORDS: [&str; 4] = ["s3cr3t", "hunter%2", "hunter2", "t0psecret"];
     let world = World::unmigrated().await;
     let (port, _kept) = closed_port();
@@ -35,7 +36,7 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
         (store.clone(), format!("amqp://guest:s3cr3t%40x@{broker_at}")),
         (store.clone(), format!("amqp://guest:s3cr3t?hunter2=t0psecret@{broker_at}")),
         (store.clone(), format!("amqp://guest:s3cr3t@{broker_at}?t0psecret=hunter2")),
-        // What follows the colon reads like a port.
+        // The start of this password looks like a port number.
         (store.clone(), format!("amqp://guest:123/t0psecret@{broker_at}")),
     ];
     for (case, (store, broker)) in urls.iter().enumerate() {
@@ -55,13 +56,13 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
                 assert!(!said.contains(password), "{password} in {command:?} of case {case}: {said}");
             }
         }
-        // The long-running commands say it in their logs, at the most talkative level too.
+        // Long-running commands must not log the password, even at debug level.
         let mut child = Child::start("run", &config, &[("CONSIGN_LOG", "debug")]);
-        let trouble = ["denied access to this user", "cannot connect", "problems", "error"];
+        let errors = ["denied access to this user", "cannot connect", "problems", "error"];
         world
-            .eventually(SOON, "the trouble is in the log", async || {
+            .eventually(SOON, "the error is logged", async || {
                 let log = child.log();
-                !child.is_running() || trouble.iter().any(|word| log.contains(word))
+                !child.is_running() || errors.iter().any(|word| log.contains(word))
             })
             .await;
         child.kill();
@@ -73,7 +74,7 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_that_is_away_is_said_clearly_and_fails_the_command() {
+async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
     let world = World::unmigrated().await;
     let (port, _kept) = closed_port();
     let text = points(&world, &url(Broker::RabbitMq))
@@ -86,13 +87,13 @@ async fn a_store_that_is_away_is_said_clearly_and_fails_the_command() {
         assert_eq!(output.stdout, "", "{command:?}");
         assert!(output.stderr.contains("cannot connect to the store"), "{}", output.stderr);
     }
-    // Doctor goes on with the rest.
+    // `doctor` continues with its other checks.
     let output = run(&["doctor", "--json"], &config);
     assert_eq!(output.code, 1);
     assert_eq!(findings(&json(&output), "store-unavailable").len(), 1);
     assert_eq!(findings(&json(&output), "broker-version").len(), 1);
 
-    // A database that does not exist, and tables that do not.
+    // A missing database, and then a missing table.
     let absent = points(&world, &url(Broker::RabbitMq))
         .replace(&store_url(&world), &format!("{}_absent", store_url(&world)));
     let output = run(&["status"], &write(&world, "absent.toml", &absent));
@@ -108,9 +109,9 @@ async fn a_store_that_is_away_is_said_clearly_and_fails_the_command() {
     );
 }
 
-/// A locked table stands for one that is too large to count: the server gives up on either.
+/// A locked table simulates a table that is too large to count, because both queries time out.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_number_that_the_server_gives_up_on_is_named_and_the_others_are_told() {
+async fn status_names_a_count_that_timed_out_and_shows_the_others() {
     let world = World::migrated().await;
     let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
     must(&["migrate"], &config);
@@ -131,7 +132,7 @@ async fn a_number_that_the_server_gives_up_on_is_named_and_the_others_are_told()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_that_is_away_fails_checks_but_not_the_status_of_the_tables() {
+async fn an_unavailable_broker_fails_checks_but_not_status() {
     let world = World::migrated().await;
     let (port, _kept) = closed_port();
     let config =
@@ -153,11 +154,11 @@ async fn a_broker_that_is_away_fails_checks_but_not_the_status_of_the_tables() {
         apply.stderr
     );
     assert_eq!(run(&["doctor"], &config).code, 1);
-    assert_eq!(run(&["status"], &config).code, 0, "status is about the tables");
+    assert_eq!(run(&["status"], &config).code, 0, "status must not need the broker");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
+async fn a_relay_logs_a_broker_outage_and_counts_no_attempts() {
     let world = World::migrated().await;
     let (port, _kept) = closed_port();
     let away = write(
@@ -173,14 +174,14 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
 
     let mut relay = Child::start("relay", &away, &[]);
     world
-        .eventually(SOON, "the relay says what it waits for", async || {
+        .eventually(SOON, "the relay logs that the broker is unavailable", async || {
             let log = relay.log();
             log.contains("cannot connect to the broker")
                 && log.contains(&port.to_string())
                 && log.contains("its events wait in the outbox")
         })
         .await;
-    // For a while, longer than several polls and sweeps, nothing may change.
+    // No row may change during several polls and sweeps.
     let until = tokio::time::Instant::now() + Duration::from_secs(3);
     while tokio::time::Instant::now() < until {
         assert!(relay.is_running(), "{}", relay.log());
@@ -189,7 +190,7 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let first = relay.log().matches("cannot connect to the broker").count();
-    assert_eq!(first, 1, "an outage is one line, not one a second: {}", relay.log());
+    assert_eq!(first, 1, "an outage must be logged only once: {}", relay.log());
     relay.terminate();
     assert!(relay.wait(SOON).await.success(), "{}", relay.log());
 
@@ -199,10 +200,10 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
     drop(relay);
 }
 
-/// A database that starts together with the relay, and slower, must not end it: the relay that was killed beside a dying
-/// server was gone for good without a supervisor.
+/// The database may start more slowly than the relay. If the relay exited, it would stay down without a
+/// supervisor.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_waits_loudly_for_a_store_that_is_not_there_yet() {
+async fn a_relay_waits_for_a_database_that_starts_late() {
     let world = World::migrated().await;
     let (store, through) = proxied(&store_url(&world)).await;
     store.refuse();
@@ -214,7 +215,7 @@ async fn a_relay_waits_loudly_for_a_store_that_is_not_there_yet() {
     let mut relay = Child::start("relay", &early, &[]);
     let mut asked_to_end = Child::start("relay", &early, &[]);
     world
-        .eventually(SOON, "both tried more than once and say what they wait for", async || {
+        .eventually(SOON, "both processes have retried and logged that they are waiting", async || {
             let waits = |log: String| log.contains("waiting for the store") && log.contains("cannot connect");
             store.refused() > 6 && waits(relay.log()) && waits(asked_to_end.log())
         })
@@ -225,7 +226,7 @@ async fn a_relay_waits_loudly_for_a_store_that_is_not_there_yet() {
     assert_eq!(
         relay.log().matches("waiting for the store").count(),
         1,
-        "an outage is one line: {}",
+        "an outage must be logged only once: {}",
         relay.log()
     );
 

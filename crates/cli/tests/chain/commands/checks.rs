@@ -1,4 +1,4 @@
-//! Doctor and topology: what they are content with, what they find, and the fixes they name.
+//! The findings and fixes of `doctor` and `topology`.
 
 use consign_amqp::{FieldTable, QueueDeclaration};
 
@@ -7,7 +7,7 @@ use crate::harness::{Broker, World, connect, url};
 use crate::post::{must, run, write};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn doctor_is_content_with_a_good_setup() {
+async fn doctor_passes_a_correct_setup() {
     let world = World::migrated().await;
     let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
     must(&["migrate"], &config);
@@ -35,7 +35,7 @@ async fn doctor_is_content_with_a_good_setup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn doctor_finds_what_would_lose_or_repeat_messages_and_says_how_to_mend_it() {
+async fn doctor_reports_risks_of_loss_or_duplicates_with_fixes() {
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
     let config = write(&world, "points.toml", &good);
@@ -72,7 +72,7 @@ async fn doctor_finds_what_would_lose_or_repeat_messages_and_says_how_to_mend_it
     }
     let plain = run(&["doctor"], &config);
     assert_eq!(plain.code, 1);
-    assert!(plain.stdout.starts_with("error"), "the worst comes first: {}", plain.stdout);
+    assert!(plain.stdout.starts_with("error"), "errors must be listed first: {}", plain.stdout);
     assert!(plain.stdout.contains("fix: ") && plain.stdout.contains("[outbox-index]"), "{}", plain.stdout);
 }
 
@@ -105,7 +105,7 @@ async fn topology_is_applied_checked_and_its_differences_are_named() {
         missing.stdout
     );
 
-    // Something else stands under the name: said clearly, and left alone.
+    // A queue with the same name but other arguments is reported and not changed.
     let other =
         QueueDeclaration::durable(FieldTable::new().with("x-queue-type", "classic").with("x-max-length", 5));
     channel.queue_declare(&audit, &other).await.unwrap();

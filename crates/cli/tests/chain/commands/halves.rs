@@ -1,4 +1,5 @@
-//! Half of the product alone: who only produces hears nothing about consuming, and who only consumes nothing about producing.
+//! A config with only routes gets no findings about consumers, and a config with only consumers gets none
+//! about the outbox.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +14,7 @@ const PRODUCING: &str = "[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n
 const CONSUMING: &str = "[[consumer]]\nname = \"points\"\nsource = \"main\"\nqueue = \"points\"\nkey = \"order:{order_id}\"\n\
                          compare = [\"order_id\"]\nstatements = \"none\"\nbind.order_id = { pointer = \"/orderId\", type = \"integer\" }\n";
 
-/// A config of one half, with its tables and queues.
+/// Writes a config with only routes or only consumers, and creates its tables and queues.
 fn prepare(folder: &Path, store: &str, half: &str) -> PathBuf {
     let config = folder.join("consign.toml");
     std::fs::write(&config, [&beginning(store), QUEUE, half].concat()).unwrap();
@@ -22,12 +23,13 @@ fn prepare(folder: &Path, store: &str, half: &str) -> PathBuf {
     config
 }
 
-/// The codes of what `doctor` is not content with; every other look must work, too.
+/// Returns the codes of `doctor`'s findings, after checking that the other read-only commands work.
 fn complaints(config: &Path) -> Vec<String> {
-    for look in [&["status", "--json"][..], &["dead", "list", "--json"], &["conflicts", "list", "--json"]] {
-        let output = run(look, config);
-        assert_eq!(output.code, 0, "{look:?}: {}", output.stderr);
-        assert!(!output.stdout.contains("consign migrate"), "{look:?}: {}", output.stdout);
+    for command in [&["status", "--json"][..], &["dead", "list", "--json"], &["conflicts", "list", "--json"]]
+    {
+        let output = run(command, config);
+        assert_eq!(output.code, 0, "{command:?}: {}", output.stderr);
+        assert!(!output.stdout.contains("consign migrate"), "{command:?}: {}", output.stdout);
     }
     let document = json(&run(&["doctor", "--json"], config));
     let findings = document["findings"].as_array().unwrap().iter();
@@ -36,8 +38,9 @@ fn complaints(config: &Path) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn half_of_the_product_has_no_findings_about_the_other_half_on_mysql() {
-    // What a server's owner hears about the account, and a producer about its payloads.
+async fn the_unused_side_has_no_findings_on_mysql() {
+    // The expected findings concern the test account's privileges and, for a producer, the JSON payload
+    // column.
     for (half, own) in
         [(PRODUCING, &["account-rights", "outbox-payload-json"][..]), (CONSUMING, &["account-rights"])]
     {
@@ -51,7 +54,7 @@ async fn half_of_the_product_has_no_findings_about_the_other_half_on_mysql() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn half_of_the_product_has_no_findings_about_the_other_half_on_sqlite() {
+async fn the_unused_side_has_no_findings_on_sqlite() {
     for half in [PRODUCING, CONSUMING] {
         let folder = tempfile::tempdir().unwrap();
 

@@ -1,4 +1,4 @@
-//! `consume --check` and `consume --dry-run`: what they find on real servers, and that they leave everything alone.
+//! `consume --check` and `consume --dry-run` report problems on real servers and change nothing.
 
 use std::path::{Path, PathBuf};
 
@@ -11,21 +11,21 @@ use crate::post::{Ended, must, run, write};
 
 const PAID: &str = r#"{"orderId":42,"userId":7,"amount":10}"#;
 
-/// The findings of a code over all lines, as JSON objects.
+/// Returns the findings with this code from all checks.
 fn found(document: &Value, code: &str) -> Vec<Value> {
     let lines = document["checks"].as_array().unwrap().iter();
     let all = lines.flat_map(|line| line["findings"].as_array().unwrap());
     all.filter(|finding| finding["code"] == code).cloned().collect()
 }
 
-/// The line of a subject.
+/// Returns the check with this subject.
 fn line<'a>(document: &'a Value, subject: &str) -> &'a Value {
     let lines = document["checks"].as_array().unwrap();
     lines.iter().find(|line| line["subject"] == subject).unwrap_or_else(|| panic!("{subject}: {document:#}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn check_is_content_with_a_good_setup_and_consumes_nothing() {
+async fn check_passes_a_correct_setup_and_consumes_nothing() {
     let world = World::migrated().await;
     let text = points(&world, &url(Broker::RabbitMq)).replace(
         "delivery_limit = 50",
@@ -58,7 +58,7 @@ async fn check_is_content_with_a_good_setup_and_consumes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn check_finds_what_would_stop_a_consumer_and_says_how_to_mend_it() {
+async fn check_reports_consumer_errors_with_fixes() {
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
     let guarded = format!(
@@ -101,9 +101,9 @@ async fn check_finds_what_would_stop_a_consumer_and_says_how_to_mend_it() {
     assert!(plain.stdout.contains("\n         fix: "), "{}", plain.stdout);
 }
 
-/// No broker tells how large its messages may be: only a config that says so is compared.
+/// Brokers do not report their message size limit, so only a limit in the config can be checked.
 #[tokio::test(flavor = "multi_thread")]
-async fn check_warns_of_messages_that_the_database_does_not_take_in_one_piece() {
+async fn check_warns_if_messages_can_exceed_the_database_packet_limit() {
     let world = World::migrated().await;
     let text = points(&world, &url(Broker::RabbitMq));
     let text = text.replace("type = \"rabbitmq\"\n", "type = \"rabbitmq\"\nmessage_bytes_max = 1073741824\n");
@@ -119,8 +119,8 @@ async fn check_warns_of_messages_that_the_database_does_not_take_in_one_piece() 
     assert!(finding["text"].as_str().unwrap().contains("1073741824 bytes"), "{finding:#}");
 }
 
-/// One message in a file, looked at.
-fn look(world: &World, config: &Path, payload: &str, more: &[&str]) -> Ended {
+/// Writes the payload to a file and runs `consume --dry-run` on it.
+fn dry_run(world: &World, config: &Path, payload: &str, more: &[&str]) -> Ended {
     let file = world.folder.path().join("message.json");
     std::fs::write(&file, payload).unwrap();
     let mut arguments = vec!["consume", "--json", "--dry-run", file.to_str().unwrap()];
@@ -131,11 +131,11 @@ fn look(world: &World, config: &Path, payload: &str, more: &[&str]) -> Ended {
 #[tokio::test(flavor = "multi_thread")]
 async fn dry_run_shows_what_a_message_would_do_and_leaves_no_trace() {
     let world = World::migrated().await;
-    // No broker listens there: none is needed.
+    // A dry run needs no broker, so the URL names a closed port.
     let config = write(&world, "points.toml", &points(&world, "amqp://guest@127.0.0.1:1/%2f"));
     must(&["migrate"], &config);
 
-    let applied = look(&world, &config, PAID, &[]);
+    let applied = dry_run(&world, &config, PAID, &[]);
 
     assert_eq!(applied.code, 0, "{}{}", applied.stdout, applied.stderr);
     let document = json(&applied);
@@ -150,7 +150,7 @@ async fn dry_run_shows_what_a_message_would_do_and_leaves_no_trace() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dry_run_tells_duplicates_conflicts_and_refusals_apart() {
+async fn dry_run_distinguishes_duplicates_conflicts_and_failures() {
     let world = World::migrated().await;
     let config = write(&world, "points.toml", &points(&world, "amqp://guest@127.0.0.1:1/%2f"));
     must(&["migrate"], &config);
@@ -168,7 +168,7 @@ async fn dry_run_tells_duplicates_conflicts_and_refusals_apart() {
         (r#"{"orderId":"43","userId":7,"amount":10}"#, "refused", 3, "payload field /orderId is a string"),
         ("oops", "refused", 3, "the payload is not valid JSON"),
     ] {
-        let output = look(&world, &config, payload, &[]);
+        let output = dry_run(&world, &config, payload, &[]);
 
         assert_eq!(output.code, code, "{payload}: {}{}", output.stdout, output.stderr);
         let document = json(&output);
@@ -181,7 +181,7 @@ async fn dry_run_tells_duplicates_conflicts_and_refusals_apart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dry_run_asks_the_guard() {
+async fn dry_run_evaluates_the_guard() {
     let world = World::migrated().await;
     let text = format!(
         "{}[consumer.guard]\nrule = \"sequential\"\naggregate = \"order:{{order_id}}\"\n",
@@ -191,7 +191,7 @@ async fn dry_run_asks_the_guard() {
     must(&["migrate"], &config);
     let version = |version: &str| {
         let header = format!("consign-aggregate-version={version}");
-        json(&look(&world, &config, PAID, &["--header", &header]))
+        json(&dry_run(&world, &config, PAID, &["--header", &header]))
     };
 
     assert_eq!(version("1")["result"], "applied");
@@ -207,11 +207,11 @@ async fn dry_run_asks_the_guard() {
     assert_eq!(version("2")["result"], "applied");
     assert_eq!(version("2")["aggregate"], "order:42");
     assert_eq!(version("x")["result"], "refused");
-    assert_eq!(look(&world, &config, PAID, &[]).code, 3, "without a version");
+    assert_eq!(dry_run(&world, &config, PAID, &[]).code, 3, "without a version");
     assert_eq!(world.number("SELECT version FROM consign_progress").await, 1);
 }
 
-/// A folder with a config on SQLite, its tables made; `more` is added to the consumer.
+/// Creates a folder with a SQLite config and its tables. `more` is appended to the consumer's config.
 async fn on_sqlite(more: &str) -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("consign.toml");
@@ -258,10 +258,10 @@ sql = "UPDATE points_account SET points = points + :amount, paid_at = :paid_at W
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn looking_works_on_sqlite_too_and_compares_times_by_instant() {
+async fn dry_run_compares_timestamps_by_instant_on_sqlite() {
     let (folder, config) = on_sqlite("").await;
     let file = folder.path().join("message.json");
-    let look = |order: u32, at: &str| {
+    let dry_run = |order: u32, at: &str| {
         let payload = format!(r#"{{"orderId":{order},"userId":7,"amount":1.5,"paidAt":"{at}"}}"#);
         std::fs::write(&file, payload).unwrap();
         json(&run(&["consume", "--json", "--dry-run", file.to_str().unwrap()], &config))
@@ -269,10 +269,10 @@ async fn looking_works_on_sqlite_too_and_compares_times_by_instant() {
 
     let check = run(&["consume", "--check"], &config);
     assert_eq!(check.code, 0, "{}{}", check.stdout, check.stderr);
-    assert_eq!(look(1, "2026-02-01T08:00:00.500+09:00")["result"], "duplicate");
-    assert_eq!(look(1, "2026-01-31T23:00:00.501Z")["result"], "conflict");
-    assert_eq!(look(2, "2026-01-31T23:00:00Z")["statements"][0]["rows"], 1);
-    assert_eq!(look(2, "2026-01-31T23:00:00")["result"], "refused");
+    assert_eq!(dry_run(1, "2026-02-01T08:00:00.500+09:00")["result"], "duplicate");
+    assert_eq!(dry_run(1, "2026-01-31T23:00:00.501Z")["result"], "conflict");
+    assert_eq!(dry_run(2, "2026-01-31T23:00:00Z")["statements"][0]["rows"], 1);
+    assert_eq!(dry_run(2, "2026-01-31T23:00:00")["result"], "refused");
 }
 
 #[tokio::test(flavor = "multi_thread")]

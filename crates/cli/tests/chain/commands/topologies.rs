@@ -1,4 +1,4 @@
-//! Topologies that others made: every command says the same about them, and the fix that they name works.
+//! Topologies that other applications declared: all commands report the same findings, and the fixes work.
 
 mod strangers {
     use std::path::PathBuf;
@@ -31,7 +31,7 @@ mod strangers {
         write(world, "topology.toml", &text.replace("QUEUE", &format!("{}-points", world.name)))
     }
 
-    /// The codes of all errors in a document of `doctor`, `topology check` or `consume --check`.
+    /// Returns the error codes in the output of `doctor`, `topology check` or `consume --check`.
     fn errors(document: &Value) -> Vec<String> {
         let lines = document["checks"].as_array().cloned().unwrap_or_else(|| vec![document.clone()]);
         let findings = lines.iter().flat_map(|line| line["findings"].as_array().cloned().unwrap_or_default());
@@ -39,7 +39,7 @@ mod strangers {
         errors.map(|finding| finding["code"].as_str().unwrap().to_owned()).collect()
     }
 
-    /// T08, celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473.
+    /// celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473.
     #[tokio::test(flavor = "multi_thread")]
     async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_them_all() {
         let world = World::migrated_on(Broker::RabbitMq4).await;
@@ -91,9 +91,9 @@ mod strangers {
         }
     }
 
-    /// "T11 and smaller": other teams own the queues, and the exchange may be theirs, too.
+    /// Other teams own the queues, and possibly the exchange.
     #[tokio::test(flavor = "multi_thread")]
-    async fn doctor_has_nothing_to_say_about_the_queues_of_a_service_that_only_publishes() {
+    async fn doctor_has_no_queue_findings_for_a_service_that_only_publishes() {
         let world = World::migrated_on(Broker::RabbitMq4).await;
         let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
         let exchange = ExchangeDeclaration::durable("topic");

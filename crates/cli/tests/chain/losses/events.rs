@@ -1,5 +1,5 @@
-//! One queue with events of several types, as service buses and task queues have it: each event comes to the consumer that it
-//! is meant for, whichever process reads it.
+//! One queue with several event types. Each event must reach the consumer of its type, whichever process
+//! receives it.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,8 @@ const TABLES: &str = "
 CREATE TABLE balance (customer_id BIGINT NOT NULL PRIMARY KEY, amount INT NOT NULL);
 INSERT INTO balance VALUES (7, 0);";
 
-/// The billing endpoint's queue, and these consumers on it: name, what it does with an amount, what it says of its events.
+/// Returns a config with one queue and these consumers, each given as its name, its SQL operator and its
+/// `events` setting.
 fn config(world: &World, inbox: &str, consumers: &[(&str, &str, &str)]) -> String {
     let name = &world.name;
     let mut text = format!(
@@ -55,7 +56,7 @@ async fn a_charge_is_never_booked_as_a_refund_of_the_same_queue() {
     send(&world, &post, "RefundCustomer", 10..13).await;
 
     let markers = async || world.number("SELECT COUNT(*) FROM consumed_operation").await == 13;
-    world.eventually(SOON, "every message has its effect", markers).await;
+    world.eventually(SOON, "every message is applied", markers).await;
     assert_eq!(world.number(BALANCE).await, 70);
     billing.terminate();
     assert!(billing.wait(SOON).await.success());
@@ -63,7 +64,7 @@ async fn a_charge_is_never_booked_as_a_refund_of_the_same_queue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn consumers_of_one_queue_that_do_not_say_what_they_take_are_refused() {
+async fn consumers_of_one_queue_must_declare_distinct_event_types() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     for (consumers, wanted) in [
         ([("charge", "+", ""), ("refund", "-", "")], "events = [\"OrderPaid\"]"),
@@ -83,7 +84,7 @@ async fn consumers_of_one_queue_that_do_not_say_what_they_take_are_refused() {
 
 /// During a deployment the old release reads events that only the new one has a consumer for.
 #[tokio::test(flavor = "multi_thread")]
-async fn events_that_only_another_release_takes_wait_for_it() {
+async fn events_wait_for_the_release_that_handles_them() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     world.run(TABLES).await;
     let old = write(&world, "old.toml", &config(&world, "", &[CHARGE]));
@@ -95,12 +96,12 @@ async fn events_that_only_another_release_takes_wait_for_it() {
     send(&world, &post, "ChargeCustomer", 5..15).await;
     let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
     let waiting = async || world.number(parked).await == 5 && world.number(BALANCE).await == 100;
-    world.eventually(SOON, "what nobody takes waits, and the rest flows", waiting).await;
+    world.eventually(SOON, "unhandled events are parked and the others are applied", waiting).await;
 
     let mut beside = Child::start("consume", &new, &[]);
 
     let refunded = async || world.number(BALANCE).await == 50 && world.number(parked).await == 0;
-    world.eventually(SOON, "the new release refunds", refunded).await;
+    world.eventually(SOON, "the new release applies the refunds", refunded).await;
     for process in [&mut before, &mut beside] {
         process.terminate();
         assert!(process.wait(SOON).await.success());
@@ -109,9 +110,9 @@ async fn events_that_only_another_release_takes_wait_for_it() {
     assert_eq!(world.number(BALANCE).await, 50);
 }
 
-/// Nobody ever takes it: an operator finds it among the dead, and can send it to the consumer that was missing.
+/// An operator can requeue the dead letter after adding the missing consumer.
 #[tokio::test(flavor = "multi_thread")]
-async fn events_that_nobody_takes_are_dead_after_their_time_and_can_be_sent_back() {
+async fn unhandled_events_are_dead_lettered_later_and_can_be_requeued() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     world.run(TABLES).await;
     let short = write(&world, "short.toml", &config(&world, "stray_seconds = 1", &[CHARGE]));
@@ -121,7 +122,7 @@ async fn events_that_nobody_takes_are_dead_after_their_time_and_can_be_sent_back
     let mut narrow = Child::start("consume", &short, &[]);
     send(&world, &post, "RefundCustomer", 0..1).await;
     let dead = "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL";
-    world.eventually(SOON, "it is dead", async || world.number(dead).await == 1).await;
+    world.eventually(SOON, "the event is dead-lettered", async || world.number(dead).await == 1).await;
     narrow.terminate();
     assert!(narrow.wait(SOON).await.success());
     let listed = run(&["dead", "list", "--json"], &whole);
@@ -131,7 +132,7 @@ async fn events_that_nobody_takes_are_dead_after_their_time_and_can_be_sent_back
     must(&["dead", "requeue", &format!("delivery:{id}")], &whole);
     let mut both = Child::start("consume", &whole, &[]);
 
-    world.eventually(SOON, "it is refunded", async || world.number(BALANCE).await == -10).await;
+    world.eventually(SOON, "the refund is applied", async || world.number(BALANCE).await == -10).await;
     both.terminate();
     assert!(both.wait(SOON).await.success());
     assert_eq!(world.number(dead).await, 0);

@@ -1,5 +1,5 @@
-//! Data of version 7f92bc3, the first that counts as released: today's program goes on with it, whether or not it was
-//! migrated, and beside a relay that still runs that version.
+//! Upgrades from the data of release 7f92bc3: with and without a migration, and next to a relay of that
+//! release.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +10,12 @@ const MYSQL: &str = include_str!("format1/mysql.sql");
 const SQLITE: &str = include_str!("format1/sqlite.sql");
 const QUEUE: &str = include_str!("format1/queue.sql");
 
-/// What the test plays the old relay with: claim, mark, log, settle.
+/// The SQL statements that simulate the old relay: claim, mark, log and settle.
 pub struct OldRelay {
     statements: Vec<&'static str>,
-    /// A lease that no slow machine outlives, as the claim and as the log say it.
+    /// A lease long enough for a slow machine, in the forms that the claim and the attempt log use.
     lease: [&'static str; 2],
-    /// One whose end is waited for.
+    /// A lease that expires during the test.
     short_lease: &'static str,
 }
 
@@ -35,14 +35,14 @@ fn statements(file: &'static str) -> Vec<&'static str> {
 }
 
 impl OldRelay {
-    /// The statement with these values in the places of its parameters.
+    /// Returns the statement with its parameters replaced by `values`.
     fn statement(&self, place: usize, values: &[&str]) -> String {
         let mut parts = self.statements[place].split('?');
         let first = parts.next().unwrap_or_default().to_owned();
         parts.zip(values).fold(first, |text, (part, value)| text + value + part)
     }
 
-    /// Claims the first due event, if it gets it.
+    /// Claims the first due event. Returns `None` if there is none or another relay claimed it first.
     async fn claim(&self, site: &Site, token: &str, lease: &str) -> Option<String> {
         let id = site.texts(&self.statement(0, &["1"])).await.pop()?;
         site.run(&self.statement(1, &[&format!("'{token}'"), lease, &format!("'{id}'")])).await;
@@ -59,7 +59,7 @@ impl OldRelay {
     }
 }
 
-/// The events in the embedded queue that gets a copy of everything.
+/// Returns the event ids in the audit queue, which receives every event.
 async fn copies(site: &Site) -> Vec<String> {
     let queue = site.queue();
     let messages = "SELECT message_id FROM consign_queue_message WHERE queue = 'audit' ORDER BY message_id";
@@ -69,24 +69,25 @@ async fn copies(site: &Site) -> Vec<String> {
 const SENT: &str = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
 const MARKERS: &str = "SELECT COUNT(*) FROM consumed_operation";
 
-pub async fn nothing_is_lost_or_doubled(site: Site, old: OldRelay) {
+pub async fn assert_no_loss_or_duplicate(site: Site, old: OldRelay) {
     must(&["topology", "apply"], &site.config);
-    // What the parked delivery has waited for.
+    // Create the account that the parked delivery needs.
     site.run("INSERT INTO points_account (user_id, points) VALUES (10, 0)").await;
 
     let running = site.start();
     site.until(SENT, 8).await;
     site.until(MARKERS, 5).await;
 
-    // Published once each, in the old version's time or now; the one that is leased belongs to its owner.
+    // Each event was published once, by the old release or the current one. The leased event stays with its
+    // relay.
     let all = ["abandoned", "conflict", "parked", "queued", "returned", "sent", "unreadable", "waiting"];
     assert_eq!(copies(&site).await, all);
     let leased = "SELECT lease_token FROM outbox_event WHERE event_id = 'leased' AND status = 'SENDING'";
-    let token = site.texts(leased).await.pop().expect("its lease runs");
+    let token = site.texts(leased).await.pop().expect("the lease is still valid");
     old.settle(&site, "leased", &token).await;
     site.until(SENT, 9).await;
 
-    // An order that was paid under the old version is a repeat for the new one.
+    // An order that the old release applied is a duplicate for the current release.
     site.pay("again", 1, 7, 10).await;
     site.pay("next", 20, 7, 5).await;
     site.until(MARKERS, 6).await;
@@ -106,7 +107,7 @@ pub async fn nothing_is_lost_or_doubled(site: Site, old: OldRelay) {
     drain(running).await;
 }
 
-/// Each event is followed to where the old version left it.
+/// Asserts that `trace` finds each event in the state in which the old release left it.
 fn earlier_events_are_traced(site: &Site) {
     let config = site.config_with("reconcile.toml", |text| {
         text + "[reconcile]\nwork_folder = \"work\"\ngrace_seconds = 0"
@@ -144,7 +145,7 @@ async fn a_relay_of_the_old_version_works_beside_the_new_one(site: Site, old: Ol
         site.event(&format!("both-{number:02}"), "OrderShipped", "{}").await;
         let token = format!("{number:032x}");
         if number + 5 >= EVENTS {
-            // The last ones are never settled: their relay has died.
+            // Simulate a crash of the old relay: its last claims are never settled.
             old.claim(&site, &token, old.short_lease).await;
         } else if let Some(id) = old.claim(&site, &token, old.lease[0]).await {
             old.settle(&site, &id, &token).await;
@@ -153,7 +154,8 @@ async fn a_relay_of_the_old_version_works_beside_the_new_one(site: Site, old: Ol
     }
     site.until(SENT, 8 + i64::from(EVENTS)).await;
 
-    // What the old relay settled it had published itself; every other event has exactly one copy from the new one.
+    // The simulated relay publishes nothing. Every event that it did not settle must be published once by the
+    // new relay.
     let copies: Vec<String> = copies(&site).await;
     let distinct: BTreeSet<&String> = copies.iter().collect();
     assert_eq!(distinct.len(), copies.len(), "{copies:?}");
@@ -163,8 +165,8 @@ async fn a_relay_of_the_old_version_works_beside_the_new_one(site: Site, old: Ol
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mysql_data_goes_on_without_a_migration() {
-    nothing_is_lost_or_doubled(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL()).await;
+async fn mysql_data_works_without_a_migration() {
+    assert_no_loss_or_duplicate(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -174,22 +176,22 @@ async fn earlier_data_is_traced_without_a_migration() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn migrated_mysql_data_goes_on() {
+async fn mysql_data_works_after_a_migration() {
     let site = Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await;
     must(&["migrate"], &site.config);
-    nothing_is_lost_or_doubled(site, ON_MYSQL()).await;
+    assert_no_loss_or_duplicate(site, ON_MYSQL()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sqlite_data_goes_on_without_a_migration() {
-    nothing_is_lost_or_doubled(Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await, ON_SQLITE()).await;
+async fn sqlite_data_works_without_a_migration() {
+    assert_no_loss_or_duplicate(Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await, ON_SQLITE()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn migrated_sqlite_data_goes_on() {
+async fn sqlite_data_works_after_a_migration() {
     let site = Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await;
     must(&["migrate"], &site.config);
-    nothing_is_lost_or_doubled(site, ON_SQLITE()).await;
+    assert_no_loss_or_duplicate(site, ON_SQLITE()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

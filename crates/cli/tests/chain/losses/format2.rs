@@ -1,8 +1,8 @@
-//! Data of version 973a144, the second that counts as released: today's program continues with it, with or without a migration.
+//! Upgrades from the data of release 973a144, with and without a migration.
 
 use consign_stub::Stub;
 
-use super::format1::{ON_MYSQL, ON_SQLITE, OldRelay, nothing_is_lost_or_doubled};
+use super::format1::{ON_MYSQL, ON_SQLITE, OldRelay, assert_no_loss_or_duplicate};
 use crate::harness::Child;
 use crate::operations::site::{Site, drain};
 use crate::post::must;
@@ -34,18 +34,19 @@ async fn events_and_calls_continue(site: Site, old: OldRelay, migrate: bool) {
         must(&["migrate"], &site.config);
         must(&["migrate"], &calls);
     }
-    // As a restored backup would: the call that was done is due again.
+    // Simulate a restored backup: the completed call is due again.
     site.run("UPDATE provider_call SET status = 'NEW' WHERE event_id = 'call-done'").await;
 
     let relay = Child::start("relay", &calls, &[]);
     site.until("SELECT COUNT(*) FROM provider_call WHERE status IN ('NEW', 'SENDING')", 0).await;
     drain(relay).await;
 
-    // Orders 1 to 4: done; in doubt where a repeat is harmful; in doubt where the provider knows the key; never sent.
+    // The calls for orders 1 to 4 were: completed, in doubt without an idempotency key, in doubt with a key,
+    // and never sent.
     assert_eq!([1, 2, 3, 4].map(|order| stub.requests(order).0), [0, 0, 1, 1]);
     assert!(stub.requests(3).1.contains(KEY), "{}", stub.requests(3).1);
     assert_eq!(site.texts("SELECT event_id FROM provider_call WHERE status = 'DEAD'").await, ["call-blind"]);
-    nothing_is_lost_or_doubled(site, old).await;
+    assert_no_loss_or_duplicate(site, old).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

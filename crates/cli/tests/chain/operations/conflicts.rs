@@ -1,4 +1,4 @@
-//! Conflicts: listed, shown, kept, reprocessed.
+//! Listing, showing and resolving conflicts.
 
 use super::on_both;
 use super::site::{Site, drain};
@@ -7,12 +7,12 @@ use crate::harness::Child;
 on_both! {
     a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_content
     a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the_first
-    a_message_of_which_only_a_part_was_kept_cannot_be_reprocessed
-    a_decision_about_nothing_is_an_error_and_changes_nothing
-    a_list_is_narrowed_by_consumer_and_key_and_says_when_there_is_more
+    a_truncated_message_cannot_be_reprocessed
+    resolving_an_unknown_conflict_fails_and_changes_nothing
+    the_list_filters_by_consumer_and_key_and_reports_truncation
 }
 
-/// Order 1 applied with 100 points, and refused with 999.
+/// Creates a conflict: order 1 is applied with 100 points, and then arrives again with 999.
 async fn conflict(site: &Site) -> Child {
     let everything = site.start();
     site.pay("e-1", 1, 7, 100).await;
@@ -41,19 +41,23 @@ async fn a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_conte
         assert_eq!(listed[fact], wanted, "{fact}: {listed}");
     }
     assert_eq!((&listed["count"], &listed["resolution"]), (&1.into(), &serde_json::Value::Null));
-    assert!(listed.get("payload").is_none(), "payloads are shown one by one: {listed}");
+    assert!(listed.get("payload").is_none(), "the list must not contain payloads: {listed}");
     let id = listed["id"].to_string();
 
     let shown = site.json(&["conflicts", "show", &id])["conflict"].clone();
     let payload: serde_json::Value =
         serde_json::from_str(shown["payload"]["content"].as_str().unwrap()).unwrap();
     let existing = shown["existing_payload"]["content"].as_str();
-    let existing: serde_json::Value = serde_json::from_str(existing.expect("the outbox has it")).unwrap();
+    let existing: serde_json::Value =
+        serde_json::from_str(existing.expect("the outbox has the first event")).unwrap();
     assert_eq!((&payload["amount"], &existing["amount"]), (&999.into(), &100.into()));
     assert_eq!(shown["reprocessable"], true);
     let plain = site.call(&["conflicts", "show", &id]).stdout;
     let sides = plain.lines().find(|line| line.starts_with("comparison")).unwrap();
-    assert!(sides.contains("amount=999") && sides.contains("amount=100"), "side by side: {plain}");
+    assert!(
+        sides.contains("amount=999") && sides.contains("amount=100"),
+        "both amounts must be shown: {plain}"
+    );
 
     let kept =
         site.json(&["conflicts", "resolve", &id, "--keep", "--actor", "mei", "--note", "typing error"]);
@@ -70,13 +74,13 @@ async fn a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_conte
     let again = site.call(&["conflicts", "resolve", &id, "--keep"]);
     assert_eq!(again.code, 1);
     assert!(again.stderr.contains("already kept at"), "{}", again.stderr);
-    assert_eq!(site.audit().await.len(), 1, "what was decided before is no new decision");
+    assert_eq!(site.audit().await.len(), 1, "resolving a conflict twice must not add an audit entry");
 
     site.pay("e-3", 1, 7, 999).await;
     site.until("SELECT count FROM consign_conflict", 2).await;
     assert_eq!(site.json(&["conflicts", "list"])["conflicts"][0]["id"].to_string(), id);
     assert_eq!(site.json(&["status"])["inbox"]["conflicts"], 1);
-    assert_eq!(site.points(7).await, 100, "nothing but the first content took effect");
+    assert_eq!(site.points(7).await, 100, "only the first content may be applied");
     drain(everything).await;
 }
 
@@ -99,7 +103,7 @@ async fn a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the
     assert_eq!((audit[0].0.as_str(), audit[0].2.as_str()), ("mei", "both count"));
     assert!(audit[0].1.contains("reprocess"), "{audit:?}");
 
-    // From now on the second content is the applied one.
+    // The marker now holds the second content.
     site.pay("e-4", 1, 7, 999).await;
     site.pay("e-5", 1, 7, 100).await;
     site.until("SELECT COUNT(*) FROM consign_conflict", 2).await;
@@ -107,7 +111,7 @@ async fn a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the
     drain(everything).await;
 }
 
-async fn a_message_of_which_only_a_part_was_kept_cannot_be_reprocessed(site: Site) {
+async fn a_truncated_message_cannot_be_reprocessed(site: Site) {
     let everything = site.start();
     site.pay("e-1", 1, 7, 100).await;
     site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
@@ -131,7 +135,7 @@ async fn a_message_of_which_only_a_part_was_kept_cannot_be_reprocessed(site: Sit
     drain(everything).await;
 }
 
-async fn a_decision_about_nothing_is_an_error_and_changes_nothing(site: Site) {
+async fn resolving_an_unknown_conflict_fails_and_changes_nothing(site: Site) {
     let empty = site.json(&["conflicts", "list"]);
     assert_eq!(empty["conflicts"], serde_json::json!([]));
 
@@ -154,7 +158,7 @@ async fn a_decision_about_nothing_is_an_error_and_changes_nothing(site: Site) {
     assert!(site.audit().await.is_empty());
 }
 
-async fn a_list_is_narrowed_by_consumer_and_key_and_says_when_there_is_more(site: Site) {
+async fn the_list_filters_by_consumer_and_key_and_reports_truncation(site: Site) {
     let everything = conflict(&site).await;
     site.pay("e-3", 2, 8, 5).await;
     site.until("SELECT points FROM points_account WHERE user_id = 8", 5).await;
@@ -174,7 +178,7 @@ async fn a_list_is_narrowed_by_consumer_and_key_and_says_when_there_is_more(site
     assert_eq!(keys(&[]), (vec!["order:2:paid".into(), "order:1:paid".into()], false), "the newest first");
     assert_eq!(keys(&["--limit", "1"]), (vec!["order:2:paid".into()], true));
     assert_eq!(keys(&["--key", "order:1:paid"]).0, ["order:1:paid"]);
-    assert_eq!(keys(&["--key", "ORDER:1:PAID"]).0, Vec::<String>::new(), "keys are what they are");
+    assert_eq!(keys(&["--key", "ORDER:1:PAID"]).0, Vec::<String>::new(), "keys must be case-sensitive");
     assert_eq!(keys(&["--consumer", "sms"]).0, Vec::<String>::new());
     drain(everything).await;
 }

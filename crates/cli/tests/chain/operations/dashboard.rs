@@ -1,4 +1,4 @@
-//! The dashboard without a browser: who gets in, what actions do, and what pages cost.
+//! The dashboard over plain HTTP: access control, actions, and the query cost of pages.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::web::{Client, quoted};
 
 on_both! {
     dead_deliveries_are_tried_and_then_requeued_in_steps
-    pages_of_events_miss_none_of_those_that_share_a_moment
+    pagination_skips_no_events_with_equal_timestamps
 }
 
 const PAGES: [&str; 13] = [
@@ -42,7 +42,7 @@ const ACTIONS: [(&str, &str); 5] = [
 const OPERATOR: &str = "the-token-of-an-operator";
 const VIEWER: &str = "the-token-of-a-viewer";
 
-/// A site with a conflict and a dead delivery, whose `[dashboard]` has two tokens and these keys.
+/// Returns a site with a conflict and a dead delivery. Its `[dashboard]` section has two tokens and `keys`.
 async fn eventful(keys: &str) -> (Site, Child, Client) {
     let site = Site::on_sqlite_and_embedded().await;
     site.config_with("mei.token", |_| OPERATOR.into());
@@ -72,7 +72,7 @@ fn bearing(client: &Client, token: &str) -> Client {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_asks_who_comes_and_from_where() {
+async fn every_route_checks_the_token_and_the_origin() {
     let (site, program, stranger) =
         eventful("proxy = { from = [\"127.0.0.2\"], operators = [\"sre\"] }").await;
     let pretender = stranger
@@ -85,7 +85,7 @@ async fn every_route_asks_who_comes_and_from_where() {
     assert_eq!((entered.status(), entered.header("location")), (303, "/elsewhere.test"));
     let operator = stranger.with("cookie", entered.header("set-cookie").split(';').next().unwrap());
 
-    // There are no metrics before the database was asked for the first time.
+    // The metrics appear only after the first database sample.
     viewer.until("/metrics", "consign_store_up").await;
     for path in PAGES.into_iter().chain(["/live", "/metrics"]) {
         let seen = viewer.get(path).await;
@@ -138,7 +138,7 @@ async fn every_route_asks_who_comes_and_from_where() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_link_works_behind_either_kind_of_proxy_and_none_shows_what_is_masked() {
+async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
     let keys = "url = \"https://ops.test/consign/\"\nredact = [\"Card\", \"amount\"]\nreadonly = true\n\
                 proxy = { from = [\"127.0.0.0/8\"], operators = [\"sre\"] }";
     let (site, _program, client) = eventful(keys).await;
@@ -178,7 +178,7 @@ async fn every_link_works_behind_either_kind_of_proxy_and_none_shows_what_is_mas
     assert_eq!(site.audit().await, []);
 }
 
-/// Presses a button of the page of dead letters, with all of them chosen; gives the page of the task.
+/// Selects all dead letters and submits `action`. Returns the path of the task's page.
 async fn press(client: &Client, action: &str) -> String {
     let ids = quoted(&client.get("/dead").await.body, "name=\"id\" value=").join("&id=");
     let begun = client.post("/dead", &format!("action={action}&note=T-1&id={ids}")).await;
@@ -200,8 +200,8 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
     assert!(tried().await.contains("rolled back: statement 1 matched 0 rows"));
     site.run("INSERT INTO points_account VALUES (55, 0)").await;
     assert!(tried().await.contains("rolled back: the message would be applied"));
-    assert_eq!(client.post("/dead", "action=discard&id=delivery:1").await.status(), 400, "it needs a note");
-    // No consumer runs, so the first one does not come through.
+    assert_eq!(client.post("/dead", "a discard must require a note").await.status(), 400, "it needs a note");
+    // No consumer is running, so the first requeued delivery is not applied.
     let task = press(&client, "requeue").await;
     site.until(OPEN, 2).await;
     client.post(&task, "").await;
@@ -216,7 +216,7 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_requeue_ends_with_the_step_in_which_one_dies_again_and_takes_nothing_old() {
+async fn a_requeue_rejects_old_events_and_stops_when_an_event_fails_again() {
     let site = Site::on_sqlite_and_embedded().await;
     site.configure(LISTEN);
     site.history(30).await;
@@ -229,10 +229,10 @@ async fn a_requeue_ends_with_the_step_in_which_one_dies_again_and_takes_nothing_
 
     client.until(&press(&client, "requeue").await, "e-11</a> failed again").await;
 
-    assert_eq!(site.audit().await.len(), 11, "one, then ten");
+    assert_eq!(site.audit().await.len(), 11, "expected a step of one event and a step of ten");
 }
 
-async fn pages_of_events_miss_none_of_those_that_share_a_moment(site: Site) {
+async fn pagination_skips_no_events_with_equal_timestamps(site: Site) {
     site.configure(LISTEN);
     site.history(120).await;
     let program = Child::start("dashboard", &site.config, &[]);
@@ -251,7 +251,7 @@ async fn pages_of_events_miss_none_of_those_that_share_a_moment(site: Site) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_read_few_rows_of_many_and_no_client_holds_them_up() {
+async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
     const READ: &str = "SELECT SUM(count_fetch) FROM performance_schema.table_io_waits_summary_by_table WHERE object_schema = DATABASE()";
     let site = Site::on_mysql_and_rabbitmq().await;
     site.configure(LISTEN);
@@ -289,7 +289,7 @@ async fn pages_read_few_rows_of_many_and_no_client_holds_them_up() {
         ("/reconcile", 0..=60),
         ("/audit?before=1000", 50..=60),
     ] {
-        // The sampler reads now and then, too, which can only add to a count.
+        // The metrics sampler also reads rows, which can only raise a count, so retry.
         let mut counts = Vec::new();
         while !counts.last().is_some_and(|read| rows.contains(read)) {
             assert!(counts.len() < 10, "{path} reads {counts:?} rows");
@@ -301,8 +301,8 @@ async fn pages_read_few_rows_of_many_and_no_client_holds_them_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_page_says_since_when_the_database_is_away() {
-    const AWAY: &str = "store has been unavailable since ";
+async fn every_page_shows_when_a_database_outage_began() {
+    const UNAVAILABLE: &str = "store has been unavailable since ";
     let world = World::migrated().await;
     let (database, url) = proxied(&world.store_url()).await;
     let config = world.prepare(world.config().raw(LISTEN).set("store.url", &format!("{url:?}")));
@@ -313,11 +313,11 @@ async fn every_page_says_since_when_the_database_is_away() {
     database.refuse();
     database.cut(Cut::Reset);
 
-    assert!(!client.until("/", AWAY).await.contains("Nothing needs attention"));
+    assert!(!client.until("/", UNAVAILABLE).await.contains("Nothing needs attention"));
     for path in PAGES {
-        assert!(client.get(path).await.body.contains(AWAY), "{path}");
+        assert!(client.get(path).await.body.contains(UNAVAILABLE), "{path}");
     }
     assert_eq!((client.get("/healthz").await.status(), client.get("/dead").await.status()), (200, 503));
     database.heal();
-    assert!(!client.until("/dead", "No dead letters").await.contains(AWAY));
+    assert!(!client.until("/dead", "No dead letters").await.contains(UNAVAILABLE));
 }

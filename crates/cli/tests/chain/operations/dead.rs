@@ -1,4 +1,4 @@
-//! Dead letters of both sides: listed, shown, requeued, discarded.
+//! Listing, showing, requeuing and discarding dead events and dead deliveries.
 
 use serde_json::{Value, json};
 
@@ -12,15 +12,15 @@ on_both! {
     a_dead_delivery_is_discarded_and_stays_in_its_table
     a_dead_event_is_requeued_and_sent_under_its_event_id
     an_event_is_discarded_and_never_sent
-    everything_that_the_filters_let_through_is_planned_first_and_requeued_then
+    a_filtered_requeue_is_a_dry_run_until_confirmed
     filters_alone_choose_what_is_requeued_or_discarded
-    a_destination_has_the_events_that_its_routes_bring
+    the_destination_filter_follows_the_routes
     dead_letters_at_a_broker_are_named_with_their_queue
-    several_outboxes_are_told_apart_by_name
-    tables_that_nobody_made_are_told_and_hide_nothing_else
-    wrong_names_and_filters_are_refused_before_anything_is_decided
-    what_is_older_than_its_markers_is_requeued_only_when_somebody_insists
-    who_decides_hears_that_an_event_may_have_been_sent
+    outboxes_are_selected_by_name
+    missing_tables_are_reported_and_the_rest_is_listed
+    invalid_names_and_filters_are_rejected_before_any_change
+    requeuing_beyond_the_replay_horizon_needs_force
+    operators_are_warned_that_an_event_may_have_been_sent
 }
 
 fn list(site: &Site, arguments: &[&str]) -> Vec<Value> {
@@ -32,7 +32,7 @@ fn ids(site: &Site, arguments: &[&str]) -> Vec<String> {
     list(site, arguments).iter().map(|letter| letter["id"].as_str().unwrap().to_owned()).collect()
 }
 
-/// An award for user 77, who has no account, while others are applied.
+/// Creates a dead delivery: an award for user 77, who has no account.
 async fn dead_delivery(site: &Site) -> (Child, String) {
     let everything = site.start();
     site.pay("e-1", 1, 77, 100).await;
@@ -43,7 +43,7 @@ async fn dead_delivery(site: &Site) -> (Child, String) {
     (everything, id)
 }
 
-/// An event that a relay gave up, as far as the table tells.
+/// Inserts an event and marks it DEAD, as a relay would.
 async fn dead_event(site: &Site, id: &str, event_type: &str, reason: &str) {
     site.event(id, event_type, "{\"orderId\":9,\"userId\":7,\"amount\":1}").await;
     site.run(&format!(
@@ -147,7 +147,11 @@ async fn an_event_is_discarded_and_never_sent(site: Site) {
 
     let discarded = site.json(&["dead", "discard", "outbox:e-1", "outbox:e-2", "--note", "never"]);
 
-    assert_eq!(discarded["discarded"].as_array().unwrap().len(), 2, "dead or still waiting: {discarded}");
+    assert_eq!(
+        discarded["discarded"].as_array().unwrap().len(),
+        2,
+        "both DEAD and pending events can be discarded: {discarded}"
+    );
     assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DISCARDED'").await, 2);
     assert_eq!(site.audit().await.len(), 2);
     let everything = site.start();
@@ -158,7 +162,7 @@ async fn an_event_is_discarded_and_never_sent(site: Site) {
     drain(everything).await;
 }
 
-async fn everything_that_the_filters_let_through_is_planned_first_and_requeued_then(site: Site) {
+async fn a_filtered_requeue_is_a_dry_run_until_confirmed(site: Site) {
     for number in 0..7 {
         dead_event(&site, &format!("paid-{number}"), "OrderPaid", "too large").await;
     }
@@ -173,7 +177,7 @@ async fn everything_that_the_filters_let_through_is_planned_first_and_requeued_t
     assert_eq!(
         site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await,
         9,
-        "nothing was done"
+        "a dry run must change nothing"
     );
     assert!(site.audit().await.is_empty());
 
@@ -200,7 +204,7 @@ async fn filters_alone_choose_what_is_requeued_or_discarded(site: Site) {
     dead_event(&site, "paid", "OrderPaid", "bad header").await;
     let dry = site.json(&["dead", "requeue", "--type", "OrderCreated", "--rate", "100", "--dry-run"]);
     assert_eq!(dry["planned"].as_array().unwrap().len(), 30, "{dry}");
-    assert!(site.audit().await.is_empty(), "nothing was done");
+    assert!(site.audit().await.is_empty(), "nothing may be changed yet");
 
     let started = std::time::Instant::now();
     let requeued = site.call(&["dead", "requeue", "--type", "OrderCreated", "--rate", "100"]);
@@ -217,14 +221,14 @@ async fn filters_alone_choose_what_is_requeued_or_discarded(site: Site) {
     assert!(audit.iter().all(|(_, action, _)| action == "event_requeue"), "{audit:?}");
 
     let none = site.call(&["dead", "discard", "--reason", "header", "--older-than", "30d"]);
-    assert!(none.stderr.contains("discarded 0"), "it is not that old: {}", none.stderr);
+    assert!(none.stderr.contains("discarded 0"), "the event is too recent for the filter: {}", none.stderr);
     let discarded = site.json(&["dead", "discard", "--reason", "header", "--note", "TICKET-9"]);
     assert_eq!(discarded["discarded"][0]["id"], "outbox:paid", "{discarded}");
     assert_eq!(site.texts("SELECT status FROM outbox_event WHERE event_id = 'paid'").await, ["DISCARDED"]);
     assert_eq!(site.audit().await.last().unwrap().2, "TICKET-9");
 }
 
-async fn a_destination_has_the_events_that_its_routes_bring(site: Site) {
+async fn the_destination_filter_follows_the_routes(site: Site) {
     for (id, event_type) in
         [("e-1", "OrderPaid"), ("e-2", "Order_Paid"), ("e-3", "billpaid"), ("e-4", "BillPaid")]
     {
@@ -279,10 +283,14 @@ async fn dead_letters_at_a_broker_are_named_with_their_queue(site: Site) {
     }
     assert!(ended.stderr.contains("note: dead letters of consumer"), "{}", ended.stderr);
     let outbox = run(&["dead", "list", "--side", "outbox"], &config);
-    assert!(!outbox.stderr.contains("note"), "that side has none elsewhere: {}", outbox.stderr);
+    assert!(
+        !outbox.stderr.contains("note"),
+        "the outbox has no dead letters at the broker: {}",
+        outbox.stderr
+    );
 }
 
-async fn several_outboxes_are_told_apart_by_name(site: Site) {
+async fn outboxes_are_selected_by_name(site: Site) {
     let config = site.config_with("two.toml", |text| {
         format!(
             "{text}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\ntable = \"bill_event\"\n"
@@ -309,7 +317,7 @@ async fn several_outboxes_are_told_apart_by_name(site: Site) {
     assert_eq!(site.texts("SELECT status FROM outbox_event").await, ["DEAD"]);
 }
 
-async fn tables_that_nobody_made_are_told_and_hide_nothing_else(site: Site) {
+async fn missing_tables_are_reported_and_the_rest_is_listed(site: Site) {
     dead_event(&site, "e-1", "OrderPaid", "x").await;
     site.run("DROP TABLE consign_dead_delivery").await;
     site.run("DROP TABLE consign_conflict").await;
@@ -329,7 +337,7 @@ async fn tables_that_nobody_made_are_told_and_hide_nothing_else(site: Site) {
     }
 }
 
-async fn wrong_names_and_filters_are_refused_before_anything_is_decided(site: Site) {
+async fn invalid_names_and_filters_are_rejected_before_any_change(site: Site) {
     dead_event(&site, "e-1", "OrderPaid", "x").await;
 
     for (arguments, code, word) in [
@@ -354,8 +362,8 @@ async fn wrong_names_and_filters_are_refused_before_anything_is_decided(site: Si
     assert!(site.audit().await.is_empty());
 }
 
-/// `consign replay` refuses the same: a requeue is another path to it.
-async fn what_is_older_than_its_markers_is_requeued_only_when_somebody_insists(site: Site) {
+/// A requeue publishes an old event again, so it has the same age limit as `consign replay`.
+async fn requeuing_beyond_the_replay_horizon_needs_force(site: Site) {
     for id in ["e-1", "e-2"] {
         dead_event(&site, id, "OrderPaid", "x").await;
     }
@@ -378,7 +386,7 @@ async fn what_is_older_than_its_markers_is_requeued_only_when_somebody_insists(s
     assert_eq!(site.number(dead).await, 0);
 }
 
-async fn who_decides_hears_that_an_event_may_have_been_sent(site: Site) {
+async fn operators_are_warned_that_an_event_may_have_been_sent(site: Site) {
     for id in ["e-1", "e-2", "e-3"] {
         dead_event(&site, id, "OrderPaid", "x").await;
     }

@@ -1,4 +1,4 @@
-//! Effects at a provider that misbehaves on purpose. Its ledger judges.
+//! HTTP calls to a stub provider that injects faults. The provider's ledger shows which calls took effect.
 
 mod answers;
 mod credentials;
@@ -15,19 +15,21 @@ use crate::post::{SOON, run};
 use crate::web::Client;
 
 on_both! {
-    a_provider_that_honours_keys_charges_once_whatever_it_does
-    a_doubt_is_looked_up_or_left_to_people_on_every_path
-    an_effect_that_was_done_twice_is_found_and_shown_everywhere
+    a_provider_with_idempotency_keys_charges_once_under_every_fault
+    an_in_doubt_call_is_looked_up_or_left_to_an_operator
+    a_call_executed_twice_is_detected_and_reported
     no_kill_around_a_request_charges_twice
     a_reused_id_is_dead_lettered_and_sent_on_request
 }
 
 const UNFINISHED: &str = "SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')";
 const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Done'";
-/// For a provider whose late answer a test waits for in vain. The others have time: there a stall would make a doubt.
-const HASTY: &str = "deadline_seconds = 5";
+/// A short deadline for tests that wait for a timeout. In other tests, a slow machine would turn it into
+/// in-doubt calls.
+const SHORT_DEADLINE: &str = "deadline_seconds = 5";
 
-/// Events of the type `keyed` go to a provider that honours keys, `blind` to one that does not, `asked` to one that can be looked up.
+/// Starts a provider with three routes: `keyed` supports idempotency keys, `blind` does not, and `asked`
+/// supports lookups.
 async fn provider(site: &Site) -> Stub {
     let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
     let at = stub.address;
@@ -35,7 +37,7 @@ async fn provider(site: &Site) -> Stub {
         "'harmful'\nlookup = {{ url = 'http://{at}/charges?key={{key}}', settled_seconds = 4, \
          found = {{ status = [200], pointer = '/charges/0', event = 'Done' }}, absent = {{ status = [200], equals = {{ '/charges' = [] }} }} }}"
     );
-    let keyed = format!("'recognised'\nkey_hours = 24\n{HASTY}");
+    let keyed = format!("'recognised'\nkey_hours = 24\n{SHORT_DEADLINE}");
     let kinds =
         [("keyed", "refunds", &*keyed), ("blind", "messages", "'harmful'"), ("asked", "messages", &*lookup)];
     let sections = kinds.map(|(name, path, second_copy)| section(&stub, name, path, second_copy));
@@ -45,7 +47,7 @@ async fn provider(site: &Site) -> Stub {
     stub
 }
 
-/// A destination at the stub, and the route of the events that are called like it.
+/// Returns the config of a destination at the stub, and a route for the event type of the same name.
 fn section(stub: &Stub, name: &str, path: &str, second_copy: &str) -> String {
     let at = stub.address;
     format!(
@@ -69,7 +71,7 @@ async fn dead(site: &Site) -> Vec<String> {
     site.texts("SELECT event_id FROM outbox_event WHERE status = 'DEAD' ORDER BY event_id").await
 }
 
-async fn a_provider_that_honours_keys_charges_once_whatever_it_does(site: Site) {
+async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(site: Site) {
     let stub = provider(&site).await;
     let relay = site.start();
     let quirks = [
@@ -110,11 +112,11 @@ async fn a_provider_that_honours_keys_charges_once_whatever_it_does(site: Site) 
     let trace = traced.stdout.parse::<serde_json::Value>().unwrap().to_string();
     assert!(trace.contains("reference ch_") && trace.contains("follow-up Done"), "{trace}");
 
-    // The key of the one that is left is forgotten by now.
+    // Let the idempotency key of the remaining in-doubt call expire.
     site.run("UPDATE consign_effect_doubt SET doubtful_since = {long_ago}; UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e-12'").await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%idempotency key has expired%'", 1).await;
 
-    // 429 for an hour holds for all, and burns no attempt.
+    // A 429 that asks for an hour's wait pauses all calls and counts no attempt.
     for order in [21, 22] {
         request(&site, "keyed", order, &["closed"]).await;
         site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error IS NOT NULL", order - 20).await;
@@ -123,9 +125,9 @@ async fn a_provider_that_honours_keys_charges_once_whatever_it_does(site: Site) 
     assert_eq!([21, 22].map(|order| stub.requests(order).0), [1, 0]);
 }
 
-async fn a_doubt_is_looked_up_or_left_to_people_on_every_path(site: Site) {
+async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(site: Site) {
     let stub = provider(&site).await;
-    let hasty = section(&stub, "hasty", "messages", &format!("'harmful'\n{HASTY}"));
+    let hasty = section(&stub, "hasty", "messages", &format!("'harmful'\n{SHORT_DEADLINE}"));
     site.config_with("consign.toml", |text| hasty + &text);
     let requests = [
         ("blind", "hang-up"),
@@ -177,14 +179,14 @@ async fn a_doubt_is_looked_up_or_left_to_people_on_every_path(site: Site) {
     assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%re_123%'")).await, 1);
     assert_eq!(site.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
 
-    // A result stays for as long as its event.
+    // A result is kept as long as its event.
     site.run("UPDATE consign_effect_result SET answered_at = {long_ago};
               UPDATE outbox_event SET available_at = {long_ago}, sent_at = {long_ago} WHERE event_id <> 'e-4'").await;
     site.json(&["purge", "--sent", "--older-than", "60d", "--yes"]);
     assert_eq!(site.texts("SELECT event_id FROM consign_effect_result").await, ["e-4"]);
 }
 
-async fn an_effect_that_was_done_twice_is_found_and_shown_everywhere(site: Site) {
+async fn a_call_executed_twice_is_detected_and_reported(site: Site) {
     let stub = provider(&site).await;
     site.configure("[dashboard]\nlisten = '127.0.0.1:0'");
     request(&site, "keyed", 1, &["late", "forget"]).await;
@@ -260,7 +262,7 @@ async fn no_kill_around_a_request_charges_twice(site: Site) {
             let mut relay =
                 Child::start("relay", &site.config, &[("CONSIGN_FAILPOINTS", &format!("{point}=abort"))]);
             assert_eq!(relay.wait(SOON).await.code(), None, "{point}");
-            // Each relay is to die at its own request.
+            // Hide the pending events, so that each relay crashes on its own request.
             site.run("UPDATE outbox_event SET status = 'later' WHERE status IN ('NEW', 'SENDING')").await;
         }
     }
@@ -277,13 +279,13 @@ async fn no_kill_around_a_request_charges_twice(site: Site) {
     assert_eq!(
         charged,
         (10..18).chain(20..28).collect::<Vec<_>>(),
-        "only that one died between its doubt and its first byte"
+        "only this call crashed after it was recorded as in doubt and before it was sent"
     );
     assert_eq!(site.number(FOLLOW_UPS).await, 11);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_that_the_outbox_rejects_hold_up_no_event() {
+async fn responses_that_the_outbox_rejects_block_no_event() {
     let site = Site::on_mysql_and_rabbitmq().await;
     let stub = provider(&site).await;
     site.run("ALTER TABLE outbox_event ADD CHECK (CAST(payload AS CHAR) NOT LIKE '%answer%\"id\"%')").await;
@@ -300,9 +302,10 @@ async fn answers_that_the_outbox_rejects_hold_up_no_event() {
     assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%ch\\_%'")).await, 5);
 }
 
-/// An owner leaves no claim behind, so the doubt alone tells its heir of the request.
+/// A leader writes no claims, so only the in-doubt record shows the next leader that a request may have been
+/// sent.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_owner_charges_nobody_twice() {
+async fn a_killed_leader_causes_no_double_charge() {
     require_failpoints();
     let site = Site::on_mysql_and_rabbitmq().await;
     let stub = provider(&site).await;
@@ -312,8 +315,12 @@ async fn a_killed_owner_charges_nobody_twice() {
         let mut relay =
             Child::start("relay", &site.config, &[("CONSIGN_FAILPOINTS", "settle.before_update=abort")]);
         assert_eq!(relay.wait(SOON).await.code(), None);
-        assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE attempts > 0").await, 0, "a claim");
-        // The next one finds no owner and no inheritance, and dies at its own request.
+        assert_eq!(
+            site.number("SELECT COUNT(*) FROM outbox_event WHERE attempts > 0").await,
+            0,
+            "a leader must not write claims"
+        );
+        // The next relay finds no trace of the previous leader, and crashes on its own request.
         site.run(
             "UPDATE outbox_event SET status = 'later' WHERE status = 'NEW'; DELETE FROM consign_partition",
         )
@@ -329,7 +336,7 @@ async fn a_killed_owner_charges_nobody_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_story_goes_as_its_page_says() {
+async fn the_example_runs_as_documented() {
     let folder = tempfile::tempdir().unwrap();
     let stub = Stub::start(0, &folder.path().join("ledger.db")).await.unwrap();
     for file in ["effects.toml", "effects.sql"] {

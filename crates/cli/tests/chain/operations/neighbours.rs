@@ -1,4 +1,4 @@
-//! The databases of other services, as `trace` and `reconcile` read them.
+//! `trace` and `reconcile` across the databases of several services.
 
 use super::reconcile::{counts, lines, reconcile};
 use super::site::Site;
@@ -34,7 +34,7 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
         2,
     )
     .await;
-    erp.eventually(crate::post::SOON, "both are applied", async || {
+    erp.eventually(crate::post::SOON, "both events are applied", async || {
         erp.number("SELECT COUNT(*) FROM purchase_order").await == 2
     })
     .await;
@@ -61,7 +61,7 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
         from_there.stderr
     );
     std::fs::remove_file(copy).unwrap();
-    assert_eq!(site.call(&["trace", "e-1"]).code, 3, "what cannot be read is unknown");
+    assert_eq!(site.call(&["trace", "e-1"]).code, 3, "an unreadable database must make the result unknown");
     assert_eq!(lines(&reconcile(&site, "", 1)["checks"], &["name"]), ["erp/*", "points-award"]);
 }
 
@@ -73,7 +73,8 @@ async fn collation_time_zone_and_number_format_of_either_side_change_nothing() {
          INSERT INTO ours VALUES ('é''\"', 1, 0.1), ('é''\"', 1, 0.2), ('a ', 2, 1200), ('Z', 3, -1e15), ('b', 4, 1)",
     )
     .await;
-    // Nine hours ahead of the server: by its clock the old row would be young.
+    // The session is nine hours ahead of the server. In the server's time zone, the old row would look
+    // recent.
     erp.run(
         "CREATE TABLE theirs (code VARCHAR(9) COLLATE latin1_swedish_ci, line INT(5) ZEROFILL, price DECIMAL(30, 4), at DATETIME,
              PRIMARY KEY (code, line));

@@ -1,4 +1,5 @@
-//! Old markers go, and only those that no copy of their event can need any more.
+//! Purging old markers, sent events and attempts. A marker is kept while a duplicate of its event can still
+//! arrive.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -12,16 +13,16 @@ use crate::harness::{self, Child};
 use crate::post::{must, run};
 
 on_both! {
-    markers_are_purged_beyond_the_horizon_and_refused_within_it
+    markers_are_purged_only_beyond_the_horizon
     restored_events_from_before_a_purge_wait_for_an_operator
-    what_to_purge_and_how_old_must_be_said
-    an_interrupted_purge_stops_between_two_batches_and_says_how_far_it_came
-    old_sent_rows_are_counted_first_and_purged_then
+    purge_requires_a_target_and_an_age
+    an_interrupted_purge_stops_between_batches_and_reports_progress
+    purging_sent_rows_is_a_dry_run_until_confirmed
     a_relay_purges_sent_rows_and_attempts_beyond_their_retention
-    an_outbox_that_keeps_nothing_deletes_what_was_sent
+    an_outbox_without_retention_deletes_sent_rows
 }
 
-/// Markers of orders that were paid long ago, three months to be precise.
+/// Inserts markers that are three months old.
 async fn old_markers(site: &Site, count: u32) {
     for first in (0..count).step_by(500) {
         let rows: Vec<String> = (first..count.min(first + 500))
@@ -35,8 +36,8 @@ async fn old_markers(site: &Site, count: u32) {
     }
 }
 
-async fn markers_are_purged_beyond_the_horizon_and_refused_within_it(site: Site) {
-    // A table from before consign, whose markers have no dates.
+async fn markers_are_purged_only_beyond_the_horizon(site: Site) {
+    // An existing marker table without a timestamp column.
     site.run(
         "DROP TABLE consumed_operation; \
          CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), event_id VARCHAR(64), \
@@ -65,7 +66,11 @@ async fn markers_are_purged_beyond_the_horizon_and_refused_within_it(site: Site)
         "{plan}"
     );
     assert!(plan["oldest_applied_at"].as_str().unwrap().starts_with("20"), "{plan}");
-    assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 27, "a plan deletes nothing");
+    assert_eq!(
+        site.number("SELECT COUNT(*) FROM consumed_operation").await,
+        27,
+        "a dry run must delete nothing"
+    );
 
     let purged = site.json(&["purge", "--markers", "--older-than", "30d", "--batch", "10", "--yes"]);
 
@@ -79,7 +84,7 @@ async fn markers_are_purged_beyond_the_horizon_and_refused_within_it(site: Site)
         site.texts("SELECT business_key FROM consumed_operation ORDER BY business_key").await,
         ["order:1:paid", "undated"]
     );
-    // What is still kept still keeps.
+    // The remaining marker still deduplicates.
     site.pay("e-1-again", 1, 7, 100).await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 2).await;
     drain(everything).await;
@@ -116,7 +121,7 @@ async fn restored_events_from_before_a_purge_wait_for_an_operator(site: Site) {
     assert_eq!(site.points(7).await, 212);
 }
 
-async fn what_to_purge_and_how_old_must_be_said(site: Site) {
+async fn purge_requires_a_target_and_an_age(site: Site) {
     old_markers(&site, 3).await;
 
     let nothing = site.call(&["purge"]);
@@ -136,8 +141,9 @@ async fn what_to_purge_and_how_old_must_be_said(site: Site) {
     assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
 }
 
-async fn an_interrupted_purge_stops_between_two_batches_and_says_how_far_it_came(site: Site) {
-    // A hundred go before the signal. The others only keep the purge at work for longer than any stall of the test.
+async fn an_interrupted_purge_stops_between_batches_and_reports_progress(site: Site) {
+    // About 100 markers are purged before the signal. The rest keep the purge running even if the test
+    // stalls.
     const MARKERS: u32 = 20_000;
     site.run(&format!(
         "{} INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at)
@@ -168,7 +174,7 @@ async fn an_interrupted_purge_stops_between_two_batches_and_says_how_far_it_came
     let mut line = String::new();
     while !line.contains("so far") {
         line.clear();
-        assert_ne!(stderr.read_line(&mut line).unwrap(), 0, "it ended before it told its progress");
+        assert_ne!(stderr.read_line(&mut line).unwrap(), 0, "the purge ended before it reported progress");
     }
 
     kill_process(Pid::from_child(&child), Signal::INT).unwrap();
@@ -178,14 +184,14 @@ async fn an_interrupted_purge_stops_between_two_batches_and_says_how_far_it_came
     let output = child.wait_with_output().unwrap();
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(1), "{told}");
-    assert_eq!(document["finished"], false, "it was interrupted in the middle: {document}");
+    assert_eq!(document["finished"], false, "the purge must be interrupted: {document}");
     let left = site.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(left > 0);
     assert_eq!(document["purged"], i64::from(MARKERS) - left, "{document}");
     assert!(told.contains(&format!("stopped after {}", document["purged"])), "{told}");
 }
 
-/// Sent events, three months ago.
+/// Inserts events that were sent three months ago.
 async fn old_sent_rows(site: &Site, count: u32) {
     for first in (0..count).step_by(500) {
         let rows: Vec<String> = (first..count.min(first + 500))
@@ -200,7 +206,7 @@ async fn old_sent_rows(site: &Site, count: u32) {
     }
 }
 
-async fn old_sent_rows_are_counted_first_and_purged_then(site: Site) {
+async fn purging_sent_rows_is_a_dry_run_until_confirmed(site: Site) {
     old_sent_rows(&site, 700).await;
     site.run(
         "INSERT INTO outbox_event (event_id, event_type, status, available_at, created_at, sent_at) VALUES \
@@ -220,7 +226,7 @@ async fn old_sent_rows_are_counted_first_and_purged_then(site: Site) {
     }
     let plan = site.json(&["purge", "--sent", "--older-than", "7d", "--dry-run"]);
     assert_eq!((&plan["would_purge"], &plan["purged"]), (&700.into(), &0.into()), "{plan}");
-    assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 703, "nothing was done");
+    assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 703, "a dry run must delete nothing");
 
     let purged = site.json(&["purge", "--sent", "--older-than", "7d", "--yes"]);
 
@@ -249,13 +255,13 @@ async fn a_relay_purges_sent_rows_and_attempts_beyond_their_retention(site: Site
     site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
 
-    // Its row goes before its attempts do, so the log has its success.
+    // Rows are purged before attempts here, so the success is also written to the attempt log.
     let attempt = "SELECT outcome FROM consign_attempt WHERE event_id = 'e-1' AND started_at <= recorded_at";
     assert_eq!(site.texts(attempt).await, ["confirmed"]);
     drain(everything).await;
 }
 
-async fn an_outbox_that_keeps_nothing_deletes_what_was_sent(site: Site) {
+async fn an_outbox_without_retention_deletes_sent_rows(site: Site) {
     let forgetful =
         site.config_with("forgetful.toml", |text| format!("{text}\n[[outbox]]\non_sent = \"delete\"\n"));
     let everything = Child::start("run", &forgetful, &[("CONSIGN_LOG", "info,sqlx=off")]);

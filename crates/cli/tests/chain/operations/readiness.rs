@@ -1,4 +1,4 @@
-//! A consumer that makes no progress says so.
+//! The readiness of a consumer that makes no progress.
 
 use super::site::{Site, drain};
 use crate::metrics::LISTEN;

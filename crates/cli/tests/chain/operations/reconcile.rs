@@ -1,4 +1,4 @@
-//! Rows, events and effects compared: what is found, what is not taken for a discrepancy, and what is repaired.
+//! `consign reconcile`: finding discrepancies, avoiding false positives, and repairing.
 
 use std::os::unix::process::ExitStatusExt;
 
@@ -12,12 +12,12 @@ use crate::post::SOON;
 use crate::web::Client;
 
 on_both! {
-    a_consumer_is_compared_with_its_events_and_each_discrepancy_has_its_place
-    what_is_young_unsent_or_purged_is_no_discrepancy
+    discrepancies_between_events_and_markers_are_found_and_located
+    recent_unsent_and_purged_events_are_not_discrepancies
     rows_and_balances_are_compared_and_a_row_gets_its_event_once
     a_lost_event_is_replayed_unless_it_is_queued_or_too_old
-    what_changes_between_the_walks_is_no_discrepancy
-    processes_take_turns_and_all_tell_what_was_found
+    changes_between_scans_are_not_discrepancies
+    one_process_reconciles_and_all_report_the_result
 }
 
 const WORK: &str = "[reconcile]\nwork_folder = \"work\"\nrows_per_second = 0\n";
@@ -36,7 +36,7 @@ left = { table = "consumed_operation", where = "consumer_name = 'points-award'",
 right = { table = "points_account", key = "{user_id}", value = "points" }
 "#;
 
-/// The document of a run that must end with this code.
+/// Runs `reconcile`, checks its exit code and returns its JSON output.
 pub fn reconcile(site: &Site, arguments: &str, code: i32) -> Value {
     let ended = site
         .call(&["reconcile", "--json"].into_iter().chain(arguments.split_whitespace()).collect::<Vec<_>>());
@@ -44,13 +44,12 @@ pub fn reconcile(site: &Site, arguments: &str, code: i32) -> Value {
     serde_json::from_str(&ended.stdout).unwrap_or_else(|error| panic!("{error}: {}", ended.stderr))
 }
 
-/// Left, right, missing, extra, different and unjudged.
 pub fn counts(check: &Value) -> [u64; 6] {
     ["left", "right", "missing", "extra", "different", "unjudged"]
         .map(|key| check[key].as_u64().expect("a number"))
 }
 
-/// Some members of each object of a list, as a line.
+/// Returns one line for each object in `list`, made of the values of `keys`.
 pub fn lines(list: &Value, keys: &[&str]) -> Vec<String> {
     let line = |object: &Value| {
         keys.iter().map(|key| object[key].as_str().unwrap_or("-")).collect::<Vec<_>>().join(" ")
@@ -65,7 +64,7 @@ async fn killed_at(site: &Site, point: &str, pass: u32) {
     assert_eq!(doomed.wait(SOON).await.signal(), Some(6), "{point}: {}", doomed.log());
 }
 
-async fn a_consumer_is_compared_with_its_events_and_each_discrepancy_has_its_place(site: Site) {
+async fn discrepancies_between_events_and_markers_are_found_and_located(site: Site) {
     site.configure(WORK);
     site.history(100).await;
     assert_eq!(counts(&reconcile(&site, "", 0)["checks"][0]), [100, 100, 0, 0, 0, 0]);
@@ -107,7 +106,7 @@ async fn a_consumer_is_compared_with_its_events_and_each_discrepancy_has_its_pla
     assert_eq!([0, 1, 2].map(|run| counts(&runs[run])[2]), [1, 2, 0]);
 }
 
-async fn what_is_young_unsent_or_purged_is_no_discrepancy(site: Site) {
+async fn recent_unsent_and_purged_events_are_not_discrepancies(site: Site) {
     site.configure(WORK);
     site.history(10).await;
     site.pay("waits", 11, 7, 10).await;
@@ -159,13 +158,13 @@ async fn rows_and_balances_are_compared_and_a_row_gets_its_event_once(site: Site
     assert_eq!(
         lines(&made["repairs"], &["key", "result"]),
         ["401 done", "402 failed"],
-        "the event of an old row may be purged"
+        "an old row's event may have been purged"
     );
     assert_eq!(
         site.audit().await,
         [("mei".into(), "event_append".into(), "repair of paid-orders: T-1".into())]
     );
-    // As if a second repair had looked before the first one wrote.
+    // Simulate a concurrent repair that read the outbox before the first repair wrote to it.
     site.run("UPDATE outbox_event SET aggregate_id = 1 WHERE status = 'NEW'").await;
     assert_eq!(
         lines(&reconcile(&site, "--repair --yes", 1)["repairs"], &["key", "result"]),
@@ -204,11 +203,11 @@ async fn a_lost_event_is_replayed_unless_it_is_queued_or_too_old(site: Site) {
     assert_eq!(counts(&reconcile(&site, "", 3)["checks"][0]), [300, 299, 1, 0, 0, 0]);
 }
 
-async fn what_changes_between_the_walks_is_no_discrepancy(site: Site) {
+async fn changes_between_scans_are_not_discrepancies(site: Site) {
     site.configure(&format!("{WORK}grace_seconds = 0\n{CHECKS}"));
     site.history(5).await;
     site.run(ORDERS).await;
-    // The first walk of each of the three checks.
+    // Interrupt the first scan of each of the three checks.
     for (walk, order) in [(1, 6), (3, 7), (5, 8)] {
         killed_at(&site, "reconcile.after_walk", walk).await;
         site.pay(&format!("e-{order}"), order, 7, 10).await;
@@ -228,7 +227,7 @@ async fn what_changes_between_the_walks_is_no_discrepancy(site: Site) {
     }
 }
 
-async fn processes_take_turns_and_all_tell_what_was_found(site: Site) {
+async fn one_process_reconciles_and_all_report_the_result(site: Site) {
     site.configure(&format!("{LISTEN}{WORK}every_minutes = 60"));
     site.history(20).await;
     site.run("DELETE FROM consumed_operation WHERE event_id = 'e-3'").await;
@@ -249,7 +248,7 @@ async fn processes_take_turns_and_all_tell_what_was_found(site: Site) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_that_is_killed_in_any_phase_is_continued_to_the_same_end() {
+async fn a_run_killed_in_any_phase_resumes_with_the_same_result() {
     let site = Site::on_sqlite_and_embedded().await;
     site.configure(&format!("{WORK}{CHECKS}"));
     site.history(600).await;
@@ -257,7 +256,7 @@ async fn a_run_that_is_killed_in_any_phase_is_continued_to_the_same_end() {
     site.run("DELETE FROM consumed_operation WHERE event_id = 'e-3'; DELETE FROM outbox_event WHERE event_id = 'e-90'").await;
     let whole = reconcile(&site, "", 3);
 
-    // In the first declared check, and in that of the consumer.
+    // Crash once in the first configured check, and once in the consumer's check.
     for (point, passes) in
         consign_failpoint::RECONCILE_POINTS.into_iter().zip([[1, 15], [3, 9], [1, 5], [1, 3]])
     {

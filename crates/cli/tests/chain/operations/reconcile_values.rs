@@ -1,4 +1,4 @@
-//! Which keys reconcile pairs, and which values it takes for equal.
+//! How `reconcile` matches keys and compares values.
 
 use std::fmt::Write as _;
 
@@ -156,7 +156,11 @@ async fn keys_that_identify_no_single_row_are_reported(site: Site) {
             "different x/y/z between a and b, different values of the key's columns give this same key",
         ]
     );
-    assert_eq!(counts(&checks[3]), [4, 4, 3, 2, 0, 0], "a sum takes several rows, and no row without a key");
+    assert_eq!(
+        counts(&checks[3]),
+        [4, 4, 3, 2, 0, 0],
+        "a sum accepts several rows per key, but no row without a key"
+    );
 }
 
 async fn a_sum_skips_nulls_and_is_null_if_it_has_nothing_else(site: Site) {
@@ -209,7 +213,8 @@ async fn a_marker_that_differs_only_in_the_last_digits_of_a_float_is_reported(si
     )
     .await;
     site.history(4).await;
-    // The markers 3 and 4 are of an earlier version, so only the second look can confirm them.
+    // Markers 3 and 4 have an earlier comparison version, so only the second pass can confirm their
+    // differences.
     site.run(&format!(
         "UPDATE consumed_operation SET amount = {near} WHERE event_id IN ('e-2', 'e-3');
          UPDATE consumed_operation SET comparison_version = 2 WHERE event_id IN ('e-1', 'e-2');
@@ -264,7 +269,7 @@ async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(site: Si
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_marker_of_a_consumer_whose_name_only_collates_alike_proves_nothing() {
+async fn a_case_insensitive_consumer_name_column_is_an_error() {
     let site = Site::on_mysql_and_rabbitmq().await;
     site.configure(WORK);
     site.history(2).await;

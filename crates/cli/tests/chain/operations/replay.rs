@@ -11,16 +11,16 @@ use super::site::{Site, drain};
 use crate::harness;
 
 on_both! {
-    sent_events_are_planned_first_and_replayed_under_their_ids_then
-    ids_aggregates_and_dates_choose
-    an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing
-    events_older_than_the_replay_horizon_are_refused_unless_forced
-    events_sent_again_are_as_old_as_their_markers
-    an_unmigrated_table_dates_events_by_when_they_were_written
-    what_is_replayed_must_be_said
+    a_confirmed_replay_republishes_events_under_their_ids
+    events_are_selected_by_id_aggregate_and_date
+    an_interrupted_replay_resumes_after_its_key_without_duplicates
+    replaying_beyond_the_horizon_needs_force
+    sending_an_event_again_does_not_reset_its_age
+    an_unmigrated_table_selects_events_by_creation_time
+    replay_requires_a_valid_selection
 }
 
-/// Sent events `e-000` and so on, each of its own aggregate.
+/// Inserts SENT events `e-000`, `e-001` and so on, each with its own aggregate.
 async fn sent(site: &Site, count: u32, event_type: &str, sent_at: &str) {
     let rows: Vec<String> = (0..count)
         .map(|number| {
@@ -40,7 +40,7 @@ async fn sent(site: &Site, count: u32, event_type: &str, sent_at: &str) {
 
 const FRESH: &str = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0";
 
-async fn sent_events_are_planned_first_and_replayed_under_their_ids_then(site: Site) {
+async fn a_confirmed_replay_republishes_events_under_their_ids(site: Site) {
     sent(&site, 25, "OrderCreated", "{now}").await;
     sent(&site, 5, "OrderPaid", "{now}").await;
 
@@ -48,7 +48,7 @@ async fn sent_events_are_planned_first_and_replayed_under_their_ids_then(site: S
     assert_eq!((&plan["events"], &plan["seconds"]), (&25.into(), &0.25.into()), "{plan}");
     assert_eq!((&plan["dated_by"], &plan["refused"]), (&"sent_at".into(), &json!(null)), "{plan}");
     assert!(plan["oldest"].as_str().unwrap() <= plan["newest"].as_str().unwrap(), "{plan}");
-    assert_eq!(site.number(FRESH).await, 0, "nothing was done");
+    assert_eq!(site.number(FRESH).await, 0, "a dry run must change nothing");
 
     let done = site.json(&[
         "replay",
@@ -75,7 +75,7 @@ async fn sent_events_are_planned_first_and_replayed_under_their_ids_then(site: S
     drain(everything).await;
 }
 
-async fn ids_aggregates_and_dates_choose(site: Site) {
+async fn events_are_selected_by_id_aggregate_and_date(site: Site) {
     sent(&site, 9, "OrderCreated", "{now}").await;
     sent(&site, 9, "OrderPaid", "{long_ago}").await;
     let count = |arguments: &[&str]| {
@@ -92,11 +92,11 @@ async fn ids_aggregates_and_dates_choose(site: Site) {
     assert_eq!(count(&["--destination", "main"]), 18, "every type is routed there");
     assert_eq!(count(&["--destination", "other"]), 0);
     site.run("UPDATE outbox_event SET destination = 'other' WHERE event_type = 'OrderPaid'").await;
-    assert_eq!(count(&["--destination", "main"]), 9, "a row's own destination comes before its route");
+    assert_eq!(count(&["--destination", "main"]), 9, "a row's destination must override its route");
     assert_eq!(count(&["--destination", "other", "--type", "OrderPaid", "--aggregate", "4"]), 1);
 }
 
-async fn an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing(site: Site) {
+async fn an_interrupted_replay_resumes_after_its_key_without_duplicates(site: Site) {
     const EVENTS: u32 = 400;
     sent(&site, EVENTS, "OrderCreated", "{now}").await;
     let mut child = Command::new(env!("CARGO_BIN_EXE_consign"))
@@ -108,7 +108,7 @@ async fn an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing(site: 
         .spawn()
         .unwrap();
     let mut stderr = BufReader::new(child.stderr.take().unwrap());
-    // Progress comes after two seconds of twenty, so that a signal is in time even after a stall.
+    // Progress is printed after 2 s of a 20 s replay, so the signal arrives in time even on a slow machine.
     let mut line = String::new();
     stderr.read_line(&mut line).unwrap();
     assert!(line.contains("--after"), "{line}");
@@ -121,17 +121,17 @@ async fn an_interrupted_replay_goes_on_behind_its_key_and_repeats_nothing(site: 
     assert!(rest.contains(&format!("stopped after {first} events")), "{rest}");
     let key = rest.trim().rsplit(' ').next().unwrap().to_owned();
 
-    // What was replayed is sent again before the rest is.
+    // Mark the replayed events SENT again before the replay resumes.
     site.run("UPDATE outbox_event SET status = 'SENT', sent_at = {now} WHERE status = 'NEW'").await;
     let again = site.json(&["replay", "--type", "OrderCreated", "--after", &key, "--rate", "100000"]);
 
     assert_eq!(again["replayed"], i64::from(EVENTS) - first, "{again}");
     let audit = "SELECT COUNT(DISTINCT subject) FROM consign_audit";
     let all = (i64::from(EVENTS), EVENTS as usize);
-    assert_eq!((site.number(audit).await, site.audit().await.len()), all, "each of them once");
+    assert_eq!((site.number(audit).await, site.audit().await.len()), all, "each event must be replayed once");
 }
 
-async fn events_older_than_the_replay_horizon_are_refused_unless_forced(site: Site) {
+async fn replaying_beyond_the_horizon_needs_force(site: Site) {
     sent(&site, 3, "OrderCreated", "{long_ago}").await;
 
     let refused = site.call(&["replay", "--type", "OrderCreated"]);
@@ -148,7 +148,7 @@ async fn events_older_than_the_replay_horizon_are_refused_unless_forced(site: Si
     assert_eq!(site.number(FRESH).await, 3);
 }
 
-async fn events_sent_again_are_as_old_as_their_markers(site: Site) {
+async fn sending_an_event_again_does_not_reset_its_age(site: Site) {
     sent(&site, 3, "OrderCreated", "{long_ago}").await;
     site.run("UPDATE outbox_event SET sent_at = {now}").await;
 
@@ -159,7 +159,7 @@ async fn events_sent_again_are_as_old_as_their_markers(site: Site) {
     assert_eq!((site.number(FRESH).await, site.audit().await.len()), (0, 0));
 }
 
-async fn an_unmigrated_table_dates_events_by_when_they_were_written(site: Site) {
+async fn an_unmigrated_table_selects_events_by_creation_time(site: Site) {
     site.run(
         "DROP TABLE outbox_event; \
          CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, aggregate_id BIGINT, event_type VARCHAR(64), \
@@ -180,13 +180,13 @@ async fn an_unmigrated_table_dates_events_by_when_they_were_written(site: Site) 
     assert!(plan.stderr.contains("selected by created_at"), "{}", plan.stderr);
     assert!(plan.stdout.starts_with("2 events would be replayed"), "{}", plan.stdout);
     let one = site.json(&["replay", "--aggregate", "9007199254740993"]);
-    assert_eq!(one["replayed"], 1, "no key passes through a float: {one}");
+    assert_eq!(one["replayed"], 1, "a large id must not be rounded to a float: {one}");
     assert_eq!(site.texts("SELECT event_id FROM outbox_event WHERE status = 'NEW'").await, ["e-1"]);
     let routed = site.json(&["replay", "--destination", "main", "--since", "1h", "--dry-run"]);
-    assert_eq!(routed["events"], 1, "routes need no column: {routed}");
+    assert_eq!(routed["events"], 1, "routing must work without a destination column: {routed}");
 }
 
-async fn what_is_replayed_must_be_said(site: Site) {
+async fn replay_requires_a_valid_selection(site: Site) {
     sent(&site, 1, "OrderCreated", "{now}").await;
 
     for (arguments, word) in [

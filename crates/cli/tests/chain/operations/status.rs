@@ -1,4 +1,4 @@
-//! The numbers, with several outboxes and while tables are away.
+//! `consign status` with several outboxes, and with a missing table.
 
 use std::fs::File;
 use std::process::{Command, Stdio};
@@ -13,11 +13,11 @@ use crate::harness::{Child, text};
 use crate::post::{SOON, must, run};
 
 on_both! {
-    one_relay_serves_two_outboxes_and_each_has_its_numbers
-    a_watch_goes_on_when_a_table_was_away
+    one_relay_serves_two_outboxes_with_separate_counts
+    watch_continues_after_a_table_was_missing
 }
 
-async fn one_relay_serves_two_outboxes_and_each_has_its_numbers(site: Site) {
+async fn one_relay_serves_two_outboxes_with_separate_counts(site: Site) {
     let config = site.config_with("two.toml", |text| {
         format!(
             "{text}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\ntable = \"bill_event\"\n"
@@ -80,7 +80,7 @@ async fn outboxes_may_be_in_several_files() {
     drain(relay).await;
 }
 
-async fn a_watch_goes_on_when_a_table_was_away(site: Site) {
+async fn watch_continues_after_a_table_was_missing(site: Site) {
     let (told, failed) = (site.config.with_file_name("told"), site.config.with_file_name("failed"));
     let mut watch = Command::new(env!("CARGO_BIN_EXE_consign"))
         .args(["status", "--watch", "--json", "--config", text(&site.config)])

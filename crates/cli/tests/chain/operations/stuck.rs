@@ -1,4 +1,4 @@
-//! A single stuck event shows in `status`, `doctor`, the metrics and the dashboard, whatever holds it up.
+//! A single stuck event appears in `status`, `doctor`, the metrics and the dashboard, whatever the cause.
 
 use std::path::Path;
 
@@ -156,12 +156,12 @@ async fn an_event_is_reported_while_its_broker_is_down_no_relay_runs_or_no_queue
     assert_eq!(severities(&config, "events-failing"), ["error"]);
     Post::open(Broker::RabbitMq).await.bind(&format!("{}-audit", world.name), &world.name, "OrderPaid").await;
 
-    world.eventually(SOON, "it is SENT", async || world.count("SENT").await == 1).await;
+    world.eventually(SOON, "the event is SENT", async || world.count("SENT").await == 1).await;
     assert!(!run(&["doctor"], &config).stdout.contains("[events-"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_provider_that_fails_one_event_is_green_nowhere() {
+async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
     let site = Site::on_sqlite_and_embedded().await;
     let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
     let provider = |name: &str, second_copy: &str| {

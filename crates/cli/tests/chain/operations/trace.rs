@@ -1,4 +1,5 @@
-//! One event followed through its three handoffs: what is proved, recorded, inferred, missing or unknown, and why.
+//! `consign trace`: the evidence that an event was written to the outbox, confirmed by the broker and
+//! applied.
 
 use std::path::Path;
 use std::time::Instant;
@@ -12,19 +13,19 @@ use crate::post::{Ended, SOON, must, run, store_url};
 
 on_both! {
     an_event_is_followed_from_its_row_to_its_effect
-    a_repeat_and_a_conflict_name_the_event_that_was_applied
-    what_was_given_up_or_waits_is_told_with_its_reason
+    a_duplicate_and_a_conflict_name_the_applied_event
+    dead_and_parked_deliveries_are_shown_with_their_reason
     an_event_without_an_effect_is_looked_for_in_its_queue
-    an_event_that_nobody_knows_is_told_with_the_places_and_their_retention
+    an_unknown_event_lists_the_searched_sources_and_their_retention
     a_purged_row_leaves_its_attempts_and_its_key
-    what_is_forgotten_or_undated_is_unknown_for_that_reason
-    ids_are_found_as_they_are_and_aggregates_by_their_newest_events
+    purged_or_undated_evidence_is_unknown_with_a_reason
+    ids_match_exactly_and_aggregates_show_their_newest_events
 }
 
-/// Successes are in the log then, and outlive their rows.
+/// Makes the relay log successful attempts too, so that they outlive their outbox rows.
 const LOGGING_ALL: &[(&str, &str)] = &[("CONSIGN__RELAY__ATTEMPT_LOG", "all")];
 
-/// Facts and gaps as `place evidence` and reasons, with the exit code.
+/// The exit code and JSON output of a trace.
 struct Traced {
     code: i32,
     document: Value,
@@ -48,7 +49,7 @@ impl Traced {
         unknown.iter().map(|gap| gap["reason"].as_str().expect("a word")).collect()
     }
 
-    /// The text of the last line about a place.
+    /// Returns the text of the last fact about `place`.
     fn text(&self, place: &str) -> &str {
         let facts = self.document["facts"].as_array().expect("a list");
         let fact = facts.iter().rfind(|fact| fact["place"].as_str().is_some_and(|it| it.ends_with(place)));
@@ -56,8 +57,8 @@ impl Traced {
     }
 }
 
-/// The first trace for which all places but `silent` ones answered, or else the last. A place has two seconds, whatever the
-/// config says, and a trace that a stall cut short says so itself.
+/// Repeats a trace until at most `silent` sources time out, or until the deadline. Each source has a fixed
+/// timeout of two seconds, which a slow machine can miss.
 pub fn answered(arguments: &[&str], config: &Path, silent: usize) -> Ended {
     let end = Instant::now() + SOON;
     loop {
@@ -72,7 +73,7 @@ fn trace(site: &Site, arguments: &[&str]) -> Traced {
     Traced::new(&answered(arguments, &site.config, 0))
 }
 
-/// The queue that gets everything has no consumer.
+/// The reason reported for the audit queue, which has no consumer in the config.
 const OTHERS: &str = "undeclared";
 
 async fn an_event_is_followed_from_its_row_to_its_effect(site: Site) {
@@ -104,7 +105,7 @@ async fn an_event_is_followed_from_its_row_to_its_effect(site: Site) {
     drain(everything).await;
 }
 
-async fn a_repeat_and_a_conflict_name_the_event_that_was_applied(site: Site) {
+async fn a_duplicate_and_a_conflict_name_the_applied_event(site: Site) {
     let everything = site.start();
     site.pay("e-1", 1, 7, 100).await;
     site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
@@ -127,7 +128,7 @@ async fn a_repeat_and_a_conflict_name_the_event_that_was_applied(site: Site) {
     drain(everything).await;
 }
 
-async fn what_was_given_up_or_waits_is_told_with_its_reason(site: Site) {
+async fn dead_and_parked_deliveries_are_shown_with_their_reason(site: Site) {
     let everything = site.start();
     site.pay("e-1", 1, 77, 100).await;
     site.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'", 1).await;
@@ -136,7 +137,7 @@ async fn what_was_given_up_or_waits_is_told_with_its_reason(site: Site) {
     site.pay("e-0", 100, 7, 0).await;
     site.until("SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL", 1).await;
     site.until("SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
-    // No consumer can read this one.
+    // The consumer cannot parse this payload.
     site.event("e-2", "OrderPaid", "{\"orderId\":\"two\",\"userId\":7,\"amount\":1}").await;
     site.until("SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
@@ -164,7 +165,7 @@ async fn an_event_without_an_effect_is_looked_for_in_its_queue(site: Site) {
 
     assert_eq!(traced.code, 3);
     assert_eq!(traced.facts()[2], "effect missing", "{}", traced.document);
-    // A file shows its messages, and a broker only how many there are.
+    // The embedded queue can be searched for a message. RabbitMQ reports only a message count.
     let (facts, text) = (traced.facts(), traced.text("points"));
     let (proved, inferred) = ("message is in the queue", "among the 1 waiting in the queue; no consumer");
     assert!(
@@ -174,7 +175,7 @@ async fn an_event_without_an_effect_is_looked_for_in_its_queue(site: Site) {
     );
 }
 
-async fn an_event_that_nobody_knows_is_told_with_the_places_and_their_retention(site: Site) {
+async fn an_unknown_event_lists_the_searched_sources_and_their_retention(site: Site) {
     let kept = trace(&site, &["e-404"]);
     let deleting = site.config_with("deleting.toml", |text| {
         format!("{text}\n[[outbox]]\non_sent = \"delete\"\n\n[inbox]\nretention_days = 60\n")
@@ -216,7 +217,7 @@ async fn a_purged_row_leaves_its_attempts_and_its_key(site: Site) {
     assert_eq!(by_key.document["facts"][1]["event"], "e-1");
 }
 
-async fn what_is_forgotten_or_undated_is_unknown_for_that_reason(site: Site) {
+async fn purged_or_undated_evidence_is_unknown_with_a_reason(site: Site) {
     let everything = Child::start("run", &site.config, LOGGING_ALL);
     site.pay("e-1", 1, 7, 100).await;
     site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
@@ -252,7 +253,7 @@ async fn what_is_forgotten_or_undated_is_unknown_for_that_reason(site: Site) {
     }
 }
 
-async fn ids_are_found_as_they_are_and_aggregates_by_their_newest_events(site: Site) {
+async fn ids_match_exactly_and_aggregates_show_their_newest_events(site: Site) {
     for (id, in_sql) in [("o'brien \"42\" 🎉", "o''brien \"42\" 🎉"), (" e ", " e "), ("订单-1", "订单-1")]
     {
         site.pay(in_sql, 1, 7, 100).await;
@@ -282,7 +283,7 @@ async fn ids_are_found_as_they_are_and_aggregates_by_their_newest_events(site: S
     }
 }
 
-/// A world whose relay has sent one event, which nobody consumes.
+/// Inserts one event and runs a relay, without consumers, until the event is SENT.
 async fn sent(world: &World, config: &Path) {
     world.insert("e-1", "OrderPaid", "{\"orderId\":1,\"userId\":7,\"amount\":10}").await;
     let mut relay = Child::start("relay", config, &[]);
@@ -291,7 +292,7 @@ async fn sent(world: &World, config: &Path) {
     assert!(relay.wait(SOON).await.success(), "{}", relay.log());
 }
 
-/// The contract's tables alone, an account that may only read them, and dead letters that go to a queue.
+/// Uses unmigrated tables, a read-only account and a dead-letter queue.
 #[tokio::test(flavor = "multi_thread")]
 async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     let world = World::unmigrated().await;
@@ -305,7 +306,7 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     let waiting = Traced::new(&answered(&["e-1"], &reading, 0));
     let mut consumers = Child::start("consume", &config, &[]);
     let applied = async || world.number("SELECT COUNT(*) FROM consumed_operation").await == 2;
-    world.eventually(SOON, "both consumers applied it", applied).await;
+    world.eventually(SOON, "both consumers have applied the event", applied).await;
     consumers.terminate();
     assert!(consumers.wait(SOON).await.success(), "{}", consumers.log());
     let done = Traced::new(&answered(&["e-1"], &reading, 0));
@@ -320,9 +321,9 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     assert_eq!(done.reasons(), ["attempts_gone", OTHERS, "undated", "undated"]);
 }
 
-/// Each place fails alone, and none keeps anybody waiting.
+/// Each source fails independently, and no failure blocks the trace.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_place_that_is_away_silent_or_unfit_is_unknown_and_hides_no_other() {
+async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     sent(&world, &config).await;
@@ -340,7 +341,7 @@ async fn a_place_that_is_away_silent_or_unfit_is_unknown_and_hides_no_other() {
     let without_bindings = trace(&unbound, 0);
     let mut holder = world.pool.acquire().await.unwrap();
     sqlx::raw_sql("LOCK TABLES consumed_operation WRITE").execute(&mut *holder).await.unwrap();
-    // Both consumers have their markers there.
+    // Both consumers keep their markers in the locked table.
     let locked = trace(&config, 2);
     sqlx::raw_sql("UNLOCK TABLES").execute(&mut *holder).await.unwrap();
     world.run("DROP TABLE consumed_operation").await;

@@ -1,4 +1,4 @@
-//! Benches over RocketMQ: what they report, what they leave behind, and what they refuse.
+//! `consign bench` on RocketMQ: results, cleanup and errors.
 
 use serde_json::Value as Json;
 
@@ -13,7 +13,7 @@ fn bench(site: &Site, arguments: &[&str]) -> Json {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_transaction_of_the_bench_is_found_in_its_topic_once_and_nothing_stays_behind() {
+async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
     const TRANSACTIONS: u64 = 400;
     const WARM_UP: u64 = 200;
     let site = Site::prepared().await;
@@ -53,11 +53,11 @@ async fn every_transaction_of_the_bench_is_found_in_its_topic_once_and_nothing_s
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_bench_of_transactions_says_what_it_needs() {
+async fn the_transaction_bench_reports_missing_prerequisites() {
     let bare = Site::changed(|table| drop(table.remove("transaction"))).await;
     let unnamed = Site::changed(|table| {
         entry(entry(table, "destination"), "points").remove("name_servers");
-        // Topics are made by nobody then.
+        // Without this setup step, nothing creates the topics.
         entry(table, "setup").insert("on_start".into(), false.into());
     })
     .await;
@@ -76,7 +76,7 @@ async fn the_bench_of_transactions_says_what_it_needs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn benches_that_measure_rabbitmq_say_so_over_rocketmq() {
+async fn rabbitmq_only_benches_reject_rocketmq() {
     let site = Site::new().await;
 
     for what in ["consume", "latency", "order"] {

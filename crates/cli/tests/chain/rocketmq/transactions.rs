@@ -1,6 +1,7 @@
-//! Transaction messages on a real broker and a real database: whoever dies or is away, one truth is left.
+//! Transaction messages under crashes and outages. A message must be delivered exactly if its local
+//! transaction commits.
 //!
-//! The broker of the test services asks five times within about five seconds and then gives a half message up.
+//! The test broker sends five check-backs within about five seconds, and then discards the half message.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -27,19 +28,20 @@ use crate::harness::rocketmq::{Site, entry};
 use crate::harness::{Child, World, environment, proxied};
 use crate::post::{must, run};
 
-/// How long local transactions may take for those who answer the broker.
+/// The time that the transaction checker allows a local transaction.
 const LONGEST: Duration = Duration::from_secs(1);
-/// How long after its commit a message is first looked for. An index entry is written some moments after its message.
-const FIRST_LOOK: Duration = Duration::from_secs(2);
+/// Delay between a commit and the first lookup of its message. The broker writes its index with a short
+/// delay.
+const FIRST_LOOKUP: Duration = Duration::from_secs(2);
 
 type Producer = TransactionProducer<MySqlMarkers, RocketMqHalves>;
 
-/// A config that answers for transactions, without a relay to begin with.
+/// Returns a site that is configured to answer check-backs. No relay runs yet.
 async fn answering() -> Site {
     answering_with(|_| {}).await
 }
 
-/// The same, with changes to the config.
+/// Like [`answering`], with changes to the config.
 async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
     let site = Site::changed(|table| {
         let transaction = entry(table, "transaction");
@@ -53,15 +55,17 @@ async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
     site
 }
 
-/// A relay that has come up: the broker does not ask for long.
+/// Starts a relay and waits until it answers check-backs, because the broker sends them only for a few
+/// seconds.
 async fn answering_relay(site: &Site) -> Child {
     let relay = Child::start("relay", &site.config, &[]);
     let answers = async || relay.log().contains("answering transaction checks");
-    site.world.eventually(DEADLINE, "the relay answers for transactions", answers).await;
+    site.world.eventually(DEADLINE, "the relay answers check-backs", answers).await;
     relay
 }
 
-/// The same, frozen: it would fence a local transaction that takes more than [`LONGEST`] to write its marker.
+/// Starts a relay and freezes it. Otherwise it would fence a transaction that takes over [`LONGEST`] to write
+/// its marker.
 async fn frozen_relay(site: &Site) -> Child {
     let relay = answering_relay(site).await;
     relay.stop();
@@ -77,17 +81,17 @@ async fn markers(url: &str, copy: MessageCopy) -> MySqlMarkers {
     MySqlMarkers::new(
         database,
         StoreName::new("points").unwrap(),
-        MarkerKeeping { copy, first_look: FIRST_LOOK },
+        MarkerKeeping { copy, first_look: FIRST_LOOKUP },
     )
 }
 
-/// A producer that is asked nothing, because it declares no topic. It gives local transactions a minute: more than those
-/// who answer do.
+/// Returns a producer that declares no topic, and so receives no check-backs. It allows local transactions a
+/// minute, which is longer than the checker allows.
 async fn producer(url: &str, copy: MessageCopy) -> Producer {
     producer_at(&environment("CONSIGN_TEST_ROCKETMQ_URL"), url, copy).await
 }
 
-/// The same over this proxy and no other.
+/// Like [`producer`], connected only to this proxy.
 async fn producer_at(proxy: &str, url: &str, copy: MessageCopy) -> Producer {
     let mut connect: consign_broker::rocketmq::Options = proxy.parse().unwrap();
     connect.access_points_only = true;
@@ -95,7 +99,7 @@ async fn producer_at(proxy: &str, url: &str, copy: MessageCopy) -> Producer {
     TransactionProducer::new(markers(url, copy).await, halves, Spans::default())
 }
 
-/// A half message, as soon as the proxy knows the new topic.
+/// Sends a half message, retrying until the proxy knows the new topic.
 async fn begun(producer: &Producer, topic: &str) -> Prepared<MySqlMarkers, RocketMqHalves> {
     const TRY_EVERY: Duration = Duration::from_millis(100);
     let message = TransactionMessage::new(topic, "OrderPaid", r#"{"orderId":1}"#);
@@ -107,10 +111,10 @@ async fn begun(producer: &Producer, topic: &str) -> Prepared<MySqlMarkers, Rocke
             }
         }
     };
-    tokio::time::timeout(DEADLINE, taken).await.expect("the broker takes a half message")
+    tokio::time::timeout(DEADLINE, taken).await.expect("the broker accepts a half message")
 }
 
-/// The business of a local transaction.
+/// Makes the business change of a local transaction.
 async fn pay(tx: &mut MySqlTransaction<'_>) {
     sqlx::query("INSERT INTO purchase_order (id, status) VALUES (1, 'PAID')")
         .execute(&mut **tx)
@@ -118,16 +122,17 @@ async fn pay(tx: &mut MySqlTransaction<'_>) {
         .unwrap();
 }
 
-/// How many markers of this key fulfil a condition.
+/// Counts the markers with this key that match `condition`.
 async fn marked(world: &World, key: &TransactionKey, condition: &str) -> i64 {
     let count = "SELECT COUNT(*) FROM consign_transaction WHERE transaction_key";
     world.number(&format!("{count} = '{key}' AND {condition}")).await
 }
 
-/// Its marker says that it committed, and its message was found in the topic.
+/// Waits until the marker is COMMITTED and its message has been found in the topic.
 async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
-    // After a look in vain the next one is a minute away or more. One that is due within the deadline is brought forward.
-    let soon = format!("UTC_TIMESTAMP(6) + INTERVAL {} SECOND", FIRST_LOOK.as_secs());
+    // A failed lookup is retried after a minute or more. Bring forward any retry that is due within the
+    // deadline.
+    let soon = format!("UTC_TIMESTAMP(6) + INTERVAL {} SECOND", FIRST_LOOKUP.as_secs());
     let hasten = format!(
         "UPDATE consign_transaction SET due_at = {soon} WHERE transaction_key = '{key}' AND attempts > 0
          AND due_at BETWEEN {soon} AND UTC_TIMESTAMP(6) + INTERVAL {} SECOND",
@@ -148,19 +153,20 @@ async fn end(site: Site, mut relay: Child) {
     site.clean().await;
 }
 
-/// Where a producer is killed.
+/// The points at which a producer is killed.
 const WINDOWS: [&str; 2] =
     ["half message sent, local transaction open", "local transaction committed, broker not told"];
 
-/// SIGKILL between the half message and the COMMIT, and between the COMMIT and the end of the half message. The process
-/// that is killed is this test once more: the environment tells it which window to stand in.
+/// Kills a producer between the half message and the COMMIT, and between the COMMIT and the end-transaction
+/// request. The producer is a child process that runs this same test, with the kill point in
+/// `CONSIGN_TEST_WINDOW`.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_producer_that_is_killed_in_either_window_leaves_one_truth() {
+async fn a_killed_producers_message_is_delivered_only_if_it_committed() {
     if let Ok(window) = std::env::var("CONSIGN_TEST_WINDOW") {
-        return stand_in(&window).await;
+        return run_until_killed(&window).await;
     }
     let site = answering().await;
-    // Any of them may be asked, and both about the same.
+    // Either relay may receive a check-back, and both may receive one for the same transaction.
     let (relay, other) = tokio::join!(answering_relay(&site), answering_relay(&site));
 
     let abandoned = killed_in(0, &site, [&relay, &other]).await;
@@ -175,14 +181,15 @@ async fn a_producer_that_is_killed_in_either_window_leaves_one_truth() {
     end(site, relay).await;
 }
 
-/// The key of a producer that was killed in this window. The relays are frozen until it stands there, or they might fence it.
+/// Kills a producer at this point and returns its transaction key. The relays are frozen meanwhile, so they
+/// cannot fence it.
 async fn killed_in(window: usize, site: &Site, relays: [&Child; 2]) -> TransactionKey {
     let file = site.world.folder.path().join(format!("key-{window}"));
     relays.into_iter().for_each(Child::stop);
     let mut doomed = Command::new(std::env::current_exe().unwrap())
         .args([
             "--exact",
-            "rocketmq::transactions::a_producer_that_is_killed_in_either_window_leaves_one_truth",
+            "rocketmq::transactions::a_killed_producers_message_is_delivered_only_if_it_committed",
         ])
         .env("CONSIGN_TEST_WINDOW", WINDOWS[window])
         .env("CONSIGN_TEST_STORE", site.world.store_url())
@@ -192,15 +199,15 @@ async fn killed_in(window: usize, site: &Site, relays: [&Child; 2]) -> Transacti
         .spawn()
         .unwrap();
     let key = async || file.exists();
-    site.world.eventually(DEADLINE, "the producer stands in its window", key).await;
+    site.world.eventually(DEADLINE, "the producer has reached its kill point", key).await;
     relays.into_iter().for_each(Child::go_on);
     doomed.kill().unwrap();
     doomed.wait().unwrap();
     TransactionKey::new(std::fs::read_to_string(&file).unwrap()).unwrap()
 }
 
-/// A producer that stops in a window for good, and says so by a file with its key.
-async fn stand_in(window: &str) {
+/// Runs a producer up to the kill point, writes its transaction key to a file, and waits to be killed.
+async fn run_until_killed(window: &str) {
     let variable = |name: &str| std::env::var(name).unwrap();
     let url = variable("CONSIGN_TEST_STORE");
     let producer = producer(&url, MessageCopy::UntilConfirmed).await;
@@ -222,14 +229,14 @@ async fn stand_in(window: &str) {
     drop(marked);
 }
 
-/// A file that is whole as soon as it is there.
+/// Writes a file atomically.
 fn write_whole(file: &Path, text: &str) {
     let draft = file.with_extension("draft");
     std::fs::write(&draft, text).unwrap();
     std::fs::rename(&draft, file).unwrap();
 }
 
-/// The question comes while the local transaction is open, and it has had its time: it cannot commit any more.
+/// The check-back arrives after the open local transaction has exceeded its time limit.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
     let site = answering().await;
@@ -251,8 +258,8 @@ async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
     end(site, relay).await;
 }
 
-/// The question comes while the local transaction is open and has its marker: the answer waits for its end, and is never
-/// a guess.
+/// The open local transaction has already written its marker, so the check-back must wait for its commit or
+/// rollback.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker() {
     let site = answering().await;
@@ -279,8 +286,8 @@ async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker
     end(site, relay).await;
 }
 
-/// apache/rocketmq#9431: the proxy that took the half message is gone, and no other takes its end. The broker asks through
-/// another one.
+/// apache/rocketmq#9431. Only the proxy that accepted a half message can end it. If that proxy is gone, the
+/// broker sends a check-back through another proxy.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
     let site = answering().await;
@@ -297,17 +304,17 @@ async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
     relay.go_on();
     let sent = marked.commit(tx).await.unwrap();
 
-    assert!(sent.told.is_err(), "the end had no way");
+    assert!(sent.told.is_err(), "the end-transaction request must fail");
     assert!(proxy.connections() > 0, "the half message went through the proxy");
     eventually_confirmed(&site, &sent.key).await;
     assert_eq!(site.world.number("SELECT COUNT(*) FROM purchase_order").await, 1);
     end(site, relay).await;
 }
 
-/// Nobody answers until the broker gives the message up. The marker keeps only its digest, so the message comes back from
-/// where the broker puts what it gave up.
+/// No checker runs until the broker discards the half message. The marker holds only a digest, so the message
+/// must be recovered from the broker's topic of discarded half messages.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_committed_message_that_the_broker_gave_up_is_sent_again() {
+async fn a_committed_message_that_the_broker_discarded_is_resent() {
     let site = answering().await;
     let producer = producer(&site.world.store_url(), MessageCopy::Digest).await;
 
@@ -318,7 +325,7 @@ async fn a_committed_message_that_the_broker_gave_up_is_sent_again() {
     tx.commit().await.unwrap();
     drop(marked);
     let given_up = async || site.copies_in(DISCARDED_TOPIC, key.as_str()).await > 0;
-    site.world.eventually(DEADLINE, "the broker gives the message up", given_up).await;
+    site.world.eventually(DEADLINE, "the broker discards the half message", given_up).await;
     assert_eq!(site.copies_in(&topic(&site.world.name), key.as_str()).await, 0);
     site.world.run("UPDATE consign_transaction SET created_at = created_at - INTERVAL 1 HOUR").await;
     assert!(doctor(&site).contains("[transactions-late]"), "{}", doctor(&site));
@@ -334,9 +341,9 @@ fn doctor(site: &Site) -> String {
     run(&["doctor"], &site.config).stdout
 }
 
-/// The statement is that of the page which the finding names.
+/// The test runs the SQL statement from the guide that the finding links to.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_doctor_says_about_transactions_is_gone_when_it_was_followed() {
+async fn transaction_findings_disappear_after_their_fix() {
     const PAGE: &str = include_str!("../../../../../docs/guides/rocketmq.md");
     let (_, rest) = PAGE.split_once("-- The effect is there.\n").expect("the page says what to do");
     let (decide, _) = rest.split_once("```").expect("the statement ends");
@@ -358,10 +365,9 @@ async fn what_doctor_says_about_transactions_is_gone_when_it_was_followed() {
     site.clean().await;
 }
 
-/// A half message that was sent twice, a question that was answered twice, a repair: the broker has the message twice, under one
-/// id. Consumers get both.
+/// A resent half message, a repeated check-back answer or a repair can store a message twice under one id.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
+async fn a_duplicate_transaction_message_is_applied_once() {
     let site = answering_with(|table| {
         let topic = entry(table, "transaction")["topics"][0].clone();
         entry(entry(table, "destination"), "points")["group"][0]
@@ -391,7 +397,7 @@ async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
         begun_at_micros: markers.now().await.unwrap(),
         message,
     };
-    // Nobody ends it: the marker's answer does.
+    // Do not end this half message. The check-back commits it because of the marker.
     drop(halves.send_half(&again).await.unwrap());
     let twice = async || site.copies_in(&topic, sent.key.as_str()).await == 2;
     site.world.eventually(DEADLINE, "the topic has the message twice", twice).await;
@@ -399,7 +405,7 @@ async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
     let mut consumers = Child::start("consume", &site.config, &[]);
     let group = format!("{}-points-award", site.world.name);
     let consumed = async || site.behind(&group, &topic).await == 0;
-    site.world.eventually(DEADLINE, "both are consumed", consumed).await;
+    site.world.eventually(DEADLINE, "both messages are consumed", consumed).await;
     consumers.terminate();
     assert!(consumers.wait(DEADLINE).await.success(), "{}", consumers.log());
 
@@ -408,9 +414,10 @@ async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
     end(site, relay).await;
 }
 
-/// The database is away for as long as the broker asks: nothing is answered, and nothing is lost.
+/// The database is unavailable during all of the broker's check-backs. The committed message must still be
+/// delivered.
 #[tokio::test(flavor = "multi_thread")]
-async fn without_the_database_a_check_back_is_answered_with_nothing() {
+async fn check_backs_are_not_answered_during_a_database_outage() {
     let site = answering().await;
     let topic = topic(&site.world.name);
     let url = site.world.store_url();
@@ -431,12 +438,12 @@ async fn without_the_database_a_check_back_is_answered_with_nothing() {
     let (trigger, asked) = shutdown();
     let running = tokio::spawn(service.run(asked));
     let producer = producer(&url, MessageCopy::UntilConfirmed).await;
-    // The broker has found the service once it is asked about a transaction that nobody committed.
+    // A check-back for an uncommitted probe transaction shows that the broker has discovered the checker.
     let probe = begun(&producer, &topic).await;
     let probe_key = probe.key().clone();
     drop(probe);
     let asked = async || marked(&site.world, &probe_key, "state = 'ROLLED_BACK'").await == 1;
-    site.world.eventually(DEADLINE, "the service is asked", asked).await;
+    site.world.eventually(DEADLINE, "the checker receives a check-back", asked).await;
     proxy.refuse();
     proxy.cut(Cut::Reset);
 
@@ -449,10 +456,10 @@ async fn without_the_database_a_check_back_is_answered_with_nothing() {
     drop((committed, abandoned));
     for key in [&committed_key, &abandoned_key] {
         let given_up = async || site.copies_in(DISCARDED_TOPIC, key.as_str()).await > 0;
-        site.world.eventually(DEADLINE, "the broker gives the message up", given_up).await;
+        site.world.eventually(DEADLINE, "the broker discards the half message", given_up).await;
         assert_eq!(site.copies_in(&topic, key.as_str()).await, 0);
     }
-    assert!(proxy.refused() > 0, "the service asked the database");
+    assert!(proxy.refused() > 0, "the checker must have tried to reach the database");
     let rows = "SELECT COUNT(*) FROM consign_transaction";
     assert_eq!(site.world.number(rows).await, 2, "nothing else was fenced");
 
@@ -464,7 +471,11 @@ async fn without_the_database_a_check_back_is_answered_with_nothing() {
     assert!(totals.unknowns >= 2, "{totals:?}");
     assert!(totals.sent_again >= 1, "{totals:?}");
     assert_eq!(totals.lost, 0, "{totals:?}");
-    assert_eq!(marked(&site.world, &abandoned_key, "TRUE").await, 0, "nobody answered for it");
+    assert_eq!(
+        marked(&site.world, &abandoned_key, "TRUE").await,
+        0,
+        "the abandoned transaction must have no marker"
+    );
     halves.close().await;
     site.clean().await;
 }

@@ -1,4 +1,5 @@
-//! Events that fail alike have one fault in common, and it is not theirs.
+//! When events of many aggregates fail in the same way, the relay opens the route's circuit and marks none of
+//! them DEAD.
 
 use std::path::PathBuf;
 
@@ -9,13 +10,13 @@ use crate::post::{Post, SOON, catch_all, must, run, write};
 
 const EVENTS: u32 = 300;
 
-/// A relay that gives up as early as a config can say.
+/// Adds a retry policy that marks events DEAD as early as possible.
 fn hasty(config: &str) -> String {
     let retry = "[retry]\nattempts_max = 1\nmin_age_before_dead_seconds = 0\nunroutable = \"dead\"\n";
     config.replace("[retry]\n", retry)
 }
 
-/// An exchange that no queue is bound to.
+/// Writes a config whose exchange has no bindings.
 fn unbound(world: &World) -> PathBuf {
     let text = catch_all(world, &url(Broker::RabbitMq), "").replace("bindings = [\"#\"]", "bindings = []");
     let config = write(world, "unbound.toml", &hasty(&text));
@@ -24,7 +25,9 @@ fn unbound(world: &World) -> PathBuf {
 }
 
 async fn all_sent(world: &World) {
-    world.eventually(SOON, "all are SENT", async || world.count("SENT").await == i64::from(EVENTS)).await;
+    world
+        .eventually(SOON, "all events are SENT", async || world.count("SENT").await == i64::from(EVENTS))
+        .await;
 }
 
 fn stuck(config: &std::path::Path) -> Vec<Value> {
@@ -32,9 +35,9 @@ fn stuck(config: &std::path::Path) -> Vec<Value> {
     status["stuck"].as_array().expect("a list").clone()
 }
 
-/// Kind 6: an exchange without bindings, two relays, one of them killed and started again.
+/// Two relays run, and one of them is killed and restarted.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_exchange_without_bindings_kills_nobody_and_all_events_go_once_it_has_one() {
+async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     const LASTS: i64 = 10;
     let world = World::migrated().await;
     let config = unbound(&world);
@@ -43,19 +46,22 @@ async fn an_exchange_without_bindings_kills_nobody_and_all_events_go_once_it_has
     let mut doomed = Child::start("relay", &config, &short);
     let _other = Child::start("relay", &config, &[]);
     let told = async || doomed.log().contains("events of many aggregates are failing");
-    world.eventually(SOON, "somebody is told", told).await;
+    world.eventually(SOON, "the relay logs the systemic failure", told).await;
 
     doomed.kill();
     let _again = Child::start("relay", &config, &[]);
     let age = "SELECT TIMESTAMPDIFF(SECOND, MIN(began_at), UTC_TIMESTAMP(6)) FROM consign_trouble";
-    world.eventually(SOON, "it lasts", async || world.number(age).await >= LASTS).await;
-    // Those that the killed relay held are given back when their lease has ended. A second look could meet the next claim.
+    world
+        .eventually(SOON, "the failure has lasted long enough", async || world.number(age).await >= LASTS)
+        .await;
+    // The killed relay's rows return when their leases expire. Keep the result, because a second query could
+    // see a new claim.
     let mut stuck_now = Vec::new();
     let back = async || {
         stuck_now = stuck(&config);
         stuck_now.iter().any(|way| way["waiting"].as_u64() > Some(200))
     };
-    world.eventually(SOON, "most events wait", back).await;
+    world.eventually(SOON, "most events are waiting", back).await;
 
     assert_eq!((world.count("DEAD").await, world.count("SENT").await), (0, 0));
     assert_eq!(stuck_now.len(), 1, "{stuck_now:?}");
@@ -68,14 +74,15 @@ async fn an_exchange_without_bindings_kills_nobody_and_all_events_go_once_it_has
     Post::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
 
     all_sent(&world).await;
-    // A relay tells the others of a success apart from settling its row.
-    world.eventually(SOON, "nothing is stuck", async || stuck(&config).is_empty()).await;
+    // A relay closes the shared circuit separately from settling the row, so wait.
+    world.eventually(SOON, "no event is stuck", async || stuck(&config).is_empty()).await;
     assert!(!run(&["doctor"], &config).stdout.contains("way-paused"));
 }
 
-/// Nobody can tell whose fault it is, and the finding leaves that to people.
+/// A single failure could be caused by the event or by its route, so the finding leaves the decision to an
+/// operator.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_that_fails_alone_is_told_until_it_is_put_aside() {
+async fn a_single_failing_event_is_reported_until_it_is_discarded() {
     let world = World::migrated().await;
     let config = unbound(&world);
     world.insert("e-1", "OrderPaid", "{}").await;
@@ -86,26 +93,26 @@ async fn an_event_that_fails_alone_is_told_until_it_is_put_aside() {
         said = doctor();
         said.contains("[event-unjudged]")
     };
-    world.eventually(SOON, "it is told", told).await;
+    world.eventually(SOON, "the stuck event is reported", told).await;
     assert!(said.contains("`consign dead discard outbox:EVENT_ID`"), "{said}");
 
-    // The relay tries the event again and again, and may have it at this very moment.
+    // The relay keeps retrying the event, and may hold its lease right now.
     let discarded = async || run(&["dead", "discard", "outbox:e-1"], &config).code == 0;
-    world.eventually(SOON, "it is discarded", discarded).await;
+    world.eventually(SOON, "the event is discarded", discarded).await;
 
     let said = doctor();
     assert!(!said.contains("event-unjudged"), "{said}");
 }
 
-/// Without `consign migrate` the pause is each relay's own.
+/// Without `consign migrate`, relays cannot share the state of a circuit.
 #[tokio::test(flavor = "multi_thread")]
-async fn on_tables_that_nobody_migrated_each_relay_pauses_and_nobody_dies() {
+async fn each_relay_opens_its_own_circuit_on_unmigrated_tables() {
     let world = World::unmigrated().await;
     let config = unbound(&world);
     world.insert_many(EVENTS).await;
     let relays = [(); 2].map(|()| Child::start("relay", &config, &[]));
     let told = async || relays.iter().all(|relay| relay.log().contains("route paused"));
-    world.eventually(SOON, "both say so", told).await;
+    world.eventually(SOON, "both relays log the open circuit", told).await;
 
     let name = &world.name;
     assert_eq!(world.count("DEAD").await, 0);
@@ -114,7 +121,7 @@ async fn on_tables_that_nobody_migrated_each_relay_pauses_and_nobody_dies() {
     all_sent(&world).await;
 }
 
-/// Kinds 6 and 7: a release with another route key runs beside the one before it, which nothing is bound for any more.
+/// Two releases run side by side, and the old release's route key no longer has a binding.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_route() {
     let world = World::migrated().await;
@@ -133,16 +140,15 @@ async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_rou
         .await;
 
     let _new = Child::start("relay", &new, &[]);
-    // An event that is given back goes to whoever looks first, and that may be the old one many times in a row.
+    // Either relay may claim a released event, and the old relay may win many times in a row.
     let sent = async || world.count("SENT").await == i64::from(EVENTS / 2);
-    world.eventually(3 * SOON, "all are SENT", sent).await;
+    world.eventually(3 * SOON, "all events are SENT", sent).await;
 
     assert_eq!(world.count("DEAD").await, 0);
 }
 
-/// What is at fault itself ends soon and alone, however many there are.
 #[tokio::test(flavor = "multi_thread")]
-async fn events_at_fault_die_soon_among_events_that_are_sent() {
+async fn invalid_events_go_dead_while_the_others_are_sent() {
     const AT_FAULT: i64 = 20;
     let world = World::migrated().await;
     let config =
@@ -158,7 +164,7 @@ async fn events_at_fault_die_soon_among_events_that_are_sent() {
     let _relay = Child::start("relay", &config, &[]);
 
     world
-        .eventually(SOON, "each has come to its end", async || {
+        .eventually(SOON, "every event is SENT or DEAD", async || {
             world.count("DEAD").await == AT_FAULT && world.count("SENT").await == i64::from(EVENTS) - AT_FAULT
         })
         .await;

@@ -1,4 +1,5 @@
-//! Messages as buses and task queues wrap them: what a consumer needs stands deeper, and marks of their own change with each copy.
+//! Messages in the envelopes of service buses and task queues, which nest the payload and add per-delivery
+//! metadata.
 
 use std::fmt::Write as _;
 
@@ -6,18 +7,18 @@ use crate::harness::{Broker, Child, World, url};
 use crate::post::{SOON, beginning, must, store_url, write};
 use crate::strangers::producer;
 
-/// One program's way to say that customer 7 paid for order 1.
+/// One framework's envelope for the message that customer 7 paid for order 1.
 struct Envelope {
     queue: &'static str,
     content_type: &'static str,
     order: &'static str,
     customer: &'static str,
-    /// `COPY` is another text in each copy.
+    /// The message body. `COPY` is replaced by a different value in each delivery.
     body: &'static str,
 }
 
 const ENVELOPES: [Envelope; 3] = [
-    // T14, MassTransit/MassTransit#396, #1707.
+    // MassTransit/MassTransit#396, #1707.
     Envelope {
         queue: "points",
         content_type: "application/vnd.masstransit+json",
@@ -27,7 +28,7 @@ const ENVELOPES: [Envelope; 3] = [
             "messageType":["urn:message:Shop:OrderPaid"],"message":{"orderId":1,"customer":{"id":7}},
             "sentTime":"2026-11-30T08:15:30.1234567Z","headers":{},"host":{"machineName":"COPY","processId":1}}"#,
     },
-    // T15, actumn/celery.node#28: arguments by place, arguments by name, and what follows the task.
+    // actumn/celery.node#28: positional arguments, keyword arguments and follow-up tasks.
     Envelope {
         queue: "sms",
         content_type: "application/json",
@@ -35,7 +36,7 @@ const ENVELOPES: [Envelope; 3] = [
         customer: "/1/customer",
         body: r#"[[1],{"customer":7,"request":"COPY"},{"callbacks":null,"errbacks":null,"chain":null,"chord":null}]"#,
     },
-    // T16, dapr/components-contrib#1144.
+    // dapr/components-contrib#1144.
     Envelope {
         queue: "dead",
         content_type: "text/plain",
@@ -47,7 +48,7 @@ const ENVELOPES: [Envelope; 3] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fact_in_the_envelope_of_another_program_is_applied_once() {
+async fn a_message_in_another_frameworks_envelope_is_applied_once() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     let (name, broker) = (&world.name, url(Broker::RabbitMq4));
     let mut text = format!(
@@ -79,7 +80,7 @@ async fn a_fact_in_the_envelope_of_another_program_is_applied_once() {
     }
 
     let repeats = async || consumer.log().matches("processed=Duplicate").count() == ENVELOPES.len();
-    world.eventually(SOON, "each second copy is a repeat", repeats).await;
+    world.eventually(SOON, "each second delivery is a duplicate", repeats).await;
     let applied = "SELECT COUNT(DISTINCT event_type) FROM sms_message WHERE order_id = 1 AND user_id = 7";
     assert_eq!(world.number(applied).await, 3);
     assert_eq!(world.number("SELECT COUNT(*) FROM sms_message").await, 3);

@@ -1,4 +1,4 @@
-//! Outboxes whose ids are no texts, from the first start to what operators paste.
+//! Outboxes with binary or integer event ids.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, cell, must, run, write};
 
-/// Word for word from the report.
+/// The tables from the reports cited below.
 const TABLES: &str = "
 CREATE TABLE outbox (
   outbox_id BINARY(16) NOT NULL,
@@ -58,16 +58,16 @@ fn config(world: &World, file: &str, prefix: &str) -> std::path::PathBuf {
     write(world, file, &(crate::post::catch_all(world, &url(Broker::RabbitMq), "") + "\n" + &outboxes))
 }
 
-/// The document of a command that must succeed.
+/// Runs a command that must succeed and returns its JSON output.
 fn json(arguments: &[&str], config: &std::path::Path) -> Value {
     let ended = run(&[arguments, &["--json"]].concat(), config);
     assert_eq!(ended.code, 0, "{arguments:?}: {}{}", ended.stdout, ended.stderr);
     serde_json::from_str(&ended.stdout).unwrap()
 }
 
-/// T05, beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor
+/// beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor.
 #[tokio::test(flavor = "multi_thread")]
-async fn binary_and_numbered_outboxes_are_published_and_found_by_the_ids_that_people_see() {
+async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
     let world = World::unmigrated().await;
     world.run(TABLES).await;
     let undecided = config(&world, "undecided.toml", "");
@@ -91,7 +91,7 @@ async fn binary_and_numbered_outboxes_are_published_and_found_by_the_ids_that_pe
     let reservations = ["0190a1b2-0000-7000-8000-000000000001", RESERVATION].map(str::to_owned);
     assert_eq!(arrived, orders.chain(reservations).collect());
 
-    // An operator pastes what the broker showed.
+    // Commands must accept an id in the form that the broker shows.
     must(&["migrate"], &config);
     world
         .run("UPDATE outbox SET status = 'DEAD'; UPDATE outbox_events SET status = 'DEAD' WHERE id = 7")
@@ -109,7 +109,7 @@ async fn binary_and_numbered_outboxes_are_published_and_found_by_the_ids_that_pe
     assert_eq!(json(&["replay", "--id", "orders-8", "--id", "orders-9"], &config)["replayed"], 2);
     let mut again = BTreeSet::new();
     world
-        .eventually(SOON, "they come again", async || {
+        .eventually(SOON, "the events are published again", async || {
             again.extend(post.take_all(&queue).await.into_iter().map(|taken| taken.id));
             again.len() == 4
         })

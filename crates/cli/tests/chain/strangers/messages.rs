@@ -1,4 +1,4 @@
-//! Messages that other producers wrote, and what `--dry-run` says of them.
+//! Messages from other producers, and their results in `consume --dry-run`.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ CREATE TABLE consumed_operation (consumer_name VARCHAR(64) NOT NULL, business_ke
     ENGINE = InnoDB COLLATE = utf8mb4_0900_bin;
 CREATE TABLE balance (customer BIGINT NOT NULL PRIMARY KEY, amount INT NOT NULL, orders INT NOT NULL) ENGINE = InnoDB";
 
-/// A consumer that keeps a balance for each customer, in tables that were there before.
+/// A consumer that keeps each customer's balance in existing tables.
 struct Story {
     world: World,
     config: PathBuf,
@@ -50,12 +50,12 @@ impl Story {
         Child::start("consume", &self.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
     }
 
-    /// A message as Spring, PHP and others publish it.
+    /// Publishes a message without a message id, as Spring and PHP clients do.
     async fn send(&self, body: &[u8]) {
         producer::publish(&url(Broker::RabbitMq4), &self.world.name, "application/json", body).await;
     }
 
-    fn look(&self, body: &[u8]) -> Value {
+    fn dry_run(&self, body: &[u8]) -> Value {
         let file = self.world.folder.path().join("message");
         std::fs::write(&file, body).unwrap();
         let looked = run(&["consume", "--json", "--dry-run", file.to_str().unwrap()], &self.config);
@@ -67,9 +67,11 @@ fn paid(order: u32, at: &str) -> Vec<u8> {
     format!(r#"{{"orderId":{order},"customer":7,"amount":10,"paidAt":"{at}"}}"#).into_bytes()
 }
 
-/// T04, OpenHFT/Chronicle-Wire#1211, ChargeTimeEU/Java-OCA-OCPP#368: times with seven and nine digits. T07,
-/// Particular/docs.particular.net#4132, vyuldashev/laravel-queue-rabbitmq#520: no message id, and a table that wants one. T09,
-/// rabbitmq/rabbitmq-server#13748, Particular/NServiceBus#3050: a byte-order mark. M4: an upsert that counts two rows.
+/// Covers these reported cases:
+/// - Timestamps with 7 or 9 fractional digits: OpenHFT/Chronicle-Wire#1211, ChargeTimeEU/Java-OCA-OCPP#368.
+/// - No message id: Particular/docs.particular.net#4132, vyuldashev/laravel-queue-rabbitmq#520.
+/// - A byte-order mark: rabbitmq/rabbitmq-server#13748, Particular/NServiceBus#3050.
+/// - An upsert that MySQL counts as two rows.
 #[tokio::test(flavor = "multi_thread")]
 async fn ordinary_messages_of_other_producers_are_applied_once_each() {
     let story = Story::new().await;
@@ -82,16 +84,16 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
         marked(paid(5, "2026-11-30T08:15:30Z")),
     ];
     for message in &messages {
-        assert_eq!(story.look(message)["result"], "applied", "{}", String::from_utf8_lossy(message));
+        assert_eq!(story.dry_run(message)["result"], "applied", "{}", String::from_utf8_lossy(message));
     }
     let mut consumer = story.start();
     for message in &messages {
         story.send(message).await;
     }
     let orders = async || story.world.number("SELECT IFNULL(SUM(orders), 0) FROM balance").await;
-    story.world.eventually(SOON, "each is applied", async || orders().await == 5).await;
+    story.world.eventually(SOON, "every message is applied", async || orders().await == 5).await;
 
-    // The same facts by way of services that keep more digits or fewer.
+    // The same events, with timestamps of a different precision.
     let copies = [
         paid(1, "2026-11-30T08:15:30.123456Z"),
         paid(1, "2026-11-30T08:15:30.123456789Z"),
@@ -99,12 +101,15 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
         marked(paid(3, "2026-11-30T08:15:30.000Z")),
     ];
     for copy in &copies {
-        assert_eq!(story.look(copy)["result"], "duplicate", "{}", String::from_utf8_lossy(copy));
+        assert_eq!(story.dry_run(copy)["result"], "duplicate", "{}", String::from_utf8_lossy(copy));
         story.send(copy).await;
     }
 
     let repeats = || consumer.log().matches("processed=Duplicate").count();
-    story.world.eventually(SOON, "each copy is a repeat", async || repeats() == copies.len()).await;
+    story
+        .world
+        .eventually(SOON, "every resent message is a duplicate", async || repeats() == copies.len())
+        .await;
     assert_eq!(story.world.number("SELECT amount FROM balance").await, 50);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
@@ -112,9 +117,9 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
     assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
 }
 
-/// T11, rabbitmq/rabbitmq-amqp-dotnet-client#115, Workable/rabbit-queue#75.
+/// rabbitmq/rabbitmq-amqp-dotnet-client#115, Workable/rabbit-queue#75.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_read_is_put_aside_as_what_it_is() {
+async fn unreadable_messages_are_dead_lettered_with_a_specific_reason() {
     let story = Story::new().await;
     let plain = paid(1, "2026-11-30T08:15Z");
     let section = [&b"\x00Sw\xa1"[..], &[u8::try_from(plain.len()).unwrap()], &plain].concat();
@@ -131,7 +136,7 @@ async fn what_cannot_be_read_is_put_aside_as_what_it_is() {
     let mut consumer = story.start();
 
     for (number, (body, name)) in cases.iter().enumerate() {
-        let looked = story.look(body);
+        let looked = story.dry_run(body);
         assert_eq!(looked["result"], "refused", "{looked}");
         assert!(looked["reason"].as_str().unwrap().contains(name), "{looked}");
         story.send(body).await;
@@ -139,7 +144,7 @@ async fn what_cannot_be_read_is_put_aside_as_what_it_is() {
             story.world.number("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'").await
                 == 1
         };
-        story.world.eventually(SOON, "it waits until another one is applied", held).await;
+        story.world.eventually(SOON, "the unreadable message is parked", held).await;
         story.send(&paid(u32::try_from(number).unwrap() + 10, "2026-11-30T08:15Z")).await;
         let last = "SELECT reason FROM consign_dead_delivery ORDER BY id DESC LIMIT 1";
         let dead = async || {
@@ -154,28 +159,29 @@ async fn what_cannot_be_read_is_put_aside_as_what_it_is() {
     assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
 }
 
-/// T17, debezium/debezium-server#13, apache/flink-cdc#1177: the delete of a row that this consumer does not care about.
+/// debezium/debezium-server#13, apache/flink-cdc#1177. The message is a delete event that this consumer
+/// skips.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_that_the_consumer_passes_by_is_no_dead_letter() {
+async fn a_skipped_message_is_not_dead_lettered() {
     const DELETED: &[u8] = br#"{"orderId":1,"op":"d","after":null}"#;
     let story = Story::new().await;
-    assert_eq!(story.look(DELETED)["result"], "skipped");
+    assert_eq!(story.dry_run(DELETED)["result"], "skipped");
     let mut consumer = story.start();
 
     story.send(DELETED).await;
     story.send(&paid(2, "2026-11-30T08:15Z")).await;
 
     let markers = async || story.world.number("SELECT COUNT(*) FROM consumed_operation").await == 2;
-    story.world.eventually(SOON, "both are done with", markers).await;
+    story.world.eventually(SOON, "both messages have a marker", markers).await;
     assert_eq!(story.world.number("SELECT SUM(orders) FROM balance").await, 1);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
     consumer.terminate();
     assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
 }
 
-/// M4: of several rows nobody can tell which the server counted twice.
+/// MySQL counts an updated row of an upsert twice, so the count of a multi-row upsert is ambiguous.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_count_that_the_server_cannot_give_is_named_until_it_is_a_bound() {
+async fn an_ambiguous_row_count_is_reported_until_expect_rows_is_a_lower_bound() {
     let story = Story::new().await;
     let text = std::fs::read_to_string(&story.config).unwrap();
     let several = text.replace("VALUES (:customer, :amount, 1) ", "SELECT :customer, :amount, 1 FROM DUAL ");

@@ -1,4 +1,4 @@
-//! Blame goes to the common cause: a consumer whose deliveries are all refused pauses, and none of them dies.
+//! When all of its deliveries fail, a consumer pauses and dead-letters none of them.
 
 use std::path::PathBuf;
 
@@ -11,10 +11,11 @@ const ORDERS: i64 = 300;
 const DEAD: &str = "SELECT COUNT(*) FROM consign_dead_delivery";
 const MESSAGES: &str = "SELECT COUNT(*) FROM sms_message";
 const PARKED: &str = "SELECT COUNT(*) FROM consign_parked_delivery";
-/// For how many seconds the oldest delivery has waited. After three of them each would have been dead.
+/// The age of the oldest parked delivery, in seconds. Without the pause, a delivery would be dead-lettered
+/// after 3 s.
 const WAITED: &str = "SELECT MAX(TIMESTAMPDIFF(SECOND, parked_at, NOW(6))) FROM consign_parked_delivery";
 
-/// A consumer of orders that writes a message for each, without anything that would hide a second one.
+/// A consumer that inserts one row per order. The table has no unique key that could hide a duplicate.
 struct Shop {
     world: World,
     config: PathBuf,
@@ -62,22 +63,24 @@ impl Shop {
         self.world.eventually(SOON, what, async || self.world.number(query).await >= least).await;
     }
 
-    /// Two processes refuse everything, one of them is restarted, and nobody dies meanwhile.
+    /// Runs two failing consumers and restarts one of them. No delivery may be dead-lettered meanwhile.
     async fn outlast(&self) -> [Child; 2] {
         let mut consumers = [self.consume(), self.consume()];
-        self.until("both have had their tries", WAITED, 5).await;
+        self.until("both consumers have used up their attempts", WAITED, 5).await;
         consumers[0].terminate();
         assert!(consumers[0].wait(SOON).await.success(), "{}", consumers[0].log());
         consumers[0] = self.consume();
-        self.until("the new one has had its tries", WAITED, 12).await;
+        self.until("the restarted consumer has used up its attempts", WAITED, 12).await;
         assert_eq!(self.world.number(DEAD).await, 0);
         consumers
     }
 
-    /// Everything is applied once.
+    /// Asserts that every order is eventually applied once.
     async fn recovers(&self) {
-        self.until("all are applied", MESSAGES, ORDERS).await;
-        self.world.eventually(SOON, "nothing waits", async || self.world.number(PARKED).await == 0).await;
+        self.until("all orders are applied", MESSAGES, ORDERS).await;
+        self.world
+            .eventually(SOON, "no delivery is parked", async || self.world.number(PARKED).await == 0)
+            .await;
         let orders = "SELECT COUNT(DISTINCT order_id) FROM sms_message";
         let found = [MESSAGES, orders, DEAD].map(|query| self.world.number(query));
         assert_eq!(futures_util::future::join_all(found).await, [ORDERS, ORDERS, 0]);
@@ -93,9 +96,9 @@ impl Shop {
 const INSERT: &str =
     "INSERT INTO sms_message (order_id, user_id, event_type) VALUES (:order, :user_id, :event_type)";
 
-/// Issue 19, kind 6: the program is deployed before its migration.
+/// The consumer is deployed before its schema migration.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_column_costs_no_delivery_and_all_are_applied_once_it_is_there() {
+async fn deliveries_wait_for_a_missing_column() {
     let statement = "INSERT INTO sms_message (order_id, user_id, event_type, sender) VALUES (:order, :user_id, :event_type, 'shop')";
     let shop = Shop::new("orderId", statement).await;
     shop.order_many("orderId").await;
@@ -110,14 +113,14 @@ async fn a_missing_column_costs_no_delivery_and_all_are_applied_once_it_is_there
     assert!(doctor.stdout.contains("deliveries-held") && doctor.code == 1, "{}", doctor.stdout);
     assert_eq!(shop.held().as_array().map(Vec::len), Some(0));
     assert!(!run(&["doctor"], &shop.config).stdout.contains("deliveries-held"));
-    // One that got few of them may not have noticed.
+    // A process that received only a few messages may not have paused.
     let paused = |consumer: &Child| consumer.log().contains("consumer paused because messages");
     assert!(consumers.iter().any(paused), "{}", consumers[1].log());
 }
 
-/// The same for business rows that a migration has yet to make: each statement works, and changes nothing.
+/// The statement succeeds but changes no row, because a data migration has not run yet.
 #[tokio::test(flavor = "multi_thread")]
-async fn missing_business_rows_cost_no_delivery() {
+async fn deliveries_wait_for_missing_business_rows() {
     let statement = "INSERT INTO sms_message (order_id, user_id, event_type) SELECT :order, user_id, :event_type FROM points_account WHERE user_id = :user_id";
     let shop = Shop::new("orderId", statement).await;
     shop.order_many("orderId").await;
@@ -130,7 +133,7 @@ async fn missing_business_rows_cost_no_delivery() {
     shop.recovers().await;
 }
 
-/// The same for a payload's new form, which the sender's new release gives to all of them.
+/// A new release of the producer changes the format of every payload.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payload_of_a_new_release_waits_for_the_config_that_reads_it() {
     let shop = Shop::new("orderId", INSERT).await;
@@ -148,7 +151,7 @@ async fn a_payload_of_a_new_release_waits_for_the_config_that_reads_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_bad_delivery_among_good_ones_is_put_aside_after_its_attempts() {
+async fn one_bad_delivery_among_good_ones_is_dead_lettered() {
     let shop = Shop::new("orderId", INSERT).await;
     shop.world.run("ALTER TABLE sms_message ADD CONSTRAINT known CHECK (user_id <> 13)").await;
     let _consumer = shop.consume();
@@ -156,34 +159,35 @@ async fn one_bad_delivery_among_good_ones_is_put_aside_after_its_attempts() {
         shop.order("orderId", order, if order == 13 { 13 } else { 7 }).await;
     }
 
-    shop.until("the bad one is dead", DEAD, 1).await;
-    shop.until("the others are applied", MESSAGES, 19).await;
+    shop.until("the invalid delivery is dead-lettered", DEAD, 1).await;
+    shop.until("the other deliveries are applied", MESSAGES, 19).await;
 
     let attempts = "SELECT attempts FROM consign_dead_delivery WHERE business_key = 'order:13'";
     assert_eq!((shop.world.number(attempts).await, shop.world.number(DEAD).await), (2, 1));
     assert_eq!(shop.world.number(PARKED).await, 0);
 }
 
-/// Alone on a quiet queue, nobody can know whose fault it is. Operators see it wait.
+/// Without other traffic, the consumer cannot distinguish a poison message from a systemic failure.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bad_delivery_on_a_quiet_queue_waits_until_another_one_was_applied() {
     let shop = Shop::new("orderId", INSERT).await;
     shop.world.run("ALTER TABLE sms_message ADD CONSTRAINT known CHECK (user_id <> 13)").await;
     let _consumer = shop.consume();
     shop.order("orderId", 1, 13).await;
-    shop.until("it has had its tries", WAITED, 12).await;
+    shop.until("the delivery has used up its attempts", WAITED, 12).await;
 
     let (held, doctor) = (shop.held(), run(&["doctor"], &shop.config));
     assert_eq!((shop.world.number(DEAD).await, &held[0]["deliveries"]), (0, &1.into()), "{held}");
     assert!(doctor.stdout.contains("delivery-held"), "{}", doctor.stdout);
     shop.order("orderId", 2, 7).await;
 
-    shop.until("it is dead", DEAD, 1).await;
+    shop.until("the delivery is dead-lettered", DEAD, 1).await;
     assert_eq!((shop.world.number(MESSAGES).await, shop.world.number(PARKED).await), (1, 0));
     assert!(!run(&["doctor"], &shop.config).stdout.contains("delivery-held"));
 }
 
-/// Issue 19, kind 7: during a deployment both releases read the queue, and the old one does not know how the new one compares.
+/// During a deployment both releases read the queue, and the old release does not know the new comparison
+/// version.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_marker_of_a_newer_release_is_left_to_that_release_and_stops_nothing() {
     let shop = Shop::new("orderId", INSERT).await;
@@ -195,7 +199,7 @@ async fn a_marker_of_a_newer_release_is_left_to_that_release_and_stops_nothing()
     for order in 1..=5 {
         shop.order("orderId", order, 7).await;
     }
-    shop.until("the new release applies", MESSAGES, 5).await;
+    shop.until("the new release applies its orders", MESSAGES, 5).await;
     new.terminate();
     assert!(new.wait(SOON).await.success(), "{}", new.log());
 
@@ -203,12 +207,14 @@ async fn a_marker_of_a_newer_release_is_left_to_that_release_and_stops_nothing()
     for order in 1..=8 {
         shop.order("orderId", order, 7).await;
     }
-    shop.until("the old release applies what it can", MESSAGES, 8).await;
-    shop.until("and leaves the others", PARKED, 5).await;
+    shop.until("the old release applies the new orders", MESSAGES, 8).await;
+    shop.until("the old release parks the duplicates", PARKED, 5).await;
     let _new = start();
 
     shop.world
-        .eventually(SOON, "the new one takes them", async || shop.world.number(PARKED).await == 0)
+        .eventually(SOON, "the new release processes the parked deliveries", async || {
+            shop.world.number(PARKED).await == 0
+        })
         .await;
     let conflicts = "SELECT COUNT(*) FROM consign_conflict";
     let found = [MESSAGES, DEAD, conflicts].map(|query| shop.world.number(query));

@@ -1,4 +1,5 @@
-//! A producer that sets no message id. consign's own client insists on one, so this speaks the few frames itself.
+//! A minimal AMQP producer that sets no message id. It writes raw frames, because consign's client requires
+//! an id.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -7,7 +8,7 @@ const METHOD: u8 = 1;
 const HEADER: u8 = 2;
 const BODY: u8 = 3;
 
-/// Publishes a body with nothing but its type, and waits until the broker has it.
+/// Publishes a body with only a content type, and waits until the broker has queued it.
 pub async fn publish(url: &str, queue: &str, content_type: &str, body: &[u8]) {
     let (_, address) = url.split_once('@').expect("a user in the url");
     let (address, _) = address.split_once('/').expect("a virtual host in the url");
@@ -33,7 +34,7 @@ pub async fn publish(url: &str, queue: &str, content_type: &str, body: &[u8]) {
     if !body.is_empty() {
         send(&mut broker, BODY, 1, body).await;
     }
-    // The answer to this comes after the message is in its queue.
+    // The broker replies to this channel close after it has queued the message.
     send(&mut broker, METHOD, 1, &method(20, 40, &[0, 200, 0, 0, 0, 0, 0])).await;
     read(&mut broker).await;
 }

@@ -1,14 +1,14 @@
-//! A queue whose owners let the broker repeat what was rejected: it waits in a second queue and comes back.
+//! An existing queue with a broker-side retry loop: rejected messages wait in a second queue and then return.
 
 use consign_amqp::{FieldTable, QueueDeclaration};
 
 use crate::harness::{Broker, Child, World, connect, url};
 use crate::post::{Post, SOON, beginning, must, store_url, write};
 
-/// T19, rabbitmq/rabbitmq-server#1061, celery/celery#9867: messages went round without an end, or were lost on the way.
+/// rabbitmq/rabbitmq-server#1061, celery/celery#9867: messages looped forever or were lost in such a loop.
 #[tokio::test(flavor = "multi_thread")]
-async fn refused_deliveries_wait_in_the_database_and_never_enter_the_ring() {
-    // Whatever gets into the second queue is still there at the end.
+async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
+    // With this TTL, any message that enters the retry queue is still there when the test ends.
     const HOUR: i32 = 3_600_000;
     let world = World::migrated_on(Broker::RabbitMq4).await;
     let (tasks, waiting) = (format!("{}-points", world.name), format!("{}-dead", world.name));
@@ -19,7 +19,7 @@ async fn refused_deliveries_wait_in_the_database_and_never_enter_the_ring() {
     let returning = leads_to(&tasks).with("x-message-ttl", HOUR);
     channel.queue_declare(&tasks, &QueueDeclaration::durable(leads_to(&waiting))).await.unwrap();
     channel.queue_declare(&waiting, &QueueDeclaration::durable(returning)).await.unwrap();
-    // The early one has attempts enough to outlast a late account.
+    // Allow enough attempts for the `early` message to wait until its account exists.
     let config = format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{}\"\n\
          queue = [{{ name = \"{tasks}\", type = \"classic\", external = true }}]\n\n\
@@ -41,12 +41,16 @@ async fn refused_deliveries_wait_in_the_database_and_never_enter_the_ring() {
     post.send(&tasks, "good", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
 
     let waits = "SELECT COUNT(*) FROM consign_parked_delivery WHERE message_id = 'early'";
-    world.eventually(SOON, "the early one waits", async || world.number(waits).await == 1).await;
+    world.eventually(SOON, "the early message is parked", async || world.number(waits).await == 1).await;
     world.run("INSERT INTO points_account VALUES (70, 0)").await;
     let points = "SELECT SUM(points) FROM points_account";
-    world.eventually(SOON, "both are applied", async || world.number(points).await == 20).await;
+    world
+        .eventually(SOON, "both valid messages are applied", async || world.number(points).await == 20)
+        .await;
     let dead = "SELECT COUNT(*) FROM consign_dead_delivery WHERE message_id = 'broken'";
-    world.eventually(SOON, "the broken one is put aside", async || world.number(dead).await == 1).await;
+    world
+        .eventually(SOON, "the invalid message is dead-lettered", async || world.number(dead).await == 1)
+        .await;
     consumer.terminate();
     assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
     assert_eq!((post.ready(&tasks).await, post.ready(&waiting).await), (0, 0));

@@ -1,13 +1,13 @@
-//! How other programs end a process.
+//! Shutdown signals as other programs send them.
 
 use consign_conformance::proxy::{Direction, Flow};
 
 use crate::harness::{Child, World};
 use crate::post::{SOON, must};
 
-/// `timeout 10 consign relay` signals the relay, and within a millisecond the whole group that it is in.
+/// `timeout 10 consign relay` signals the relay and, within a millisecond, its whole process group.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_signal_that_is_sent_twice_at_once_asks_for_one_drain() {
+async fn two_simultaneous_signals_start_one_drain() {
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
     let config = world.config().broker(through).write("twice.toml");
@@ -15,12 +15,13 @@ async fn a_signal_that_is_sent_twice_at_once_asks_for_one_drain() {
     let mut relay = Child::start("relay", &config, &[]);
     let connected = async || relay.log().contains("destination is available");
     world.eventually(SOON, "the relay is connected", connected).await;
-    // What is in flight keeps the drain from ending at once.
+    // An in-flight publish keeps the drain from finishing immediately.
     proxy.set(Direction::ToClient, Flow::Hold);
     world.insert("e-1", "OrderPaid", "{}").await;
-    world.eventually(SOON, "the event is on its way", async || world.count("SENDING").await == 1).await;
+    world.eventually(SOON, "the event is SENDING", async || world.count("SENDING").await == 1).await;
 
-    // A frozen process gets both at once, however slow this test is. Two of one kind would be one.
+    // Freeze the relay so that both signals arrive together. They must differ, because the kernel merges
+    // equal signals.
     relay.stop();
     relay.terminate();
     relay.interrupt();

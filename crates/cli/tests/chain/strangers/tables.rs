@@ -1,11 +1,11 @@
-//! The program on an outbox as its owner made it, from the first look to the message.
+//! Outbox tables that an application created: custom statuses, a missing index, and partitions.
 
 use serde_json::Value;
 
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, catch_all, must, run, write};
 
-/// As in a hosted blog: the waiting rows are `pending`.
+/// An outbox like that of the Ghost blog platform, where waiting rows have the status `pending`.
 const GHOST: &str = "DROP TABLE outbox_event;
     CREATE TABLE outbox_event (event_id VARCHAR(64) NOT NULL PRIMARY KEY, aggregate_id VARCHAR(64) NULL,
         event_type VARCHAR(50) NOT NULL, payload LONGTEXT NOT NULL, status VARCHAR(20) NOT NULL DEFAULT 'pending',
@@ -14,9 +14,10 @@ const GHOST: &str = "DROP TABLE outbox_event;
         created_at DATETIME(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6), KEY due (status, available_at, event_id));
     INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('m-1', 'MemberCreated', '{\"member\":1}')";
 
-/// T03, `TryGhost/Ghost#25286`, `#30691`: relay, `status` and `doctor` had nothing to say about rows that nobody sent.
+/// `TryGhost/Ghost#25286`, `#30691`. The relay, `status` and `doctor` must report rows that no relay will
+/// claim.
 #[tokio::test(flavor = "multi_thread")]
-async fn rows_under_a_word_of_the_application_are_named_everywhere_and_sent_once_it_is_mapped() {
+async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
     let world = World::unmigrated().await;
     world.run(GHOST).await;
     let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
@@ -25,7 +26,7 @@ async fn rows_under_a_word_of_the_application_are_named_everywhere_and_sent_once
 
     let relay = Child::start("relay", &config, &[]);
     world
-        .eventually(SOON, "the relay names the row", async || relay.log().contains("no relay claims 1 row"))
+        .eventually(SOON, "the relay logs the row", async || relay.log().contains("no relay claims 1 row"))
         .await;
     drop(relay);
     let status = run(&["status", "--json"], &config);
@@ -39,7 +40,7 @@ async fn rows_under_a_word_of_the_application_are_named_everywhere_and_sent_once
     let doctor = run(&["doctor"], &config);
     assert!(doctor.code == 1 && doctor.stdout.contains(named), "{}", doctor.stdout);
 
-    // As the finding says.
+    // Follow the fix of the finding.
     let mapped = catch_all(&world, &url(Broker::RabbitMq), "");
     let mapped = format!("{mapped}\n[[outbox]]\nstatuses = {{ NEW = \"pending\", SENT = \"done\" }}\n");
     let config = write(&world, "mapped.toml", &mapped);
@@ -50,7 +51,7 @@ async fn rows_under_a_word_of_the_application_are_named_everywhere_and_sent_once
     assert!(doctor.code == 0 && !doctor.stdout.contains("no relay claims"), "{}", doctor.stdout);
 }
 
-/// T11: 150,000 rows waited behind a claim that sorts them all, and only `doctor` said why.
+/// Without the index, each claim sorts the whole backlog. The relay must warn about that, as `doctor` does.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_says_that_its_table_lacks_the_index() {
     let world = World::unmigrated().await;
@@ -59,11 +60,15 @@ async fn a_relay_says_that_its_table_lacks_the_index() {
 
     let relay = Child::start("relay", &config, &[]);
 
-    world.eventually(SOON, "it says so", async || relay.log().contains("no index on status")).await;
+    world
+        .eventually(SOON, "the relay logs the missing index", async || {
+            relay.log().contains("no index on status")
+        })
+        .await;
     assert!(relay.log().contains("run `consign migrate`"), "{}", relay.log());
 }
 
-/// By month, so that old events go with their partition. The server then wants the date in every unique key.
+/// An outbox partitioned by month. MySQL then requires the partition column in every unique key.
 const PARTITIONED: &str = "DROP TABLE outbox_event;
     CREATE TABLE outbox_event (event_id VARCHAR(64) NOT NULL, aggregate_id VARCHAR(64) NULL,
         event_type VARCHAR(50) NOT NULL, payload LONGTEXT NOT NULL, status VARCHAR(20) NOT NULL DEFAULT 'NEW',
@@ -78,9 +83,9 @@ const PARTITIONED: &str = "DROP TABLE outbox_event;
     INSERT INTO outbox_event (event_id, event_type, payload, available_at, created_at) VALUES
         ('e-1', 'OrderPaid', '{}', '2026-01-15', '2026-01-15'), ('e-2', 'OrderPaid', '{}', '2026-02-15', '2026-02-15')";
 
-/// T13, Particular/NServiceBus.NHibernate#319.
+/// Particular/NServiceBus.NHibernate#319.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_partitioned_outbox_is_sent_whole_and_may_lose_its_oldest_partition() {
+async fn a_partitioned_outbox_works_and_survives_a_dropped_partition() {
     let world = World::unmigrated().await;
     world.run(PARTITIONED).await;
     let config = write(&world, "partitioned.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
@@ -94,7 +99,7 @@ async fn a_partitioned_outbox_is_sent_whole_and_may_lose_its_oldest_partition() 
 
     world.run("ALTER TABLE outbox_event DROP PARTITION january").await;
     world.insert("e-4", "OrderPaid", "{}").await;
-    world.eventually(SOON, "it goes on", async || world.count("SENT").await == 3).await;
+    world.eventually(SOON, "the relay sends the next event", async || world.count("SENT").await == 3).await;
 
     let post = Post::open(Broker::RabbitMq).await;
     let mut sent: Vec<_> =

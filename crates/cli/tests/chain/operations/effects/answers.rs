@@ -13,7 +13,8 @@ use crate::operations::site::{Site, drain};
 use crate::post::SOON;
 use crate::web::Client;
 
-/// Answers `{"say":"403 blocked"}` with that status and body, and everything with 500 while it is `down`.
+/// Starts a provider that responds to `{"say":"403 blocked"}` with that status and body, or with 500 while
+/// `down` is set.
 async fn provider(down: Arc<AtomicBool>) -> SocketAddr {
     async fn answer(mut stream: TcpStream, down: Arc<AtomicBool>) -> std::io::Result<()> {
         let mut request = Vec::new();
@@ -37,7 +38,7 @@ async fn provider(down: Arc<AtomicBool>) -> SocketAddr {
     address
 }
 
-/// Events of the type `hook` go to the provider, under the harshest retry policy.
+/// Routes the event type `hook` to the provider, with the strictest retry policy.
 async fn configure(site: &Site, down: &Arc<AtomicBool>) {
     let at = provider(Arc::clone(down)).await;
     let section = format!(
@@ -66,7 +67,7 @@ fn count(condition: &str) -> String {
     format!("SELECT COUNT(*) FROM outbox_event WHERE {condition}")
 }
 
-async fn failing_events_end_while_the_others_are_sent(mode: &str) {
+async fn failing_events_go_dead_while_others_are_sent(mode: &str) {
     let site = Site::on_mysql_and_rabbitmq().await;
     configure(&site, &Arc::default()).await;
     site.config_with("consign.toml", |text| {
@@ -98,18 +99,18 @@ async fn failing_events_end_while_the_others_are_sent(mode: &str) {
             "{answer}"
         );
     }
-    assert!(!relay.log().contains("oops"), "a body is in the log");
+    assert!(!relay.log().contains("oops"), "a response body must not be logged");
     drain(relay).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn failing_events_end_while_the_others_are_sent_in_every_mode() {
-    let run = failing_events_end_while_the_others_are_sent;
+async fn failing_events_go_dead_while_others_are_sent_in_every_mode() {
+    let run = failing_events_go_dead_while_others_are_sent;
     tokio::join!(run("competing"), run("ordered"), run("exclusive"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outage_shows_in_the_rows_and_the_gauge_and_only_declines_end_afterwards() {
+async fn an_outage_is_reported_and_only_declined_calls_go_dead() {
     let (site, down) = (Site::on_sqlite_and_embedded().await, Arc::new(AtomicBool::new(true)));
     configure(&site, &down).await;
     site.configure("[dashboard]\nlisten = '127.0.0.1:0'");

@@ -1,4 +1,4 @@
-//! Who is talked to, and with what: the guard, TLS in both directions, secrets that change.
+//! Security of HTTP calls: the address allowlist, mutual TLS and secret rotation.
 
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +16,8 @@ use crate::harness::Child;
 use crate::operations::site::{Site, drain};
 use crate::post::{SOON, run};
 
-/// TLS before the stub, as `localhost`, for clients that show the same certificate. Gives its port.
+/// Starts a mutual TLS proxy for `localhost` in front of the stub, and returns its port. Both sides use one
+/// certificate.
 async fn front(stub: &Stub, folder: &Path) -> u16 {
     let making = "req -x509 -newkey ed25519 -nodes -keyout own.key -out own.pem -subj /CN=test \
                   -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE -config /dev/null";
@@ -50,7 +51,7 @@ async fn front(stub: &Stub, folder: &Path) -> u16 {
                             .await
                             .map(drop)
                     }
-                    // A reset could overtake the alert.
+                    // Keep reading, because a TCP reset could reach the client before the TLS alert.
                     Err((_, mut client)) => {
                         tokio::io::copy(&mut client, &mut tokio::io::sink()).await.map(drop)
                     }
@@ -62,7 +63,7 @@ async fn front(stub: &Stub, folder: &Path) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_leaves_only_for_whom_the_config_names_and_with_its_latest_secrets() {
+async fn requests_go_only_to_allowed_hosts_and_use_rotated_secrets() {
     const FILES: &str =
         "tls_ca_file = 'own.pem'\ntls_client_cert_file = 'own.pem'\ntls_client_key_file = 'own.key'";
     let site = Site::on_sqlite_and_embedded().await;
