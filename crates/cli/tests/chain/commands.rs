@@ -9,11 +9,11 @@ use crate::harness::{Broker, Child, World, url};
 use crate::post::{Ended, SOON, beginning, call, catch_all, cell, must, run, store_url, write};
 
 mod advice;
-mod away;
 mod checks;
-mod halves;
-mod looking;
+mod dry_run;
+mod one_sided;
 mod topologies;
+mod unavailable;
 
 /// Returns a minimal config of the points example, with the world's names.
 fn points(world: &World, broker: &str) -> String {

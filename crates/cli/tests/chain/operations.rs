@@ -5,7 +5,7 @@ mod conflicts;
 mod dashboard;
 mod dead;
 mod effects;
-mod neighbours;
+mod other_databases;
 mod purge;
 mod readiness;
 mod reconcile;

@@ -277,7 +277,7 @@ async fn only_rows_with_invalid_headers_go_dead() {
     assert!(!dead.contains("e-3"), "an empty text means no headers: {dead}");
 }
 
-mod strangers {
+mod header_limits {
     use super::*;
 
     /// Rejecting such a row must not block the relay's task for minutes.

@@ -1,6 +1,6 @@
 //! Insecure connections, readable secrets, log injection, memory limits and least-privilege accounts.
 
-mod strangers {
+mod hardening {
     use std::fs::{Permissions, set_permissions, write};
     use std::os::unix::fs::PermissionsExt;
     use std::path::Path;

@@ -9,8 +9,8 @@
 #[path = "../chain/harness.rs"]
 mod harness;
 mod inbox;
-mod losses;
 mod rocketmq;
+mod rocketmq_settings;
 mod servers;
 
 use std::time::Duration;

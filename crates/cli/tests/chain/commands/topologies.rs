@@ -1,6 +1,6 @@
 //! Topologies that other applications declared: all commands report the same findings, and the fixes work.
 
-mod strangers {
+mod external {
     use std::path::PathBuf;
 
     use consign_amqp::{ExchangeDeclaration, FieldTable, QueueDeclaration};

@@ -1,9 +1,5 @@
 //! A row or a delivery that violates a database constraint does not block the others.
 
-mod events;
-mod format1;
-mod format2;
-
 use std::time::Duration;
 
 use crate::harness::{Broker, Child, World, url};
@@ -17,7 +13,7 @@ const APPLICATION: &str = "ENUM('NEW','SENDING','SENT','FAILED') NOT NULL DEFAUL
 async fn prepared(status: &str) -> (World, std::path::PathBuf) {
     let world = World::migrated().await;
     world.run(&format!("ALTER TABLE outbox_event MODIFY status {status}")).await;
-    let config = write(&world, "losses.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
+    let config = write(&world, "constraints.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
     must(&["topology", "apply"], &config);
     (world, config)
 }

@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 
 use crate::harness::{Broker, Child, World, url};
+use crate::interop::producer;
 use crate::post::{SOON, beginning, must, store_url, write};
-use crate::strangers::producer;
 
 /// One framework's envelope for the message that customer 7 paid for order 1.
 struct Envelope {

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use crate::harness::{Broker, Child, World, url};
+use crate::interop::producer;
 use crate::post::{SOON, beginning, cell, must, run, store_url, write};
-use crate::strangers::producer;
 
 const TABLES: &str = "
 CREATE TABLE consumed_operation (consumer_name VARCHAR(64) NOT NULL, business_key VARCHAR(128) NOT NULL,
