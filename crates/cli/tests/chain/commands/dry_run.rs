@@ -40,14 +40,14 @@ async fn check_passes_a_correct_setup_and_consumes_nothing() {
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
     let queue = format!("{}-points", world.name);
     assert!(
-        output.stdout.contains(&format!("ok       points-award: reads {queue:?} of main\n")),
+        output.stdout.contains(&format!("ok       points-award: reads queue {queue:?} on main\n")),
         "{}",
         output.stdout
     );
     assert!(
         output
             .stdout
-            .contains("ok       points-award statement 1: takes 2 values; rows expected: exactly 1\n"),
+            .contains("ok       points-award statement 1: binds 2 values; rows expected: exactly 1\n"),
         "{}",
         output.stdout
     );

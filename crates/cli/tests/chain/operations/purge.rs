@@ -134,7 +134,7 @@ async fn purge_requires_a_target_and_an_age(site: Site) {
     let config = site.config_with("kept.toml", |text| format!("{text}\n[inbox]\nretention_days = 30\n"));
     let plan = run(&["purge", "--markers"], &config);
     assert_eq!(plan.code, 0, "{}", plan.stderr);
-    assert!(plan.stdout.starts_with("3 of 3 markers are older"), "{}", plan.stdout);
+    assert!(plan.stdout.starts_with("found 3 of 3 markers older than"), "{}", plan.stdout);
     assert!(plan.stderr.contains("--yes"), "{}", plan.stderr);
     let purged = run(&["purge", "--markers", "--yes"], &config);
     assert_eq!(purged.code, 0, "{}", purged.stderr);

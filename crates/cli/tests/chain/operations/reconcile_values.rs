@@ -265,7 +265,10 @@ async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(site: Si
     );
     let found = &checks[1]["discrepancies"];
     assert_eq!(lines(found, &["kind", "event_id", "place"]), ["different e-2 -", "missing e-3 -"]);
-    assert!(found[1]["detail"].as_str().unwrap().contains("no relay can publish it: headers"), "{found}");
+    assert!(
+        found[1]["detail"].as_str().unwrap().contains("no relay can publish it again: headers"),
+        "{found}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -200,7 +200,9 @@ async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
     assert_eq!(trace.matches("a retry could perform it twice").count(), 1, "{trace}");
     let trace = site.call(&["trace", "e-1"]).stdout;
     assert!(
-        !["no relay has taken", "no answer", "requeue"].iter().any(|wrong| trace.contains(wrong)),
+        !["no publish attempt is recorded", "no answer", "timed out waiting", "requeue"]
+            .iter()
+            .any(|wrong| trace.contains(wrong)),
         "{trace}"
     );
     drain(process).await;

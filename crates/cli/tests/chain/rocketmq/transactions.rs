@@ -155,7 +155,7 @@ async fn end(site: Site, mut relay: Child) {
 
 /// The points at which a producer is killed.
 const WINDOWS: [&str; 2] =
-    ["half message sent, local transaction open", "local transaction committed, broker not told"];
+    ["half message sent, local transaction open", "local transaction committed, broker not notified"];
 
 /// Kills a producer between the half message and the COMMIT, and between the COMMIT and the end-transaction
 /// request. The producer is a child process that runs this same test, with the kill point in
