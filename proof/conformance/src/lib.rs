@@ -20,9 +20,9 @@
 pub mod broker;
 pub mod inbox;
 pub mod ordered;
-pub mod proxy;
 pub mod store;
-pub mod waiting;
+
+pub use consign_testkit::{proxy, waiting};
 
 /// Expands one behaviour per `#[test]`; the suites' own macros call it.
 #[doc(hidden)]

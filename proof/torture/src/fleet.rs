@@ -1,23 +1,15 @@
-//! The processes under torture: relays and consumers of the real program.
+//! The relay and consumer processes that a round injects faults into.
 
-use std::fs::File;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use rustix::process::{Pid, Signal, kill_process};
+use consign_testkit::process::{Process, Signal};
+use consign_testkit::waiting::{QUICKLY, poll};
 use serde::Serialize;
-use tokio::time::{Instant, sleep};
 
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// SIGABRT: how a process ends at a failpoint.
-const ABORT: i32 = 6;
-/// SIGKILL.
-const KILL: i32 = 9;
-
-/// What a process does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     Relay,
@@ -41,52 +33,42 @@ pub enum Mode {
     Exclusive,
 }
 
-/// Where the program and the configs are.
+/// The paths of the program and its configs.
 #[derive(Clone, Debug)]
 pub struct Paths {
     pub program: PathBuf,
     pub relay_config: PathBuf,
     pub consumer_config: PathBuf,
-    /// For logs.
+    /// The folder for log files.
     pub folder: PathBuf,
 }
 
-/// All processes; killed when dropped.
+/// All processes of a round. Dropping the fleet kills them.
 pub struct Fleet {
     paths: Paths,
     slots: Vec<Slot>,
     starts: u64,
     kills: u64,
-    /// Processes that ended by themselves, and how.
+    /// A description of each unexpected process exit.
     pub exits: Vec<String>,
 }
 
 struct Slot {
     role: Role,
-    process: Child,
+    process: Process,
     name: String,
-    log: PathBuf,
 }
 
 impl Slot {
-    /// How the process ended by itself, with its last words.
-    fn account(&self, status: ExitStatus) -> String {
-        let log = std::fs::read(&self.log).unwrap_or_default();
-        let log = String::from_utf8_lossy(&log);
-        let last = log.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("it said nothing");
+    /// Describes an unexpected exit, including the last log line.
+    fn describe_exit(&self, status: ExitStatus) -> String {
+        let log = self.process.log();
+        let last = log.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("(empty log)");
         format!("{}: {status}: {last}", self.role.command())
     }
 }
 
-impl Drop for Slot {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
 impl Fleet {
-    /// Starts this many of each.
     pub fn start(paths: Paths, relays: usize, consumers: usize) -> Result<Self> {
         let mut fleet = Self { paths, slots: Vec::new(), starts: 0, kills: 0, exits: Vec::new() };
         let relays = std::iter::repeat_n(Role::Relay, relays);
@@ -105,104 +87,88 @@ impl Fleet {
         };
         let name = format!("{}-{}", role.command(), self.starts);
         let log = self.paths.folder.join(format!("{name}.log"));
-        let output = File::create(&log).with_context(|| format!("cannot make {}", log.display()))?;
         let mut command = Command::new(&self.paths.program);
         command.arg(role.command()).arg("--config").arg(config).env("CONSIGN__RELAY__NAME", &name);
-        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
         if let Some(point) = failpoint {
             command.env("CONSIGN_FAILPOINTS", point);
         }
-        let started = command.spawn();
+        let started = Process::spawn(&mut command, log);
         let process = started.with_context(|| format!("cannot start {}", self.paths.program.display()))?;
-        Ok(Slot { role, process, name, log })
+        Ok(Slot { role, process, name })
     }
 
-    /// The slots of a role.
+    /// Returns the slots of the processes with this role.
     pub fn slots(&self, role: Role) -> Vec<usize> {
         (0..self.slots.len()).filter(|&slot| self.slots[slot].role == role).collect()
     }
 
-    /// The slot of the relay of this name, which it has from its start.
+    /// Returns the slot of the relay with this name. A relay's name starts with the name that it was given at startup.
     pub fn slot_of(&self, relay: &str) -> Option<usize> {
         self.slots.iter().position(|slot| relay.starts_with(&format!("{}-", slot.name)))
     }
 
-    /// Processes killed by signal or at a failpoint so far.
+    /// Returns the number of processes that were killed by a signal or at a failpoint.
     pub fn kills(&self) -> u64 {
         self.kills
     }
 
-    /// SIGKILL, and a new process in its place, which ends at a failpoint if one is given.
+    /// Kills the process in a slot and starts a replacement, which aborts at `failpoint` if one is given.
     pub fn replace(&mut self, slot: usize, failpoint: Option<&str>) -> Result<()> {
         let role = self.slots[slot].role;
         let old = &mut self.slots[slot];
-        old.process.kill()?;
-        let status = old.process.wait()?;
-        if status.signal() == Some(KILL) {
+        let status = old.process.kill().context("cannot kill a process")?;
+        if status.signal() == Some(Signal::KILL.as_raw()) {
             self.kills += 1;
         } else {
-            self.exits.push(old.account(status));
+            self.exits.push(old.describe_exit(status));
         }
         self.slots[slot] = self.spawn(role, failpoint)?;
         Ok(())
     }
 
-    /// Waits until the process in the slot says that it runs; whether it did before the deadline.
+    /// Returns whether the process in a slot logs that it is running before `deadline`.
     pub async fn came_up(&self, slot: usize, deadline: Duration) -> Result<bool> {
-        let end = Instant::now() + deadline;
-        while !String::from_utf8_lossy(&std::fs::read(&self.slots[slot].log)?).contains(" running ") {
-            if Instant::now() >= end {
-                return Ok(false);
-            }
-            sleep(LOOK_EVERY).await;
-        }
-        Ok(true)
+        let running = async || self.slots[slot].process.log().contains(" running ").then_some(());
+        Ok(poll(deadline, 2 * QUICKLY, running).await.is_some())
     }
 
-    /// Sends a signal to one process.
     pub fn signal(&self, slot: usize, signal: Signal) -> Result<()> {
-        Ok(kill_process(Pid::from_child(&self.slots[slot].process), signal)?)
+        Ok(self.slots[slot].process.signal(signal)?)
     }
 
-    /// Waits until the process in the slot ends, and starts a new one in its place; `None` when it still runs.
+    /// Waits for the process in a slot to exit and starts a replacement. Returns `None` if it is still running at
+    /// `deadline`.
     pub async fn ended(&mut self, slot: usize, deadline: Duration) -> Result<Option<ExitStatus>> {
-        let end = Instant::now() + deadline;
-        loop {
-            if let Some(status) = self.slots[slot].process.try_wait()? {
-                let role = self.slots[slot].role;
-                self.slots[slot] = self.spawn(role, None)?;
-                return Ok(Some(status));
-            }
-            if Instant::now() >= end {
-                return Ok(None);
-            }
-            sleep(LOOK_EVERY).await;
+        let status = self.slots[slot].process.exit_within(deadline).await;
+        if status.is_some() {
+            self.slots[slot] = self.spawn(self.slots[slot].role, None)?;
         }
+        Ok(status)
     }
 
-    /// The same for a process that must end at its failpoint; whether it did.
+    /// Like [`Fleet::ended`], for a process that must abort at its failpoint. Returns whether it exited in time.
     pub async fn aborted(&mut self, slot: usize, deadline: Duration) -> Result<bool> {
         let Some(status) = self.ended(slot, deadline).await? else { return Ok(false) };
-        if status.signal() != Some(ABORT) {
-            bail!("the process did not end at its failpoint: {status}");
+        if status.signal() != Some(Signal::ABORT.as_raw()) {
+            bail!("the process exited without reaching its failpoint: {status}");
         }
         self.kills += 1;
         Ok(true)
     }
 
-    /// Kills everything, for good.
+    /// Kills all processes without restarting them.
     pub fn stop(&mut self) -> Result<()> {
         self.tend()?;
         self.slots.clear();
         Ok(())
     }
 
-    /// Starts anew what ended by itself, as a supervisor would, and notes it.
+    /// Records and restarts processes that exited unexpectedly, as a supervisor would.
     pub fn tend(&mut self) -> Result<()> {
         for slot in 0..self.slots.len() {
-            if let Some(status) = self.slots[slot].process.try_wait()? {
+            if let Some(status) = self.slots[slot].process.status() {
                 let ended = &self.slots[slot];
-                self.exits.push(ended.account(status));
+                self.exits.push(ended.describe_exit(status));
                 self.slots[slot] = self.spawn(ended.role, None)?;
             }
         }

@@ -9,13 +9,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Result;
+use consign_testkit::random::Random;
 use sqlx::mysql::{MySql, MySqlPool};
 use sqlx::{QueryBuilder, query_scalar};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
-
-use crate::random::Random;
 
 const WRITERS: usize = 4;
 /// Events of one transaction at most.

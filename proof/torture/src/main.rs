@@ -12,7 +12,6 @@ mod fault;
 mod fleet;
 mod load;
 mod place;
-mod random;
 mod round;
 mod servers;
 mod stage;
@@ -24,12 +23,12 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
 use clap::Parser;
+use consign_testkit::random::{Random, random_bytes};
 use serde_json::json;
 
 use fault::{Entry, FAULTS, Place};
 use fleet::Mode;
 use place::{Impossible, Ready};
-use random::Random;
 use round::{Plan, Report};
 
 /// All faults strike once for so many events.
@@ -88,7 +87,7 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     let faults = chosen(&arguments.only)?;
     let seed = match arguments.seed {
         Some(seed) => seed,
-        None => u64::from(getrandom::u32().map_err(|error| anyhow::anyhow!("no random bytes: {error}"))?),
+        None => u64::from(u32::from_le_bytes(random_bytes())),
     };
     let mut outcome = Outcome::default();
     for round in 0..arguments.rounds {

@@ -1,10 +1,11 @@
 //! Setting up the servers that the faults of a round need.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
+use consign_testkit::process::output;
 use tempfile::TempDir;
 
 use crate::fault::Place;
@@ -79,8 +80,15 @@ impl SmallDisk {
     fn mount() -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let path = folder.path().display().to_string();
-        call("mount", &["-t", "tmpfs", "-o", "size=800m,mode=755", "consign-torture", &path])
-            .context("a small file system cannot be mounted, which needs root")?;
+        output(Command::new("mount").args([
+            "-t",
+            "tmpfs",
+            "-o",
+            "size=800m,mode=755",
+            "consign-torture",
+            &path,
+        ]))
+        .context("a small file system cannot be mounted, which needs root")?;
         Ok(Self { folder })
     }
 
@@ -92,17 +100,8 @@ impl SmallDisk {
 impl Drop for SmallDisk {
     fn drop(&mut self) {
         // Lazily: the server has ended, and the kernel may not have let go of its last file.
-        if let Err(error) = call("umount", &["--lazy", &self.path().display().to_string()]) {
+        if let Err(error) = output(Command::new("umount").arg("--lazy").arg(self.path())) {
             eprintln!("torture: {error:#}");
         }
     }
-}
-
-fn call(program: &str, arguments: &[&str]) -> Result<()> {
-    let output = Command::new(program).args(arguments).stdin(Stdio::null()).output();
-    let output = output.with_context(|| format!("cannot run {program}"))?;
-    if !output.status.success() {
-        bail!("{program}: {}", String::from_utf8_lossy(&output.stderr).trim());
-    }
-    Ok(())
 }

@@ -5,13 +5,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use consign_testkit::random::Random;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use crate::audit::{self, Findings};
 use crate::fault::{Entry, Place};
 use crate::fleet::Mode;
-use crate::random::Random;
 use crate::stage::{Scenery, Stage};
 
 /// Everything committed must be there by then.

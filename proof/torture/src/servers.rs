@@ -1,11 +1,11 @@
-//! Power over the servers, by `cargo xtask services`: this program only says what is to happen to them.
+//! Controls the servers through `cargo xtask services`.
 
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
+use consign_testkit::process::output;
 use serde_json::Value;
-use tokio::process::Command;
 
 /// The database server.
 pub const MYSQL: &str = "mysql";
@@ -15,27 +15,27 @@ pub const RABBITMQ: &str = "rabbitmq4";
 pub const CLUSTER: [&str; 3] = ["rabbitmqc1", "rabbitmqc2", "rabbitmqc3"];
 
 const PORT_BASE: &str = "CONSIGN_SERVICES_PORT_BASE";
-/// As far as the ports of one set of servers reach.
-const PORTS_APART: u16 = 500;
+/// The distance between the port ranges of two sets of servers.
+const PORT_OFFSET: u16 = 500;
 
-/// The servers of this run; those that it started are ended by [`Servers::put_back`].
+/// The servers of a run. [`Servers::put_back`] stops those that the run started.
 #[derive(Debug)]
 pub struct Servers {
     runner: PathBuf,
-    /// Another set of servers than the usual one: its folder, and how far its ports are from the usual ones.
-    apart: Option<(PathBuf, u16)>,
+    /// The folder and port offset, if this is a separate set of servers.
+    separate: Option<(PathBuf, u16)>,
     started: Vec<&'static str>,
 }
 
 impl Servers {
-    /// Brings the servers up, by the task runner at `runner`.
+    /// Starts the servers, using the xtask program at `runner`.
     pub async fn raise(runner: PathBuf, names: &[&'static str]) -> Result<Self> {
-        Self { runner, apart: None, started: Vec::new() }.up(names).await
+        Self { runner, separate: None, started: Vec::new() }.up(names).await
     }
 
-    /// The same for a set of servers of its own, all of whose files are in `folder`.
+    /// Starts a separate set of servers that keeps all its files in `folder`.
     pub async fn raise_in(runner: PathBuf, names: &[&'static str], folder: PathBuf) -> Result<Self> {
-        Self { runner, apart: Some((folder, PORTS_APART)), started: Vec::new() }.up(names).await
+        Self { runner, separate: Some((folder, PORT_OFFSET)), started: Vec::new() }.up(names).await
     }
 
     async fn up(mut self, names: &[&'static str]) -> Result<Self> {
@@ -52,36 +52,31 @@ impl Servers {
         Ok(self)
     }
 
-    /// Runs `services` with these arguments; an error unless it succeeds.
+    /// Runs `cargo xtask services` with these arguments and returns its output.
     pub async fn run(&self, arguments: &[&str]) -> Result<String> {
         let mut command = Command::new(&self.runner);
-        command.arg("services").args(arguments).stdin(Stdio::null());
-        if let Some((folder, ports)) = &self.apart {
+        command.arg("services").args(arguments);
+        if let Some((folder, ports)) = &self.separate {
             let usual = std::env::var(PORT_BASE).ok().and_then(|text| text.parse::<u16>().ok());
             let base = usual.with_context(|| format!("{PORT_BASE} is not a port number"))?;
             command.env("CONSIGN_SERVICES_DIR", folder).env(PORT_BASE, (base + ports).to_string());
         }
-        let output =
-            command.output().await.with_context(|| format!("cannot run {}", self.runner.display()))?;
-        if !output.status.success() {
-            bail!("services {arguments:?}: {}: {}", output.status, String::from_utf8_lossy(&output.stderr));
-        }
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        Ok(tokio::task::spawn_blocking(move || output(&mut command)).await??)
     }
 
-    /// Where a server is.
     pub async fn url(&self, name: &str) -> Result<String> {
         let status = self.status(name).await?;
-        Ok(status["url"].as_str().context("services status gives a url")?.to_owned())
+        Ok(status["url"].as_str().context("`services status` printed no URL")?.to_owned())
     }
 
     async fn status(&self, name: &str) -> Result<Value> {
         let text = self.run(&["status", "--json", name]).await?;
-        let mut status: Value = serde_json::from_str(&text).context("services status gives JSON")?;
+        let mut status: Value =
+            serde_json::from_str(&text).context("`services status` printed invalid JSON")?;
         Ok(status[0].take())
     }
 
-    /// Ends what was started; what ran before goes on running.
+    /// Stops the servers that this run started. Servers that were already running stay up.
     pub async fn put_back(&self) -> Result<()> {
         if self.started.is_empty() {
             return Ok(());

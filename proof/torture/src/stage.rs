@@ -1,12 +1,15 @@
-//! Where a round takes place: a fresh database, an exchange with its queues, proxies, configs, processes, producers.
+//! The environment of one round: a new database, an exchange with queues, proxies, configs, processes and producers.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
-use consign_conformance::proxy::Proxy;
+use anyhow::{Context, Result, bail};
+use consign_testkit::process::output;
+use consign_testkit::proxy::Proxy;
+use consign_testkit::random::{Random, unique_suffix};
+use consign_testkit::servers::{address, with_address, with_database};
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlPoolOptions};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_as, query_scalar};
 use tempfile::TempDir;
@@ -14,20 +17,19 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::fleet::{Fleet, Mode, Paths};
 use crate::load::Load;
-use crate::random::Random;
 use crate::servers::{MYSQL, Servers};
 
-/// How long the servers may take for one answer.
-const ANSWER: Duration = Duration::from_secs(20);
-/// How long until everything committed has to be sent and applied, after the last fault was healed.
+/// The time limit for one database query.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
+/// The time after a fault ends within which every committed event must be sent and applied.
 const RECOVERY_LIMIT: Duration = Duration::from_mins(3);
-/// A recovery that takes longer tells what it waits for, as often.
-const SLOW: Duration = Duration::from_secs(20);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// The interval at which a slow recovery prints what it is still waiting for.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RELAYS: usize = 2;
 const CONSUMERS: usize = 2;
 
-/// The tables of the story. `effect` has no unique key on its number on purpose: a doubled effect would show.
+/// The application's tables. `effect.number` deliberately has no unique key, so that a duplicate effect is visible.
 pub const TABLES: &str = "
 CREATE TABLE purchase_order (number BIGINT UNSIGNED PRIMARY KEY, user_id BIGINT NOT NULL, amount BIGINT NOT NULL);
 CREATE TABLE ledger (number BIGINT UNSIGNED PRIMARY KEY, event_id VARCHAR(64) NOT NULL UNIQUE);
@@ -39,8 +41,8 @@ CREATE TABLE copy (
     id BIGINT PRIMARY KEY AUTO_INCREMENT, event_id VARCHAR(64) NOT NULL, body JSON NOT NULL,
     marked BOOL NOT NULL DEFAULT FALSE, KEY idx_event (event_id));";
 
-/// Events from a number on, up to another one, that are not yet sent and applied: how many by the status of their row. SENT
-/// is one that no consumer has applied.
+/// Counts, by outbox status, the events in a range of numbers that are not yet both sent and applied. A count under SENT
+/// means that no consumer has applied those events.
 const UNFINISHED: &str = "
 SELECT COALESCE(outbox_event.status, 'missing'), COUNT(*) FROM ledger
 LEFT JOIN outbox_event USING (event_id)
@@ -50,7 +52,7 @@ WHERE ledger.number >= ? AND ledger.number < ?
     AND (outbox_event.status IS NULL OR outbox_event.status <> 'SENT' OR consumed_operation.business_key IS NULL)
 GROUP BY outbox_event.status";
 
-const OWNER: &str = "SELECT CAST(relay AS BINARY) FROM consign_partition WHERE partition_count = 0";
+const LEADER: &str = "SELECT CAST(relay AS BINARY) FROM consign_partition WHERE partition_count = 0";
 
 /// The proxies between the processes and the servers.
 pub struct Network {
@@ -74,18 +76,17 @@ impl Network {
 /// The servers a round uses.
 #[derive(Clone, Debug)]
 pub struct Scenery {
-    /// Has the database.
+    /// The set of servers that hosts the database.
     pub store: Arc<Servers>,
     pub broker: Arc<Servers>,
-    /// The broker nodes that relays and consumers connect to; the audit uses that of the consumers.
+    /// The broker nodes that relays and consumers connect to, in that order. The audit uses the consumers' node.
     pub nodes: [&'static str; 2],
-    /// The file system of the database, when it is a small one.
+    /// The mount point of the database's file system, if the round uses a small disk.
     pub disk: Option<PathBuf>,
 }
 
-/// One round's world.
 pub struct Stage {
-    /// Database and exchange are called so.
+    /// The name of the database and the exchange.
     pub name: String,
     pub pool: MySqlPool,
     pub scenery: Scenery,
@@ -95,19 +96,19 @@ pub struct Stage {
     pub fleet: Fleet,
     pub load: Load,
     pub random: Random,
-    /// Servers killed by signal so far.
+    /// The number of servers killed so far.
     pub server_kills: u64,
     /// When the queues were declared.
     declared: Instant,
-    /// Events of the whole round.
+    /// The total number of events in the round.
     events: u64,
     folder: TempDir,
-    /// Events below this number were seen finished.
+    /// All events below this number are known to be sent and applied.
     finished: u64,
 }
 
 impl Stage {
-    /// Builds everything and starts the processes. `broker` is the server to use.
+    /// Creates the database, the queues and the configs, and starts the processes and producers.
     pub async fn set(
         scenery: &Scenery,
         program: &Path,
@@ -115,7 +116,7 @@ impl Stage {
         events: u64,
         mut random: Random,
     ) -> Result<Self> {
-        let name = format!("torture_{:012x}", fresh_name()?);
+        let name = format!("torture_{}", unique_suffix());
         let store_url = scenery.store.url(MYSQL).await?;
         let [relays, consumers] = scenery.nodes;
         let relays_url = scenery.broker.url(relays).await?;
@@ -123,37 +124,29 @@ impl Stage {
         let clustered = relays != consumers;
         let server: MySqlConnectOptions = store_url.parse()?;
         let server = server.timezone(None).disable_statement_logging();
-        let mut connection = server.connect().await.context("the database server does not answer")?;
+        let mut connection = server.connect().await.context("cannot connect to the database server")?;
         let create = format!("CREATE DATABASE {name} CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin");
         query(AssertSqlSafe(create)).execute(&mut connection).await?;
         connection.close().await?;
         let pool = MySqlPoolOptions::new()
             .max_connections(8)
-            .acquire_timeout(ANSWER)
+            .acquire_timeout(QUERY_TIMEOUT)
             .connect_lazy_with(server.database(&name));
         sqlx::raw_sql(TABLES).execute(&pool).await?;
 
-        let network =
-            Network::start(address(&store_url)?, address(&relays_url)?, address(&broker_url)?).await?;
+        let network = Network::start(address(&store_url), address(&relays_url), address(&broker_url)).await?;
         let folder = tempfile::tempdir()?;
-        let config = |file: &str, store: SocketAddr, broker: SocketAddr| {
+        let config = |file: &str, store: &Proxy, broker: &Proxy| {
+            let (store, broker) =
+                (with_address(&store_url, store.address()), with_address(&broker_url, broker.address()));
             let path = folder.path().join(file);
-            let text =
-                config(&name, &through(&store_url, store), &through(&broker_url, broker), clustered, mode);
+            let text = config(&name, &store, &broker, clustered, mode);
             std::fs::write(&path, text).map(|()| path)
         };
         let paths = Paths {
             program: program.to_owned(),
-            relay_config: config(
-                "relay.toml",
-                network.relays_store.address(),
-                network.relays_broker.address(),
-            )?,
-            consumer_config: config(
-                "consumer.toml",
-                network.consumers_store.address(),
-                network.consumers_broker.address(),
-            )?,
+            relay_config: config("relay.toml", &network.relays_store, &network.relays_broker)?,
+            consumer_config: config("consumer.toml", &network.consumers_store, &network.consumers_broker)?,
             folder: folder.path().into(),
         };
         run(program, &["migrate"], &paths.relay_config).await?;
@@ -179,55 +172,54 @@ impl Stage {
         })
     }
 
-    /// Waits until everything that was committed so far is sent and applied; gives the seconds that took.
+    /// Waits until every event committed so far is sent and applied. Returns the seconds that this took.
     pub async fn recovered(&mut self) -> Result<f64> {
         let started = Instant::now();
         let end = self.load.next_number();
-        let mut told = started;
+        let mut last_report = started;
         loop {
             self.fleet.tend()?;
             let unfinished = query_as::<_, (String, i64)>(UNFINISHED).bind(self.finished).bind(end);
-            let unfinished = timeout(ANSWER, unfinished.fetch_all(&self.pool)).await;
+            let unfinished = timeout(QUERY_TIMEOUT, unfinished.fetch_all(&self.pool)).await;
             if unfinished.as_ref().is_ok_and(|rows| rows.as_ref().is_ok_and(Vec::is_empty)) {
                 self.finished = end;
                 return Ok(started.elapsed().as_secs_f64());
             }
             if started.elapsed() > RECOVERY_LIMIT {
-                bail!("not everything was sent and applied {RECOVERY_LIMIT:?} after the fault was healed");
+                bail!("some events were still not sent and applied {RECOVERY_LIMIT:?} after the fault ended");
             }
-            if told.elapsed() > SLOW {
-                told = Instant::now();
+            if last_report.elapsed() > PROGRESS_INTERVAL {
+                last_report = Instant::now();
                 eprint!(" [after {} s: {unfinished:?}]", started.elapsed().as_secs());
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Returns when the broker has written down that it has the queues. RabbitMQ 4.0.5 that is killed in the second after it
-    /// declared a quorum queue does not find the queue's member again, and the queue never answers any more.
+    /// Waits until the broker has persisted the queue declarations. If RabbitMQ 4.0.5 is killed within a second of
+    /// declaring a quorum queue, it loses the queue's member, and the queue never responds again.
     pub async fn declaration_is_durable(&self) {
         const SETTLED: Duration = Duration::from_secs(10);
         sleep(SETTLED.saturating_sub(self.declared.elapsed())).await;
     }
 
-    /// The slot of the relay that owns the outbox, or owned it last.
+    /// Returns the slot of the current or most recent leader in exclusive mode.
     pub async fn owner(&self) -> Option<usize> {
-        let owner = query_scalar::<_, Option<Vec<u8>>>(OWNER).fetch_optional(&self.pool);
-        let name = timeout(ANSWER, owner).await.ok()?.ok()???;
+        let leader = query_scalar::<_, Option<Vec<u8>>>(LEADER).fetch_optional(&self.pool);
+        let name = timeout(QUERY_TIMEOUT, leader).await.ok()?.ok()???;
         self.fleet.slot_of(&String::from_utf8_lossy(&name))
     }
 
-    /// How many events of the round are still to be granted.
+    /// Returns the number of events of the round that have not been granted to producers yet.
     pub fn spare(&self) -> u64 {
         self.events.saturating_sub(self.load.granted())
     }
 
-    /// Keeps configs and logs beyond the end of this run, to be looked at.
+    /// Keeps the configs and logs after the run, and returns their folder.
     pub fn keep_folder(self) -> PathBuf {
         self.folder.keep()
     }
 
-    /// Takes the database away again.
     pub async fn drop_database(&self) -> Result<()> {
         query(AssertSqlSafe(format!("DROP DATABASE {}", self.name))).execute(&self.pool).await?;
         Ok(())
@@ -236,51 +228,20 @@ impl Stage {
 
 /// Runs a short command of the program.
 async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
-    let mut command = tokio::process::Command::new(program);
-    command.args(words).arg("--config").arg(config).stdin(std::process::Stdio::null());
-    let output = command.output().await.with_context(|| format!("cannot start {}", program.display()))?;
-    ensure!(
-        output.status.success(),
-        "consign {words:?} ended with {}: {}",
-        output.status,
-        String::from_utf8_lossy(&output.stderr)
-    );
+    let mut command = std::process::Command::new(program);
+    command.args(words).arg("--config").arg(config);
+    tokio::task::spawn_blocking(move || output(&mut command)).await??;
     Ok(())
-}
-
-fn fresh_name() -> Result<u64> {
-    let mut bytes = [0; 8];
-    getrandom::fill(&mut bytes).map_err(|error| anyhow::anyhow!("no random bytes: {error}"))?;
-    Ok(u64::from_le_bytes(bytes) >> 16)
-}
-
-/// The host and port in a url, and where they stand.
-fn authority(url: &str) -> Result<(usize, usize)> {
-    let scheme = url.find("://").context("a server's url has a scheme")? + 3;
-    let from = url[scheme..].find('@').map_or(scheme, |at| scheme + at + 1);
-    let to = url[from..].find('/').map_or(url.len(), |slash| from + slash);
-    Ok((from, to))
-}
-
-fn address(url: &str) -> Result<SocketAddr> {
-    let (from, to) = authority(url)?;
-    url[from..to].parse().with_context(|| format!("{} is no address", &url[from..to]))
-}
-
-/// The same url by way of a proxy.
-fn through(url: &str, proxy: SocketAddr) -> String {
-    let (from, to) = authority(url).expect("the url was taken apart before");
-    format!("{}{proxy}{}", &url[..from], &url[to..])
 }
 
 fn config(name: &str, store: &str, broker: &str, clustered: bool, mode: Mode) -> String {
     let mode = if mode == Mode::Exclusive { "exclusive" } else { "competing" };
-    // A classic queue is gone as long as its node is.
+    // A classic queue is unavailable while its node is down.
     let audit = if clustered { "quorum" } else { "classic" };
-    let (server, _) = store.rsplit_once('/').expect("the database url ends with a database");
+    let store = with_database(store, name);
     format!(
         r##"[store]
-url = "{server}/{name}"
+url = "{store}"
 
 [relay]
 mode = "{mode}"
@@ -304,7 +265,7 @@ type = "rabbitmq"
 url = "{broker}"
 exchange = {{ name = "{name}", type = "topic", durable = true }}
 
-# Consumers are killed here as often as a limit would take for a poisonous message.
+# Consumers are killed so often that a delivery limit would mistake healthy messages for poison messages.
 [[destination.main.queue]]
 name = "{name}-effects"
 type = "quorum"
@@ -334,20 +295,4 @@ bind.amount = {{ pointer = "/amount", type = "integer" }}
 sql = "INSERT INTO effect (number, user_id, amount) VALUES (:number, :user_id, :amount)"
 "##
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn url_by_way_of_a_proxy_keeps_all_but_the_address() {
-        let proxy = "127.0.0.1:4".parse().unwrap();
-
-        assert_eq!(
-            through("amqp://guest:guest@127.0.0.1:28074/%2f", proxy),
-            "amqp://guest:guest@127.0.0.1:4/%2f"
-        );
-        assert_eq!(through("mysql://root@127.0.0.1:28006/mysql", proxy), "mysql://root@127.0.0.1:4/mysql");
-    }
 }

@@ -15,6 +15,8 @@ struct Rule {
 /// What a client of a broker has no need of.
 const NOT_A_CLIENTS: &[&str] = &["consign", "consign-broker", "consign-core", "consign-store"];
 
+const TESTKIT: &str = "consign-testkit";
+
 const RULES: &[Rule] = &[
     Rule {
         package: "consign-core",
@@ -59,6 +61,11 @@ const RULES: &[Rule] = &[
     Rule { package: "consign-stub", never: &["consign*"], why: "a judge shares no code with whom it judges" },
     Rule { package: "consign-failpoint", never: &["consign*"], why: "every crate may have crash points" },
     Rule { package: "seeded-fuzz", never: &["consign*"], why: "every crate may have fuzz targets" },
+    Rule {
+        package: TESTKIT,
+        never: &["consign*"],
+        why: "test fixtures must not share code with the product they check",
+    },
     Rule {
         package: "consign-torture",
         never: &["consign", "consign-broker", "consign-core", "consign-filter", "consign-store"],
@@ -145,10 +152,14 @@ fn findings(package: &Value) -> Vec<String> {
     let manifest = manifest.strip_prefix(root.to_str().unwrap_or_default()).unwrap_or(manifest);
     let manifest = manifest.trim_start_matches('/');
     let dependencies = package["dependencies"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let names = dependencies.iter().filter_map(|dependency| dependency["name"].as_str());
-    names
-        .filter_map(|dependency| {
-            let why = why_not(name, dependency)?;
+    dependencies
+        .iter()
+        .filter_map(|entry| {
+            let dependency = entry["name"].as_str()?;
+            let ships_testkit =
+                dependency == TESTKIT && manifest.starts_with("crates/") && entry["kind"] != "dev";
+            let why =
+                why_not(name, dependency).or(ships_testkit.then_some("list it under [dev-dependencies]"))?;
             Some(format!("{manifest}:1: {name} must not depend on {dependency}: {why}"))
         })
         .collect()
@@ -209,6 +220,16 @@ mod tests {
         assert_eq!(["consign", "consign-store", "consign-broker", "consign-config"].map(found), [3, 3, 3, 3]);
         assert_eq!((found("consign-lab"), found("consign-cli")), (2, 0));
         assert_eq!(findings(&package("consign-lab", &["consign-sim"])).len(), 1);
+    }
+
+    #[test]
+    fn testkit_is_independent_and_only_a_dev_dependency_of_the_product() {
+        let mut store = package("consign-store", &[TESTKIT]);
+        assert!(findings(&store).is_empty());
+        store["dependencies"][0]["kind"] = Value::Null;
+
+        assert_eq!(findings(&store).len(), 1);
+        assert_eq!(findings(&package(TESTKIT, &["consign-core", "sqlx"])).len(), 1);
     }
 
     #[test]

@@ -6,11 +6,8 @@ use bytes::Bytes;
 use consign_amqp::{Connection, NotSent, Publication, Verdict};
 use tokio::time::Instant;
 
+use crate::peer::acked;
 use crate::peer::{Peer, ack, far, message, method, publishing, short_text, soon, stop_clock};
-
-fn acked(tag: u64) -> Verdict {
-    Verdict::Acked { tag: tag.try_into().unwrap() }
-}
 
 fn assert_unavailable(verdict: &Verdict, word: &str) {
     match verdict {

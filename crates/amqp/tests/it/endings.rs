@@ -6,14 +6,11 @@ use consign_amqp::{ChannelError, ClosedBy, Connection, NotSent, Verdict};
 use tokio::io::AsyncReadExt;
 use tokio::time::Instant;
 
+use crate::peer::acked;
 use crate::peer::{
     Listener, Tune, ack, close, connected, far, frame, message, method, publishing, returned, soon,
     stop_clock,
 };
-
-fn acked(tag: u64) -> Verdict {
-    Verdict::Acked { tag: tag.try_into().unwrap() }
-}
 
 fn is_unavailable(verdict: &Verdict) -> bool {
     matches!(verdict, Verdict::NotSent { reason: NotSent::Unavailable(_) })

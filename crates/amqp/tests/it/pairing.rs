@@ -3,6 +3,7 @@
 use consign_amqp::{NotSent, Publisher, Verdict};
 use tokio::task::JoinHandle;
 
+use crate::peer::acked;
 use crate::peer::{
     Peer, Tune, ack, connected, far, message, method, nack, publishing, returned, short_text, soon,
 };
@@ -18,10 +19,6 @@ async fn verdicts(waiting: Vec<JoinHandle<Verdict>>) -> Vec<Verdict> {
         verdicts.push(soon("a verdict", verdict).await.unwrap());
     }
     verdicts
-}
-
-fn acked(tag: u64) -> Verdict {
-    Verdict::Acked { tag: tag.try_into().unwrap() }
 }
 
 fn unroutable() -> Verdict {

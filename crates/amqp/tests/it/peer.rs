@@ -353,3 +353,7 @@ pub fn close(channel: u16, code: u16, text: &str) -> Vec<u8> {
     let (class, number) = if channel == 0 { (10, 50) } else { (20, 40) };
     method(channel, class, number, &[&code.to_be_bytes(), &short_text(text), &[0; 4]])
 }
+
+pub fn acked(tag: u64) -> consign_amqp::Verdict {
+    consign_amqp::Verdict::Acked { tag: tag.try_into().unwrap() }
+}

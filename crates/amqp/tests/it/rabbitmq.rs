@@ -9,20 +9,15 @@ use consign_amqp::{
     Channel, ChannelError, ConnectError, ConnectOptions, Connection, ConsumeOptions, ExchangeDeclaration,
     FieldTable, FieldValue, Properties, Publication, QueueDeclaration, Verdict,
 };
+use consign_testkit::servers::{environment, parsed};
+use consign_testkit::waiting::wait_until;
 
 use crate::peer::{PATIENCE, far, soon};
 
 const BROKERS: [&str; 2] = ["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL"];
 
-fn environment(variable: &str) -> String {
-    std::env::var(variable).unwrap_or_else(|_| {
-        panic!("{variable} is not set: start the test services and export their addresses")
-    })
-}
-
 fn options(variable: &str) -> ConnectOptions {
-    let options = environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
-    ConnectOptions { connection_timeout: PATIENCE, ..options }
+    ConnectOptions { connection_timeout: PATIENCE, ..parsed(variable) }
 }
 
 async fn connect(variable: &str) -> Connection {
@@ -279,12 +274,8 @@ fn fate(number: usize) -> Fate {
 }
 
 async fn ready_becomes(channel: &Channel, queue: &str, count: u32) {
-    soon(&format!("{count} ready messages"), async {
-        while channel.queue_declare_passive(queue).await.unwrap().messages != count {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await;
+    let ready = async || channel.queue_declare_passive(queue).await.unwrap().messages == count;
+    wait_until(&format!("{count} ready messages"), ready).await;
 }
 
 #[tokio::test]

@@ -1,23 +1,22 @@
 //! Events, publishes and receipts for the tests.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use consign_conformance::proxy::{Cut, Direction, Proxy};
 use consign_core::delivery::{Delivery, Receipt, ReceiptLost};
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::inbox::Failed;
 use consign_core::lease::Publish;
 use consign_core::outcome::Proof;
-use consign_core::ports::Source;
+use consign_core::ports::{Destination, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
+pub use consign_testkit::waiting::PATIENCE;
 use tokio::time::{Instant, timeout};
 
-/// No wait of a test is longer.
-pub const PATIENCE: Duration = Duration::from_mins(1);
-/// How long a publish may take when all is well.
+/// The deadline of a publish that is expected to succeed.
 pub const PUBLISH_WAIT: Duration = Duration::from_secs(45);
 
 pub fn event(id: impl Into<String>, payload: impl Into<Bytes>) -> Event {
@@ -37,7 +36,8 @@ pub fn event(id: impl Into<String>, payload: impl Into<Bytes>) -> Event {
     }
 }
 
-/// A publish of `event` under `key` that must resolve within `wait`, on a clock that counts from `origin`.
+/// Returns a publish of `event` to the route `key`, with a deadline of `wait` from now on the clock that started at
+/// `origin`.
 pub fn publish(event: Event, key: &str, origin: Instant, wait: Duration) -> Publish {
     let route = Route { destination: DestinationName::new("test"), key: key.to_owned() };
     let deadline = Monotonic::new(origin.elapsed() + wait);
@@ -49,10 +49,10 @@ pub async fn within<T>(what: &str, future: impl Future<Output = T>) -> T {
 }
 
 pub async fn next<S: Source>(source: &mut S) -> Delivery<S::Receipt> {
-    within("a delivery", source.next()).await.expect("the source is not stopped")
+    within("a delivery", source.next()).await.expect("the source has stopped")
 }
 
-/// Acknowledges without an inbox, as after dead-lettering.
+/// Acknowledges a delivery without an inbox, by treating it as dead-lettered.
 pub async fn ack<R: Receipt>(delivery: Delivery<R>) -> Result<(), ReceiptLost> {
     Failed::refused(delivery, "a test").dead_lettered(&Proof::Appended { partition: 0, offset: 0 }).await
 }
@@ -61,12 +61,36 @@ pub async fn retry<R: Receipt>(delivery: Delivery<R>, delay: Duration) -> Result
     Failed::refused(delivery, "a test").retry(delay).await
 }
 
-/// Waits until `condition` holds, asking again and again.
-pub async fn eventually<F: Future<Output = bool>>(what: &str, mut condition: impl FnMut() -> F) {
-    within(what, async {
-        while !condition().await {
-            tokio::time::sleep(Duration::from_millis(10)).await;
+/// Waits up to [`PATIENCE`] for `condition` to hold. Unlike the testkit's `wait_until`, this works in `Send` futures.
+pub async fn eventually<F: Future<Output = bool>>(what: &str, condition: impl FnMut() -> F) {
+    within(what, consign_testkit::waiting::eventually(2 * PATIENCE, condition)).await;
+}
+
+/// Waits until a destination accepts publishes.
+pub async fn accepting(destination: &impl Destination) {
+    let mut known = Readiness::Unavailable("not checked yet".to_owned());
+    let ready = async {
+        while known != Readiness::Accepting {
+            known = destination.readiness_after(&known).await;
         }
+    };
+    within("the destination becoming ready", ready).await;
+}
+
+/// Imitates an orderly restart without touching the shared server: bytes in transit arrive, the connections close, and at
+/// least one reconnect is refused.
+pub async fn restart(proxy: &Proxy, destination: &impl Destination) {
+    let (mut seen, mut silent) = (0, 0);
+    eventually("the connection going idle", || {
+        let now = proxy.bytes(Direction::ToServer);
+        silent = if now == seen { silent + 1 } else { 0 };
+        seen = now;
+        std::future::ready(silent == 20)
     })
     .await;
+    proxy.refuse();
+    proxy.cut(Cut::Close);
+    eventually("a refused reconnect", || async { proxy.refused() > 0 }).await;
+    proxy.heal();
+    accepting(destination).await;
 }

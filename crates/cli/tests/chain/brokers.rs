@@ -1,4 +1,4 @@
-//! What the program advises about brokers, done as it says: the finding is provoked, its fix followed, and it is gone.
+//! Tests of the advice about brokers. Each test provokes a finding, applies its fix, and checks that the finding is gone.
 
 mod advice;
 mod applying;
@@ -19,12 +19,12 @@ use crate::commands::json;
 use crate::harness::{environment, random_name};
 use crate::post::{Ended, run};
 
-/// The servers, by the variables that name them.
+/// The environment variables that hold the URLs of the RabbitMQ servers.
 const V3: &str = "CONSIGN_TEST_RABBITMQ_URL";
 const V4: &str = "CONSIGN_TEST_RABBITMQ4_URL";
 const V43: &str = "CONSIGN_TEST_RABBITMQ43_URL";
 
-/// What a consumer of the queue NAME-tasks needs. Further keys may follow.
+/// The config of a consumer of the queue NAME-tasks. More keys may be appended.
 const CONSUMER: &str = r#"
     [[consumer]]
     name = "tasks"
@@ -36,7 +36,7 @@ const CONSUMER: &str = r#"
     statement = [{ sql = "UPDATE task SET done = 1 WHERE id = :id" }]
 "#;
 
-/// Names of its own on a server, and a folder for configs. It needs no database.
+/// A unique name on a broker, and a folder for configs. No database is needed.
 struct Site {
     name: String,
     /// The type of the destination.
@@ -46,20 +46,20 @@ struct Site {
 }
 
 impl Site {
-    /// On the server that a variable names.
+    /// Uses the broker whose URL is in the environment variable `server`.
     fn on(server: &str) -> Self {
         let name = format!("advice_{}", random_name());
         let kind = if server.contains("ROCKETMQ") { "rocketmq" } else { "rabbitmq" };
         Self { name, kind, url: environment(server), folder: tempfile::tempdir().unwrap() }
     }
 
-    /// With a queue in a file.
+    /// Uses the embedded queue.
     fn embedded() -> Self {
         let folder = tempfile::tempdir().unwrap();
         Self { name: String::new(), kind: "embedded", url: String::new(), folder }
     }
 
-    /// A config whose destination is `text`, with this site's name for NAME, the server for URL and a consumer for CONSUMER.
+    /// Writes a config with `text` as its destination, replacing the placeholders NAME, URL and CONSUMER.
     fn config(&self, text: &str) -> PathBuf {
         let url = if text.contains("url = ") || self.url.is_empty() { "" } else { "url = \"URL\"\n" };
         let text = format!(
@@ -79,7 +79,7 @@ impl Site {
         Checked::of(&run(&["topology", "check", "--json"], &self.config(text)))
     }
 
-    /// What is said of everything, the config included.
+    /// Runs `consign doctor`, which also checks the config.
     fn doctor(&self, text: &str) -> Checked {
         Checked::of(&run(&["doctor", "--json"], &self.config(text)))
     }
@@ -98,7 +98,7 @@ impl Site {
         connection.open_channel().await.unwrap()
     }
 
-    /// Deletes a queue as the fixes say it, when it is empty; or an exchange. What is not there is no failure.
+    /// Deletes the exchange or queue with this name, if it exists. A queue must be empty, as the fixes require.
     async fn delete(&self, name: &str) {
         let name = name.replace("NAME", &self.name);
         if let Ok(queue) = self.channel().await.queue_declare_passive(&name).await {
@@ -110,18 +110,18 @@ impl Site {
     }
 }
 
-/// What a check said.
+/// The result of `topology check` or `doctor`.
 struct Checked {
-    /// Errors and warnings, as a document has them.
+    /// The errors and warnings from the JSON output.
     troubles: Vec<Value>,
-    /// The refusal of a config that says what no broker does.
+    /// The error message if the config was rejected, and otherwise empty.
     refusal: String,
 }
 
 impl Checked {
     fn of(output: &Ended) -> Self {
-        const REFUSED: i32 = 2;
-        if output.code == REFUSED {
+        const INVALID_CONFIG: i32 = 2;
+        if output.code == INVALID_CONFIG {
             return Self { troubles: Vec::new(), refusal: output.stderr.clone() };
         }
         let mut troubles = json(output)["findings"].as_array().unwrap().clone();
@@ -133,7 +133,7 @@ impl Checked {
         self.troubles.iter().map(|finding| finding["code"].as_str().unwrap()).collect()
     }
 
-    /// The fixes of all findings of a code.
+    /// Returns the fix of every finding with this code.
     fn fixes(&self, code: &str) -> Vec<&str> {
         let found = self.troubles.iter().filter(|finding| finding["code"] == code);
         found.map(|finding| finding["fix"].as_str().unwrap()).collect()

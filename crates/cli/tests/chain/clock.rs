@@ -54,8 +54,7 @@ impl Shifted {
 
     /// Stops it; what it wrote at last tells which clock it saw.
     async fn end(mut self, world: &World) {
-        self.relay.terminate();
-        assert!(self.relay.wait(DEADLINE).await.success(), "{}", self.relay.log());
+        self.relay.drain(DEADLINE).await;
         let log = self.relay.log();
         let last = log.lines().last().expect("the relay says that it drains");
         let moment = last.get(.."2026-01-31T23:59:59".len()).expect("a line begins with the time");

@@ -6,7 +6,9 @@ use serde_json::Value;
 use sqlx::AssertSqlSafe;
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Ended, SOON, beginning, call, catch_all, cell, must, run, store_url, write};
+use crate::post::{
+    BY_ORDER, Ended, SOON, beginning, call, catch_all, cell, must, points_consumer, run, write,
+};
 
 mod advice;
 mod away;
@@ -20,14 +22,9 @@ fn points(world: &World, broker: &str) -> String {
     let name = &world.name;
     format!(
         "{}\n[[destination.main.queue]]\nname = \"{name}-points\"\ntype = \"quorum\"\ndelivery_limit = 50\n\
-         dead_letter_exchange = \"{name}\"\ndead_letter_key = \"dead\"\nbindings = [\"OrderPaid\"]\n\n\
-         [[consumer]]\nname = \"points-award\"\nsource = \"main\"\nqueue = \"{name}-points\"\nkey = \"order:{{order_id}}:paid\"\n\
-         compare = [\"user_id\", \"amount\"]\n\
-         bind.order_id = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
-         bind.user_id = {{ pointer = \"/userId\", type = \"integer\" }}\n\
-         bind.amount = {{ pointer = \"/amount\", type = \"integer\" }}\n\n\
-         [[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + :amount WHERE user_id = :user_id\"\n",
-        catch_all(world, broker, "")
+         dead_letter_exchange = \"{name}\"\ndead_letter_key = \"dead\"\nbindings = [\"OrderPaid\"]\n{}",
+        catch_all(world, broker, ""),
+        points_consumer(&format!("{name}-points"), BY_ORDER)
     )
 }
 
@@ -337,7 +334,7 @@ async fn usage_errors_end_with_two_and_help_with_zero() {
     }
     // A relay without a destination, and consumers that nobody declared.
     let world = World::unmigrated().await;
-    let bare = write(&world, "bare.toml", &beginning(&store_url(&world)));
+    let bare = write(&world, "bare.toml", &beginning(&world.store_url()));
     for (command, fix) in [("relay", "[destination.NAME]"), ("consume", "[[consumer]]")] {
         let output = run(&[command], &bare);
         assert_eq!(output.code, 1, "{command}: {}", output.stderr);

@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use sqlx::mysql::MySqlPool;
+use consign_testkit::mysql::{Server, TestDatabase};
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, cell, must, store_url, write};
+use crate::post::{Post, SOON, beginning, cell, must, set_up, write};
 
 const DEAD_LETTER: &str = "dead_letter = { destination = \"main\", key = \"dead\" }\n";
 
@@ -55,10 +55,9 @@ impl Story {
     async fn new(comparison: &str, dead_letter: &str) -> Self {
         let world = World::unmigrated().await;
         let config =
-            write(&world, "story.toml", &story_config(&world, &store_url(&world), comparison, dead_letter));
+            write(&world, "story.toml", &story_config(&world, &world.store_url(), comparison, dead_letter));
         world.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0), (9007199254740992, 0), (9007199254740993, 0)").await;
-        must(&["migrate"], &config);
-        must(&["topology", "apply"], &config);
+        set_up(&config);
         Self { world, config, post: Post::open(Broker::RabbitMq).await }
     }
 
@@ -97,8 +96,7 @@ impl Story {
     /// Drains the consumers and shows that every delivery of the queue was acknowledged.
     async fn end(self, mut consumers: Vec<Child>) {
         for consumer in &mut consumers {
-            consumer.terminate();
-            assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+            consumer.drain(SOON).await;
         }
         drop(consumers);
         assert_eq!(self.post.ready(&self.queue("points")).await, 0, "a delivery was not acknowledged");
@@ -414,75 +412,37 @@ async fn the_second_consumer_has_its_own_markers_and_its_own_fate() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_whole_story_runs_on_mariadb() {
-    let base = std::env::var("CONSIGN_TEST_MARIADB_URL")
-        .expect("CONSIGN_TEST_MARIADB_URL is set by cargo xtask test");
-    let (server, _) = base.rsplit_once('/').unwrap();
+    let mariadb = TestDatabase::new(Server::MariaDb).await;
     // The world lends its name, its folder and its queues; the tables are MariaDB's.
     let world = World::unmigrated().await;
-    let store = format!("{}/{}", server.replacen("mysql://", "mariadb://", 1), world.name);
-    let administrator = MySqlPool::connect(&base).await.unwrap();
-    let on_mariadb =
-        async |sql: String| sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).execute(&administrator).await.unwrap();
-    on_mariadb(format!(
-        "CREATE DATABASE {0}; CREATE TABLE {0}.points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL); \
-         CREATE TABLE {0}.sms_message (order_id BIGINT NOT NULL, user_id BIGINT NOT NULL, event_type VARCHAR(64) NOT NULL); \
-         INSERT INTO {0}.points_account VALUES (7, 0)",
-        world.name
-    ))
-    .await;
+    let store = mariadb.url().replacen("mysql://", "mariadb://", 1);
+    let tables = "CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL);
+        CREATE TABLE sms_message (order_id BIGINT NOT NULL, user_id BIGINT NOT NULL, event_type VARCHAR(64) NOT NULL);
+        INSERT INTO points_account VALUES (7, 0)";
+    mariadb.run(tables).await;
     let config = write(&world, "mariadb.toml", &story_config(&world, &store, COLUMNS, ""));
     must(&["migrate"], &config);
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
     must(&["doctor"], &config);
 
     let mut everything = Child::start("run", &config, &[]);
     for (id, order, amount) in [("a", 1, 100), ("A", 2, 100), ("b", 1, 100), ("c", 1, 999)] {
-        on_mariadb(format!(
-            "INSERT INTO {}.outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at) \
+        let insert = format!(
+            "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at) \
              VALUES ('{id}', {order}, 'OrderPaid', '{}', 'NEW', NOW(6), NOW(6))",
-            world.name,
             paid(order, 7, amount)
-        ))
-        .await;
-        let count = async |sql: &str| -> i64 {
-            let sql = sql.replace("FROM ", &format!("FROM {}.", world.name));
-            sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).fetch_one(&administrator).await.unwrap()
-        };
+        );
+        mariadb.run(&insert).await;
         // One after the other, so that the first amount is the one that counts.
-        world
-            .eventually(SOON, "the row is SENT", async || {
-                count("SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'").await == 0
-            })
-            .await;
+        mariadb.until(SOON, "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'", 0).await;
         if id == "a" {
-            world
-                .eventually(SOON, "it is applied", async || {
-                    count("SELECT COUNT(*) FROM consumed_operation").await == 2
-                })
-                .await;
+            mariadb.until(SOON, "SELECT COUNT(*) FROM consumed_operation", 2).await;
         }
         if id == "c" {
-            world
-                .eventually(SOON, "the conflict is recorded", async || {
-                    count("SELECT COUNT(*) FROM consign_conflict").await == 1
-                })
-                .await;
-            world
-                .eventually(SOON, "both orders are paid", async || {
-                    count("SELECT points FROM points_account").await == 200
-                })
-                .await;
-            world
-                .eventually(SOON, "both messages are written", async || {
-                    count("SELECT COUNT(*) FROM sms_message").await == 2
-                })
-                .await;
+            mariadb.until(SOON, "SELECT COUNT(*) FROM consign_conflict", 1).await;
+            mariadb.until(SOON, "SELECT points FROM points_account", 200).await;
+            mariadb.until(SOON, "SELECT COUNT(*) FROM sms_message", 2).await;
         }
     }
-    everything.terminate();
-    assert!(everything.wait(SOON).await.success(), "{}", everything.log());
-    drop(everything);
-    on_mariadb(format!("DROP DATABASE {}", world.name)).await;
-    administrator.close().await;
+    everything.drain(SOON).await;
 }

@@ -1,7 +1,7 @@
 //! The program dies, at named points and at random ones. Nothing is lost, repeats are true copies, effects happen once.
 
+use consign_testkit::random::{Random, random_bytes};
 use std::collections::BTreeSet;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,7 +11,6 @@ use crate::operations::site::{Site, drain};
 
 const ORDERS: u32 = 30;
 const DEADLINE: Duration = Duration::from_mins(1);
-const SIGABRT: i32 = 6;
 
 /// A world with orders waiting, and its config.
 async fn world_with_orders() -> (World, PathBuf) {
@@ -24,9 +23,7 @@ async fn world_with_orders() -> (World, PathBuf) {
 
 /// Starts the program so that it dies at `point`, and returns when it did.
 async fn crash(command: &'static str, config: &Path, point: &str) {
-    let mut doomed = Child::start(command, config, &[("CONSIGN_FAILPOINTS", point)]);
-    let status = doomed.wait(DEADLINE).await;
-    assert_eq!(status.signal(), Some(SIGABRT), "{point} ends the process, its log:\n{}", doomed.log());
+    Child::crash(command, config, point, DEADLINE).await;
 }
 
 /// Lets healthy processes finish the work.
@@ -132,8 +129,7 @@ async fn consumer_that_dies_between_commit_and_ack_applies_each_effect_once() {
     // A duplicate leaves no trace in the tables, which may be complete before it comes.
     let repeated = async || second.log().contains("processed=Duplicate");
     world.eventually(DEADLINE, "a committed delivery comes again", repeated).await;
-    second.terminate();
-    assert!(second.wait(DEADLINE).await.success());
+    second.drain(DEADLINE).await;
     assert!(total(&second.log(), "duplicates") > 0, "a committed delivery came again:\n{}", second.log());
     let copies = world.assert_whole(ORDERS).await;
     assert_eq!(repeats(&copies), 0);
@@ -187,27 +183,11 @@ async fn every_point_of_the_store_on_sqlite() {
     processes_that_die_anywhere_in_the_store_lose_and_repeat_nothing(site).await;
 }
 
-/// Numbers from a seed (splitmix64): the same seed, the same kills after the same purchases.
-struct Random(u64);
-
-impl Random {
-    /// A number below `end`.
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (mixed ^ (mixed >> 31)) % end
-    }
-}
-
 fn seed() -> u64 {
     if let Ok(text) = std::env::var("CONSIGN_TEST_SEED") {
         return text.parse().expect("CONSIGN_TEST_SEED is a number");
     }
-    let mut bytes = [0; 8];
-    getrandom::fill(&mut bytes).unwrap();
-    u64::from_le_bytes(bytes)
+    u64::from_le_bytes(random_bytes())
 }
 
 /// SIGKILL for relays and consumers, again and again, while people buy.
@@ -217,7 +197,7 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
     const KILL_ONE_IN: u64 = 25;
     let seed = seed();
     println!("CONSIGN_TEST_SEED={seed}");
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     let commands = ["relay", "relay", "consume", "consume"];

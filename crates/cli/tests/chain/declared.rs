@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, cell, must, store_url, write};
+use crate::operations::site::drain;
+use crate::post::{Post, SOON, beginning, cell, points_consumer, set_up, write};
 
 /// One consumer of one queue; `keys` stand in its table, `tables` behind its statement.
 fn config(world: &World, keys: &str, tables: &str) -> String {
@@ -11,14 +12,9 @@ fn config(world: &World, keys: &str, tables: &str) -> String {
     format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{broker}\"\nexchange = {{ name = \"{name}\" }}\n\n\
          [[destination.main.queue]]\nname = \"{name}-points\"\nbindings = [\"OrderPaid\"]\n\n\
-         [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n\n\
-         [[consumer]]\nname = \"points-award\"\nsource = \"main\"\nqueue = \"{name}-points\"\n{keys}\n\
-         bind.order_id = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
-         bind.user_id = {{ pointer = \"/userId\", type = \"integer\" }}\n\
-         bind.amount = {{ pointer = \"/amount\", type = \"integer\" }}\n\n\
-         [[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + :amount WHERE user_id = :user_id\"\n\
-         {tables}\n",
-        beginning(&store_url(world))
+         [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n{}{tables}\n",
+        beginning(&world.store_url()),
+        points_consumer(&format!("{name}-points"), keys)
     )
 }
 
@@ -36,8 +32,7 @@ impl Story {
 
     fn prepare(&self, keys: &str, tables: &str) -> PathBuf {
         let config = write(&self.world, "declared.toml", &config(&self.world, keys, tables));
-        must(&["migrate"], &config);
-        must(&["topology", "apply"], &config);
+        set_up(&config);
         config
     }
 
@@ -67,11 +62,6 @@ fn consume(config: &Path) -> Child {
     Child::start("consume", config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
 }
 
-async fn stop(mut child: Child) {
-    child.terminate();
-    assert!(child.wait(SOON).await.success(), "{}", child.log());
-}
-
 /// It would fail again however often it came, and would only hold up the others.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payload_that_does_not_fit_its_schema_is_put_aside_at_once_and_the_rest_flows() {
@@ -99,7 +89,7 @@ async fn a_payload_that_does_not_fit_its_schema_is_put_aside_at_once_and_the_res
     let file = write(&story.world, "message.json", r#"{"orderId":3,"userId":7,"amount":1001}"#);
     let look = crate::post::run(&["consume", "--dry-run", file.to_str().unwrap()], &config);
     assert!(look.code == 3 && look.stdout.contains("maximum failed"), "{}{}", look.stdout, look.stderr);
-    stop(consumer).await;
+    drain(consumer).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -123,7 +113,7 @@ async fn times_are_the_same_by_instant_as_far_as_the_column_keeps_digits() {
         cell(&story.world, "SELECT CAST(paid_at AS CHAR) FROM consumed_operation").await,
         "2026-01-31 23:59:59.500000"
     );
-    stop(consumer).await;
+    drain(consumer).await;
 
     story.world.run("ALTER TABLE consumed_operation MODIFY paid_at DATETIME(3) NULL").await;
     let consumer = consume(&config);
@@ -136,7 +126,7 @@ async fn times_are_the_same_by_instant_as_far_as_the_column_keeps_digits() {
     let kept = "SELECT CAST(paid_at AS CHAR) FROM consumed_operation WHERE business_key = 'order:2:paid'";
     assert_eq!(cell(&story.world, kept).await, "2026-01-31 23:59:59.987");
     assert_eq!(story.points().await, 20);
-    stop(consumer).await;
+    drain(consumer).await;
 }
 
 /// A field that is added to the comparison later must not turn the repeats of older operations into conflicts.
@@ -150,7 +140,7 @@ async fn a_comparison_that_grew_judges_old_markers_as_they_were_written() {
     let consumer = consume(&config);
     story.send("e-1", &paid(1, 7, 10)).await;
     story.said(&consumer, "processed=Applied", 1).await;
-    stop(consumer).await;
+    drain(consumer).await;
 
     let grown = "compare = [\"user_id\", \"amount\"]\ncompare_version = 2\n\
                  compare_history = [{ version = 1, compare = [\"user_id\"] }]";
@@ -168,7 +158,7 @@ async fn a_comparison_that_grew_judges_old_markers_as_they_were_written() {
     let versions =
         "SELECT GROUP_CONCAT(IFNULL(comparison_version, 1) ORDER BY business_key) FROM consumed_operation";
     assert_eq!(cell(&story.world, versions).await, "1,2");
-    stop(consumer).await;
+    drain(consumer).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -201,5 +191,5 @@ async fn a_declared_guard_skips_old_versions_and_refuses_forbidden_states() {
     );
     let reason = cell(&story.world, "SELECT reason FROM consign_dead_delivery").await;
     assert!(reason.contains("order:1 cannot go from \"PAID\" to \"CANCELLED\""), "{reason}");
-    stop(consumer).await;
+    drain(consumer).await;
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::harness::{Broker, Child, World, url};
 use crate::operations::site::drain;
-use crate::post::{SOON, catch_all, must, run, write};
+use crate::post::{SOON, catch_all, run, set_up, write};
 
 const EVENTS: usize = 300;
 
@@ -16,8 +16,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
     let old = new.replace("event_type = \"*\"", "event_type = \"OrderCreated\"");
     assert_ne!(old, new);
     let (old, new) = (write(&world, "old.toml", &old), write(&world, "new.toml", &new));
-    must(&["migrate"], &new);
-    must(&["topology", "apply"], &new);
+    set_up(&new);
     let old_relay = Child::start("relay", &old, &[]);
     world.insert("created", "OrderCreated", "{}").await;
     world.eventually(SOON, "the old relay works", async || world.count("SENT").await == 1).await;

@@ -6,17 +6,13 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::harness::{Broker, url};
-
-fn variable(name: &str) -> String {
-    std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: run the tests with cargo xtask test"))
-}
+use crate::harness::{Broker, environment, url};
 
 fn lab() -> (Vec<Value>, bool) {
     let output = Command::new(env!("CARGO_BIN_EXE_consign"))
         .args(["lab", "--json", "--only", "rabbitmq", "--only", "redis"])
-        .args(["--mysql", &variable("CONSIGN_TEST_MYSQL_URL"), "--rabbitmq", &url(Broker::RabbitMq4)])
-        .args(["--redis", &variable("CONSIGN_TEST_REDIS_URL")])
+        .args(["--mysql", &environment("CONSIGN_TEST_MYSQL_URL"), "--rabbitmq", &url(Broker::RabbitMq4)])
+        .args(["--redis", &environment("CONSIGN_TEST_REDIS_URL")])
         .output()
         .expect("consign starts");
     let errors = String::from_utf8_lossy(&output.stderr);

@@ -85,8 +85,7 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
 
     let fenced = async || fenced(&direct) == 1;
     world.eventually(DEADLINE, "the status counts the fenced settle", fenced).await;
-    first.terminate();
-    assert!(first.wait(DEADLINE).await.success());
+    first.drain(DEADLINE).await;
     let found: String = sqlx::query_scalar(row).fetch_one(&world.pool).await.unwrap();
     assert_eq!(found, left, "the row stays as the second relay left it");
     let copies = world.assert_sent(1).await;
@@ -139,8 +138,7 @@ async fn relay_that_was_frozen_leaves_its_successors_lease_alone() {
     second_proxy.cut(Cut::Reset);
     let sent = async || world.is_sent(1).await;
     world.eventually(DEADLINE, "the second relay sends the row again, on a new connection", sent).await;
-    second.terminate();
-    assert!(second.wait(DEADLINE).await.success());
+    second.drain(DEADLINE).await;
     world.assert_sent(1).await;
 }
 
@@ -234,8 +232,7 @@ async fn a_backlog_larger_than_64_mebibytes_is_worked_on_with_less() {
     let peak = relay.peak_memory_kib();
     println!("{} of {ROWS} rows sent, {peak} KiB at most", world.number(sent).await);
     assert!(peak < LIMIT_KIB, "the relay had {peak} KiB");
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     let (sent, left) = (world.count("SENT").await, world.count("NEW").await);
     assert_eq!(sent + left, i64::from(ROWS), "every row is SENT or NEW");
 }

@@ -65,11 +65,6 @@ fn assert_repeats_are_marked(copies: &[Copy]) {
     }
 }
 
-async fn all_sent(world: &World, rows: u32) {
-    let sent = async || world.count("SENT").await == i64::from(rows);
-    world.eventually(DEADLINE, "every row is SENT", sent).await;
-}
-
 async fn sent_beyond(world: &World, rows: i64) {
     let beyond = async || world.count("SENT").await > rows;
     world.eventually(DEADLINE, "more rows are SENT", beyond).await;
@@ -92,14 +87,14 @@ async fn killed_owners_break_no_aggregates_order() {
         relays.push(Child::start("relay", &config, &[]));
     }
 
-    all_sent(&world, AGGREGATES * STEPS).await;
+    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
     let copies = world.audit().await;
     assert_in_order(&copies);
     assert_repeats_are_marked(&copies);
     assert!(copies.len() >= (AGGREGATES * STEPS) as usize);
 
     succeed(&["replay", "--aggregate", "7", "--rate", "100000", "--config", text(&config)]);
-    all_sent(&world, AGGREGATES * STEPS).await;
+    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
     let with_replay = world.audit().await;
     assert!(with_replay.len() >= copies.len() + STEPS as usize, "the replay is published");
     assert_repeats_are_marked(&with_replay);
@@ -123,11 +118,10 @@ async fn relays_that_come_and_go_break_no_aggregates_order() {
         relay.ready().await;
     }
     for mut relay in relays.drain(1..) {
-        relay.terminate();
-        assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+        relay.drain(DEADLINE).await;
     }
 
-    all_sent(&world, AGGREGATES * STEPS).await;
+    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
     let copies = world.audit().await;
     assert_in_order(&copies);
     assert_eq!(copies.len(), (AGGREGATES * STEPS) as usize, "nobody was killed, so nothing comes twice");
@@ -159,7 +153,7 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
 
     let _relay = Child::start("relay", &config, &[]);
 
-    all_sent(&world, 2 * HEALTHY).await;
+    world.until_sent(DEADLINE, 2 * HEALTHY).await;
     // It dies at its second try, for which the healthy ones do not wait.
     let given_up = async || world.count("DEAD").await > 0 && world.count("SENDING").await == 0;
     world.eventually(DEADLINE, "the poisoned event is given up", given_up).await;
@@ -170,7 +164,7 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
     let held_up = plain.lines().find(|line| line.contains("poison")).expect("people see it, too");
     assert!(held_up.starts_with("outbox "), "it tells which outbox: {plain}");
     succeed(&["dead", "discard", "outbox:e-poison-1", "--note", "test", "--config", text(&config)]);
-    all_sent(&world, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
+    world.until_sent(DEADLINE, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
     assert_in_order(&without_poison_head(world.audit().await));
 }
 
@@ -202,7 +196,7 @@ async fn the_unmigrated_table_is_ordered_by_creation() {
 
     let _relays = start(&config, 2);
 
-    all_sent(&world, 600).await;
+    world.until_sent(DEADLINE, 600).await;
     assert_in_order(&world.audit().await);
 }
 
@@ -230,7 +224,7 @@ async fn an_alter_table_in_the_middle_loses_nothing() {
     assert!(world.count("SENT").await < i64::from(ROWS), "the relay is through before the index is rebuilt");
     world.run(&format!("ALTER TABLE outbox_event {rebuild}")).await;
 
-    all_sent(&world, ROWS).await;
+    world.until_sent(DEADLINE, ROWS).await;
     assert!(relay.is_running());
     world.assert_sent(ROWS).await;
 }

@@ -1,5 +1,4 @@
-//! What the tests beside the crash tests share: queues to put messages into and to look into, configs made of text,
-//! and short commands.
+//! Fixtures for sending and reading queue messages, building configs from text, and running short commands.
 
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
@@ -7,15 +6,16 @@ use std::time::Duration;
 
 use consign_amqp::{Connection, ConsumeOptions, FieldTable, FieldValue, Properties, Publication, Verdict};
 use futures_util::StreamExt;
+use serde_json::Value;
 use sqlx::AssertSqlSafe;
 use tokio::time::Instant;
 
 use crate::harness::{self, Broker, World, connect, consign};
 
-/// Long enough for a loaded machine; conditions end the wait as soon as they hold.
+/// The usual deadline for a condition. It is long enough for an overloaded machine.
 pub const SOON: Duration = Duration::from_secs(40);
 
-/// A message as it lay in a queue.
+/// A message that was read from a queue.
 #[derive(Clone, Debug)]
 pub struct Taken {
     pub id: String,
@@ -30,7 +30,7 @@ impl Taken {
     }
 }
 
-/// A connection to a broker, to put messages into queues and to look into them.
+/// A test's own connection to RabbitMQ.
 pub struct Post(Connection);
 
 impl Post {
@@ -40,20 +40,7 @@ impl Post {
 
     /// Publishes to one queue and waits for the confirm.
     pub async fn send(&self, queue: &str, id: &str, kind: &str, body: &str) {
-        let publisher = self.0.open_publisher().await.unwrap();
-        let publication = Publication {
-            exchange: String::new(),
-            routing_key: queue.into(),
-            properties: Properties {
-                message_id: Some(id.into()),
-                kind: Some(kind.into()),
-                delivery_mode: Some(2),
-                ..Properties::default()
-            },
-            body: body.to_owned().into(),
-        };
-        let verdict = publisher.publish(publication, Instant::now() + SOON).await;
-        assert!(matches!(verdict, Verdict::Acked { .. }), "{queue}: {verdict:?}");
+        self.send_all(queue, kind, [(id.into(), body.into())]).await;
     }
 
     /// Publishes many messages to one queue, in order, and waits for all confirms.
@@ -85,12 +72,12 @@ impl Post {
         }
     }
 
-    /// How many messages wait in a queue.
+    /// Returns the number of messages that are waiting in a queue.
     pub async fn ready(&self, queue: &str) -> u32 {
         self.0.open_channel().await.unwrap().queue_declare_passive(queue).await.unwrap().messages
     }
 
-    /// Takes the next message out of a queue.
+    /// Removes and returns the next message of a queue.
     pub async fn take(&self, queue: &str) -> Option<Taken> {
         let channel = self.0.open_channel().await.unwrap();
         let delivery = channel.get(queue).await.unwrap()?;
@@ -105,7 +92,7 @@ impl Post {
         Some(taken)
     }
 
-    /// Takes everything out of a queue.
+    /// Removes and returns all messages of a queue.
     pub async fn take_all(&self, queue: &str) -> Vec<Taken> {
         let mut all = Vec::new();
         while let Some(taken) = self.take(queue).await {
@@ -130,7 +117,7 @@ impl Post {
         }
     }
 
-    /// The ids in a stream from its beginning, as soon as there are `count`.
+    /// Waits for the first `count` messages of a stream and returns their ids.
     pub async fn stream_ids(&self, queue: &str, count: usize) -> Vec<String> {
         let mut options = ConsumeOptions::new(NonZeroU16::new(100).unwrap());
         options.arguments.insert("x-stream-offset", "first");
@@ -138,7 +125,7 @@ impl Post {
         let mut ids = Vec::new();
         while ids.len() < count {
             let next = tokio::time::timeout(SOON, consumer.next()).await;
-            let delivery = next.expect("the stream has more messages").unwrap();
+            let delivery = next.expect("timed out waiting for a stream message").unwrap();
             ids.push(delivery.properties.unwrap().message_id.unwrap());
             delivery.handle.ack().unwrap();
         }
@@ -146,13 +133,8 @@ impl Post {
     }
 }
 
-/// The url of the world's own database.
-pub fn store_url(world: &World) -> String {
-    world.store_url()
-}
-
-/// The beginning of every config here: a store, quick polls and retries, and a lease and a deadline that no stall outlives. One that
-/// ends repeats events and counts attempts.
+/// Returns the start of a config: the store, and short polling and retry intervals. The lease and the publish deadline
+/// are long, because their expiry on a slow machine would publish duplicates and count extra attempts.
 pub fn beginning(store: &str) -> String {
     format!(
         "[store]\nurl = \"{store}\"\n\n\
@@ -168,18 +150,18 @@ pub fn write(world: &World, file: &str, text: &str) -> PathBuf {
     path
 }
 
-/// How a short command ended.
+/// The exit code and output of a command.
 pub struct Ended {
     pub code: i32,
     pub stdout: String,
     pub stderr: String,
 }
 
-/// Runs a short command to its end.
+/// Runs a short command and waits for it to exit.
 pub fn call(arguments: &[&str]) -> Ended {
     let output = consign(arguments);
     Ended {
-        code: output.status.code().expect("a short command ends by itself"),
+        code: output.status.code().expect("the command was killed by a signal"),
         stdout: String::from_utf8(output.stdout).unwrap(),
         stderr: String::from_utf8(output.stderr).unwrap(),
     }
@@ -196,18 +178,54 @@ pub fn must(arguments: &[&str], config: &Path) {
     assert_eq!(ended.code, 0, "{arguments:?}: {}{}", ended.stdout, ended.stderr);
 }
 
-/// Everything to one exchange, which the queue `<name>-audit` is bound to by `binding`.
+/// Runs `migrate` and `topology apply`.
+pub fn set_up(config: &Path) {
+    must(&["migrate"], config);
+    must(&["topology", "apply"], config);
+}
+
+/// Runs a command with `--json`, asserts its exit code, and returns the parsed output.
+pub fn document(arguments: &[&str], config: &Path, code: i32) -> Value {
+    let ended = run(&[arguments, &["--json"]].concat(), config);
+    assert_eq!(ended.code, code, "{arguments:?}: {}{}", ended.stdout, ended.stderr);
+    crate::commands::json(&ended)
+}
+
+/// Returns the config of the consumer `points-award`, which adds an order's amount to the user's points. `keys` are extra
+/// keys of the consumer. Keys appended to the result belong to its SQL statement.
+pub fn points_consumer(queue: &str, keys: &str) -> String {
+    format!(
+        r#"
+[[consumer]]
+name = "points-award"
+source = "main"
+queue = "{queue}"
+{keys}
+bind.order_id = {{ pointer = "/orderId", type = "integer" }}
+bind.user_id = {{ pointer = "/userId", type = "integer" }}
+bind.amount = {{ pointer = "/amount", type = "integer" }}
+
+[[consumer.statement]]
+sql = "UPDATE points_account SET points = points + :amount WHERE user_id = :user_id"
+"#
+    )
+}
+
+/// The usual `keys` of [`points_consumer`].
+pub const BY_ORDER: &str = "key = \"order:{order_id}:paid\"\ncompare = [\"user_id\", \"amount\"]";
+
+/// Returns a config that routes every event to the queue `<name>-audit`. `extra` adds keys to the destination.
 pub fn catch_all(world: &World, broker: &str, extra: &str) -> String {
     let name = &world.name;
     format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{broker}\"\nexchange = {{ name = \"{name}\" }}\n{extra}\n\
          [[destination.main.queue]]\nname = \"{name}-audit\"\ntype = \"classic\"\nbindings = [\"#\"]\n\n\
          [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n",
-        beginning(&store_url(world))
+        beginning(&world.store_url())
     )
 }
 
-/// The text a query gives; empty for NULL.
+/// Returns the text that a query selects, or an empty string for NULL.
 pub async fn cell(world: &World, sql: &str) -> String {
     let cell: Option<String> =
         sqlx::query_scalar(AssertSqlSafe(sql.to_owned())).fetch_one(&world.pool).await.unwrap();

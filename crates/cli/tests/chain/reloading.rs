@@ -8,10 +8,6 @@ use tokio::time::Instant;
 use crate::harness::{Child, World, succeed, text};
 use crate::post::SOON;
 
-async fn sent(world: &World, rows: i64) {
-    world.eventually(SOON, "rows are SENT", async || world.count("SENT").await == rows).await;
-}
-
 async fn logged(world: &World, relay: &Child, text: &str) {
     let what = format!("the relay logs {text:?}");
     world.eventually(SOON, &what, async || relay.log().contains(text)).await;
@@ -39,7 +35,7 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
     }
     world.insert("n-2", "OrderCreated", r#"{"orderId":2,"userId":7}"#).await;
 
-    sent(&world, i64::from(ORDERS) + 2).await;
+    world.until_sent(SOON, i64::from(ORDERS) + 2).await;
     assert!(
         relay.log().contains("reloaded: relay.window 256 -> 100, route[0].event_type \"OrderPaid\" -> \"*\""),
         "{}",
@@ -59,13 +55,13 @@ async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
     let mut relay = Child::start("relay", &config, &[]);
     relay.ready().await;
     world.insert("e-1", "OrderPaid", r#"{"orderId":1,"userId":7}"#).await;
-    sent(&world, 1).await;
+    world.until_sent(SOON, 1).await;
 
     succeed(&["migrate", "--config", text(&config)]);
     relay.hang_up();
     logged(&world, &relay, "reloaded: nothing changed").await;
     world.insert("e-2", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
-    sent(&world, 2).await;
+    world.until_sent(SOON, 2).await;
 
     let dated = "SELECT COUNT(*) FROM outbox_event WHERE event_id = 'e-2' AND sent_at IS NOT NULL";
     assert_eq!(world.number(dated).await, 1);
@@ -96,7 +92,7 @@ async fn an_invalid_config_and_one_that_needs_a_restart_are_refused_and_the_old_
     assert!(!relay.log().contains("s3cr3t") && !relay.log().contains("reloaded:"), "{}", relay.log());
 
     world.purchase(1).await.unwrap();
-    sent(&world, 1).await;
+    world.until_sent(SOON, 1).await;
 
     world.config().write("consign.toml");
     relay.hang_up();
@@ -134,9 +130,8 @@ async fn a_packet_from_anybody_makes_an_idle_relay_claim_at_once() {
     world.purchase(2).await.unwrap();
     let again = Instant::now();
     socket.send_to(b"outbox\n", &path).unwrap();
-    sent(&world, 2).await;
+    world.until_sent(SOON, 2).await;
     assert!(again.elapsed() < Duration::from_secs(20), "a poll found it: {:?}", again.elapsed());
-    relay.terminate();
-    assert!(relay.wait(SOON).await.success());
+    relay.drain(SOON).await;
     assert!(!path.exists(), "the socket goes with its relay");
 }

@@ -1,8 +1,6 @@
 //! A replay that is killed in the middle, while a relay publishes what it replayed so far.
 
-use std::fs::File;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -20,59 +18,30 @@ const RATE: u32 = 80;
 const STRETCH: u32 = 23 * (RATE / 10);
 const CHOICE: [&str; 3] = ["replay", "--type", "OrderCreated"];
 
-/// A running `consign replay`; killed when dropped.
-struct Replay {
-    process: std::process::Child,
-    told: PathBuf,
-}
+/// SIGKILL for a replay that has told a key and gone on until the audit has so many lines, and can go no further; gives
+/// that key.
+async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) -> String {
+    let next = format!(
+        "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
+         ORDER BY sequence LIMIT 1 OFFSET {lines}"
+    );
+    let next = cell(world, &next).await;
+    let mut keeper = world.pool.acquire().await.unwrap();
+    let close = format!("DO GET_LOCK('{}{next}', 0)", world.name);
+    sqlx::raw_sql(AssertSqlSafe(close)).execute(&mut *keeper).await.unwrap();
 
-impl Replay {
-    fn start(world: &World, config: &Path, choice: [&str; 2], name: &str) -> Self {
-        let told = world.folder.path().join(name);
-        let process = Command::new(env!("CARGO_BIN_EXE_consign"))
-            .args(CHOICE)
-            .args(choice)
-            .args(["--rate", &format!("{RATE}/s"), "--config", text(config)])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(File::create(&told).unwrap())
-            .spawn()
-            .unwrap();
-        Self { process, told }
-    }
+    let rate = format!("{RATE}/s");
+    let mut replay = Child::with_arguments(&[&CHOICE[..], &choice, &["--rate", &rate]].concat(), config, &[]);
+    let there = async || number_of_lines(world).await >= i64::from(lines);
+    world.eventually(DEADLINE, "the replay comes to its gate", there).await;
+    replay.kill();
 
-    /// SIGKILL for a replay that has told a key and gone on until the audit has so many lines, and can go no further; gives
-    /// that key.
-    async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) -> String {
-        let next = format!(
-            "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
-             ORDER BY sequence LIMIT 1 OFFSET {lines}"
-        );
-        let next = cell(world, &next).await;
-        let mut keeper = world.pool.acquire().await.unwrap();
-        let close = format!("DO GET_LOCK('{}{next}', 0)", world.name);
-        sqlx::raw_sql(AssertSqlSafe(close)).execute(&mut *keeper).await.unwrap();
-
-        let mut replay = Self::start(world, config, choice, &format!("replay-{lines}"));
-        let there = async || number_of_lines(world).await >= i64::from(lines);
-        world.eventually(DEADLINE, "the replay comes to its gate", there).await;
-        replay.process.kill().unwrap();
-        replay.process.wait().unwrap();
-
-        sqlx::raw_sql("DO RELEASE_ALL_LOCKS()").execute(&mut *keeper).await.unwrap();
-        // This waits until the server has rolled back the batch at the gate.
-        world.run(&format!("SELECT 1 FROM outbox_event WHERE event_id = '{next}' FOR UPDATE")).await;
-        let told = std::fs::read_to_string(&replay.told).unwrap();
-        let key = told.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
-        key.unwrap_or_else(|| panic!("no key was told: {told}"))
-    }
-}
-
-impl Drop for Replay {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+    sqlx::raw_sql("DO RELEASE_ALL_LOCKS()").execute(&mut *keeper).await.unwrap();
+    // This waits until the server has rolled back the batch at the gate.
+    world.run(&format!("SELECT 1 FROM outbox_event WHERE event_id = '{next}' FOR UPDATE")).await;
+    let told = replay.log();
+    let key = told.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
+    key.unwrap_or_else(|| panic!("no key was told: {told}"))
 }
 
 /// The line of an event waits for a lock of its name. For the lock of a row a replay would wait two seconds only.
@@ -115,7 +84,7 @@ async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_
     world.eventually(DEADLINE, "everything is sent the first time", all_sent).await;
     assert_plan(&config, ["--since", "1h"], i64::from(CHOSEN));
 
-    let first = Replay::killed_at(STRETCH, &world, &config, ["--since", "1h"]).await;
+    let first = killed_at(STRETCH, &world, &config, ["--since", "1h"]).await;
     let done = number_of_lines(&world).await;
     assert!(done < i64::from(CHOSEN), "it was through before it was killed");
     world.eventually(DEADLINE, "what was replayed is sent", all_sent).await;
@@ -129,7 +98,7 @@ async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_
     let exact = format!("{window}/{place}");
     assert_plan(&config, ["--after", &exact], i64::from(CHOSEN) - done);
 
-    let second = Replay::killed_at(2 * STRETCH, &world, &config, ["--after", &exact]).await;
+    let second = killed_at(2 * STRETCH, &world, &config, ["--after", &exact]).await;
     let lines = number_of_lines(&world).await;
     assert!(done < lines && lines < i64::from(CHOSEN), "{lines} lines, of which {done} of the first run");
     assert_eq!(repeated_subjects(&world).await, 0, "it went on exactly where the first one had stopped");
@@ -143,8 +112,7 @@ async fn a_replay_that_is_killed_goes_on_until_every_chosen_event_was_published_
     assert_eq!(repeated_subjects(&world).await, 0, "nothing was replayed twice");
     world.eventually(DEADLINE, "the rest is sent", all_sent).await;
 
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     assert_published(&world).await;
 }
 

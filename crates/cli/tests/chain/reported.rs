@@ -108,8 +108,7 @@ async fn acknowledgement_that_is_lost_after_the_commit_leads_to_a_duplicate_and_
     world.eventually(DEADLINE, "the repeat is a duplicate", repeated).await;
     world.purchase(2).await.unwrap();
     world.eventually_finished(DEADLINE, 2).await;
-    consumer.terminate();
-    assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
+    consumer.drain(DEADLINE).await;
     let farewell = farewell(&consumer);
     assert!(farewell.contains("receipts_lost: 1"), "{farewell}");
     assert!(farewell.contains("retried: 0") && farewell.contains("dead: 0"), "{farewell}");

@@ -1,6 +1,5 @@
 //! The points story over RocketMQ, from its example: nothing is lost, and effects happen once, whoever is killed.
 
-use std::os::unix::process::ExitStatusExt;
 use std::time::Duration;
 
 use consign_conformance::proxy::{Cut, Direction, Flow};
@@ -27,10 +26,7 @@ fn event(order: u32) -> String {
 
 /// Starts the program so that it dies at `point`, and returns when it did.
 async fn crash(command: &'static str, site: &Site, point: &str) {
-    const SIGABRT: i32 = 6;
-    let mut doomed = Child::start(command, &site.config, &[("CONSIGN_FAILPOINTS", point)]);
-    let status = doomed.wait(DEADLINE).await;
-    assert_eq!(status.signal(), Some(SIGABRT), "{point} ends the process, its log:\n{}", doomed.log());
+    Child::crash(command, &site.config, point, DEADLINE).await;
 }
 
 /// SIGKILL for relays and consumers over RocketMQ, again and again, while people buy.
@@ -58,8 +54,7 @@ async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() 
     site.world.eventually_finished(DEADLINE, PURCHASES).await;
     site.assert_whole(PURCHASES).await;
     for child in &mut children {
-        child.terminate();
-        assert!(child.wait(DEADLINE).await.success(), "{}", child.log());
+        child.drain(DEADLINE).await;
     }
     site.clean().await;
 }
@@ -71,8 +66,7 @@ async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
     site.world.purchase(1).await.unwrap();
     let mut relay = Child::start("relay", &site.config, &[]);
     site.world.eventually(DEADLINE, "it is SENT", async || site.world.count("SENT").await == 1).await;
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     let trace = || run(&["trace", &event(1)], &site.config);
 
     let is_found = async || trace().stdout.matches("and the group has not come so far").count() == 2;
@@ -136,8 +130,7 @@ async fn one_process_runs_the_whole_chain_over_rocketmq() {
     site.world.insert_many(ORDERS).await;
 
     site.world.eventually_finished(DEADLINE, ORDERS).await;
-    whole.terminate();
-    assert!(whole.wait(DEADLINE).await.success(), "{}", whole.log());
+    whole.drain(DEADLINE).await;
     for part in ["relay drained", "consumer drained", "no more answers for transactions"] {
         assert!(whole.log().contains(part), "{part:?} is missing in {}", whole.log());
     }
@@ -215,13 +208,11 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
     assert!(!run(&["topology", "check", "--json"], &site.config).stdout.contains(CODE));
 
     // "Stop those members first": then the second may join.
-    first.terminate();
-    assert!(first.wait(DEADLINE).await.success(), "{}", first.log());
+    first.drain(DEADLINE).await;
     site.world.eventually(DEADLINE, "the broker has forgotten the first", async || !reported().await).await;
     let mut second = Child::start("consume", &other, &[]);
     site.world.eventually(DEADLINE, "the second consumes", async || second.log().contains("running")).await;
-    second.terminate();
-    assert!(second.wait(DEADLINE).await.success(), "{}", second.log());
+    second.drain(DEADLINE).await;
     site.clean().await;
 }
 

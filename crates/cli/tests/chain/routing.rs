@@ -1,11 +1,7 @@
 //! Where messages go: bindings, exchanges, limits, queue types, TLS, renamed tables, and what happens without a route.
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, catch_all, cell, must, run, store_url, write};
-
-async fn sent(world: &World, rows: i64) {
-    world.eventually(SOON, "rows are SENT", async || world.count("SENT").await == rows).await;
-}
+use crate::post::{Post, SOON, beginning, catch_all, cell, must, run, set_up, write};
 
 /// amqp-node/amqplib#115, jakubkulhan/bunny#25: a message that no queue takes is acknowledged by the broker all
 /// the same, after it was returned.
@@ -33,7 +29,7 @@ async fn a_message_that_no_queue_takes_is_never_sent_until_a_binding_exists() {
     assert!(relay.log().contains("message was unroutable"), "{}", relay.log());
 
     post.bind(&format!("{name}-audit"), &name, "OrderPaid").await;
-    sent(&world, 1).await;
+    world.until_sent(SOON, 1).await;
 
     let queue = format!("{name}-audit");
     assert_eq!(
@@ -66,7 +62,7 @@ async fn rows_for_a_missing_exchange_wait_while_their_neighbours_go_through() {
     assert_eq!(world.number("SELECT COUNT(*) FROM outbox_event WHERE destination = 'nowhere'").await, 5);
 
     let relay = Child::start("relay", &config, &[]);
-    sent(&world, 35).await;
+    world.until_sent(SOON, 35).await;
     world
         .eventually(SOON, "a misdirected row was tried again", async || {
             world
@@ -79,7 +75,7 @@ async fn rows_for_a_missing_exchange_wait_while_their_neighbours_go_through() {
         .await;
     // A later neighbour is not held up either.
     world.insert("late", "OrderPaid", "{}").await;
-    sent(&world, 36).await;
+    world.until_sent(SOON, 36).await;
 
     assert_eq!(world.number("SELECT COUNT(*) FROM outbox_event WHERE destination = 'nowhere' AND status IN ('SENT', 'DEAD')").await, 0);
     world
@@ -109,7 +105,7 @@ async fn a_message_over_the_configured_limit_dies_alone() {
     }
 
     let relay = Child::start("relay", &config, &[]);
-    sent(&world, 19).await;
+    world.until_sent(SOON, 19).await;
     world.eventually(SOON, "the large one is DEAD", async || world.count("DEAD").await == 1).await;
 
     let dead =
@@ -139,7 +135,7 @@ async fn a_message_over_the_brokers_own_limit_dies_alone() {
     world.run("UPDATE outbox_event SET available_at = (SELECT at FROM (SELECT available_at AS at FROM outbox_event WHERE event_id = 'e-09') AS middle) WHERE event_id = 'large'").await;
 
     let relay = Child::start("relay", &config, &[]);
-    sent(&world, 20).await;
+    world.until_sent(SOON, 20).await;
     world.eventually(SOON, "the large one is DEAD", async || world.count("DEAD").await == 1).await;
 
     let dead =
@@ -169,7 +165,7 @@ async fn classic_queues_quorum_queues_and_streams_of_both_brokers_take_every_row
         let text = format!(
             "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{address}\"\nexchange = {{ name = \"{name}\" }}\n\
              queue = [\n{}]\n\n[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n",
-            beginning(&store_url(&world)),
+            beginning(&world.store_url()),
             queues.concat()
         );
         let config = write(&world, "kinds.toml", &text);
@@ -181,7 +177,7 @@ async fn classic_queues_quorum_queues_and_streams_of_both_brokers_take_every_row
         }
 
         let relay = Child::start("relay", &config, &[]);
-        sent(&world, 25).await;
+        world.until_sent(SOON, 25).await;
         drop(relay);
 
         let post = Post::open(broker).await;
@@ -221,7 +217,7 @@ async fn rows_are_sent_over_tls_to_a_broker_whose_authority_is_named() {
     assert!(refused.stderr.contains("certificate"), "{}", refused.stderr);
 
     let relay = Child::start("relay", &config, &[]);
-    sent(&world, 1).await;
+    world.until_sent(SOON, 1).await;
     drop(relay);
     let post = Post::open(Broker::RabbitMq4).await;
     let queue = format!("{name}-audit");
@@ -249,8 +245,7 @@ async fn renamed_tables_and_columns_work_from_insert_to_effect() {
         catch_all(&world, &url(Broker::RabbitMq), "")
     );
     let config = write(&world, "renamed.toml", &text);
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
     must(&["doctor"], &config);
     world.run("INSERT INTO points_account (user_id, points) VALUES (70, 5)").await;
 
@@ -287,7 +282,7 @@ async fn a_row_without_a_route_waits_loudly_and_goes_out_once_there_is_one() {
     world.insert("e-1", "OrderPaid", "{}").await;
 
     let mut relay = Child::start("relay", &narrow, &[]);
-    sent(&world, 1).await;
+    world.until_sent(SOON, 1).await;
     world
         .eventually(SOON, "the relay says what is missing", async || {
             let log = relay.log();
@@ -300,11 +295,10 @@ async fn a_row_without_a_route_waits_loudly_and_goes_out_once_there_is_one() {
     let error = cell(&world, "SELECT last_error FROM outbox_event WHERE event_id = 'lost'").await;
     assert!(error.contains("no route takes event type \"OrderRefunded\""), "{error}");
     assert_eq!(world.count("DEAD").await, 0);
-    relay.terminate();
-    assert!(relay.wait(SOON).await.success());
+    relay.drain(SOON).await;
 
     world.run("UPDATE outbox_event SET available_at = NOW(6) WHERE event_id = 'lost'").await;
     let relay = Child::start("relay", &wide, &[]);
-    sent(&world, 2).await;
+    world.until_sent(SOON, 2).await;
     drop(relay);
 }

@@ -198,8 +198,7 @@ async fn a_relay_in_the_producers_time_zone_sends_at_once_and_tells_the_true_tim
     let mut default = Child::start("relay", &elsewhere, &[]);
     world.eventually(SOON, "the other row is SENT", async || world.count("SENT").await == 1).await;
     assert_eq!(cell(&world, "SELECT status FROM outbox_event WHERE event_id = 'tokyo'").await, "NEW");
-    default.terminate();
-    assert!(default.wait(SOON).await.success());
+    default.drain(SOON).await;
 
     let relay = Child::start("relay", &configured, &[]);
     let taken = arrived(&world, 2, 0).await;

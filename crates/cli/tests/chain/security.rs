@@ -149,12 +149,7 @@ mod strangers {
             Broker::RabbitMq => "rabbitmq",
             Broker::RabbitMq4 => "rabbitmq4",
         };
-        let output = Command::new(environment("CONSIGN_XTASK"))
-            .args(["services", "ctl", node])
-            .args(arguments)
-            .output()
-            .expect("the task runner can be run");
-        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        consign_testkit::servers::services(&[&["ctl", node], arguments].concat(), &[]).unwrap();
     }
 
     /// An account on the broker with patterns for configure, write and read.
@@ -234,8 +229,7 @@ mod strangers {
             world.eventually(SOON, &format!("{series} is known"), known).await;
         }
         for process in [&mut relay, &mut consumer] {
-            process.terminate();
-            assert!(process.wait(SOON).await.success());
+            process.drain(SOON).await;
             let log = process.log();
             assert!(!log.contains("denied") && !log.contains(" ERROR "), "{log}");
         }
@@ -274,8 +268,7 @@ mod strangers {
         let points = async || world.number("SELECT SUM(points) FROM points_account").await == 5 * AMOUNT;
         world.eventually(SOON, "every order is worth its points", points).await;
         world.eventually(SOON, "every event is SENT", async || world.count("SENT").await == 5).await;
-        everything.terminate();
-        assert!(everything.wait(SOON).await.success(), "{}", everything.log());
+        everything.drain(SOON).await;
         world.run(&format!("DROP USER '{user}'@'%'")).await;
         assert_eq!(doctor.code, 0, "{}", doctor.stdout);
     }

@@ -1,15 +1,15 @@
 //! One relay for outboxes in several databases: a MySQL server and a MariaDB server.
 
 use consign_conformance::proxy::Proxy;
+use consign_testkit::mysql::{Server, TestDatabase};
 use serde_json::Value;
-use sqlx::{AssertSqlSafe, MySqlPool, raw_sql};
 
-use crate::harness::{Child, World, environment, proxied, url};
-use crate::post::{SOON, catch_all, must, run, write};
+use crate::harness::{Child, World, proxied, url};
+use crate::post::{SOON, catch_all, must, run, set_up, write};
 
 /// An outbox on MariaDB beside the one of a world on MySQL.
 struct Shard {
-    pool: MySqlPool,
+    database: TestDatabase,
     /// Between the program and the server.
     way: Proxy,
     /// The world's config, and the shard's outbox in it.
@@ -18,29 +18,24 @@ struct Shard {
 
 impl Shard {
     async fn beside(world: &World) -> Self {
-        let server = environment("CONSIGN_TEST_MARIADB_URL");
-        let administrator = MySqlPool::connect(&server).await.unwrap();
-        let create = format!("CREATE DATABASE {}", world.name);
-        raw_sql(AssertSqlSafe(create)).execute(&administrator).await.unwrap();
-        let (server, _) = server.rsplit_once('/').unwrap();
-        let store = format!("{server}/{}", world.name);
-        let (way, through) = proxied(&store).await;
+        let database = TestDatabase::new(Server::MariaDb).await;
+        let (way, through) = proxied(&database.url()).await;
         let config = format!(
             "{}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\nurl = \"{through}\"\n",
             catch_all(world, &url(world.broker), "")
         );
-        Self { pool: MySqlPool::connect(&store).await.unwrap(), way, config }
+        Self { database, way, config }
     }
 
     async fn insert(&self, id: &str) {
         let insert = "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
              VALUES (?, 1, 'BillPaid', '{}', 'NEW', NOW(6), NOW(6))";
-        sqlx::query(insert).bind(id).execute(&self.pool).await.unwrap();
+        sqlx::query(insert).bind(id).execute(&self.database.pool).await.unwrap();
     }
 
     async fn count(&self, status: &str) -> i64 {
         let count = "SELECT COUNT(*) FROM outbox_event WHERE status = ?";
-        sqlx::query_scalar(count).bind(status).fetch_one(&self.pool).await.unwrap()
+        sqlx::query_scalar(count).bind(status).fetch_one(&self.database.pool).await.unwrap()
     }
 }
 
@@ -58,8 +53,7 @@ async fn people_and_one_relay_work_on_two_databases() {
         "each has its own log: {elsewhere}"
     );
 
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
     must(&["doctor"], &config);
     world.insert("order-1", "OrderPaid", "{}").await;
     shard.insert("bill-1").await;
@@ -89,8 +83,7 @@ async fn a_database_that_is_away_holds_up_its_own_events_only() {
         let shard = Shard::beside(&world).await;
         let text = shard.config.replace("[relay]\n", &format!("[relay]\n{mode}"));
         let config = write(&world, "shards.toml", &text);
-        must(&["migrate"], &config);
-        must(&["topology", "apply"], &config);
+        set_up(&config);
         shard.insert("bill-1").await;
         shard.way.refuse();
 
@@ -111,7 +104,6 @@ async fn a_database_that_is_away_holds_up_its_own_events_only() {
 
         shard.way.heal();
         world.eventually(SOON, "the bill is SENT", async || shard.count("SENT").await == 1).await;
-        relay.terminate();
-        assert!(relay.wait(SOON).await.success(), "{}", relay.log());
+        relay.drain(SOON).await;
     }
 }

@@ -3,27 +3,18 @@
 //! The audit is a query: every account has exactly the points of its orders, every order one marker, every
 //! contradiction one record, and every poisonous delivery a place among the dead.
 
+use consign_testkit::random::Random;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, beginning, must, store_url, write};
+use crate::post::{BY_ORDER, Post, beginning, points_consumer, set_up, write};
 
 /// Long enough for a loaded machine; conditions end the wait as soon as they hold.
 const DEADLINE: Duration = Duration::from_mins(5);
 const CONSUMERS: usize = 4;
 const ACCOUNTS: u64 = 500;
 const AMOUNT: u64 = 5;
-
-/// A sequence of numbers that is the same in every run.
-struct Sequence(u64);
-
-impl Sequence {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % bound
-    }
-}
 
 /// What is sent, and what must come of it.
 #[derive(Default)]
@@ -41,7 +32,7 @@ impl Traffic {
     /// is poison: it names an account that does not exist, or cannot be read.
     fn new(deliveries: u64) -> Self {
         let mut traffic = Self::default();
-        let mut sequence = Sequence(42);
+        let mut sequence = Random::new(42);
         for number in 0..deliveries {
             let known = traffic.orders;
             let body = match sequence.below(100) {
@@ -97,7 +88,7 @@ fn config(world: &World, extra: &str) -> String {
     let name = &world.name;
     let broker = url(Broker::RabbitMq);
     [
-        beginning(&store_url(world)),
+        beginning(&world.store_url()),
         format!(
             r#"
 {extra}
@@ -117,24 +108,13 @@ dead_letter_key = "dead"
 name = "{name}-dead"
 type = "quorum"
 bindings = ["dead"]
-
-[[consumer]]
-name = "points-award"
-source = "main"
-queue = "{name}-points"
-key = "order:{{order_id}}:paid"
-compare = ["user_id", "amount"]
-attempts_max = 2
-retry_delay_seconds = 0
-bind.order_id = {{ pointer = "/orderId", type = "integer" }}
-bind.user_id = {{ pointer = "/userId", type = "integer" }}
-bind.amount = {{ pointer = "/amount", type = "integer" }}
-
-[[consumer.statement]]
-sql = "UPDATE points_account SET points = points + :amount WHERE user_id = :user_id"
-expect_rows = 1
 "#
         ),
+        points_consumer(
+            &format!("{name}-points"),
+            &format!("{BY_ORDER}\nattempts_max = 2\nretry_delay_seconds = 0"),
+        ),
+        "expect_rows = 1\n".into(),
     ]
     .concat()
 }
@@ -184,8 +164,7 @@ async fn assert_exact(world: &World, traffic: &Traffic) {
 async fn consumers_killed_at_random_lose_and_double_nothing() {
     let world = World::migrated().await;
     let config = write(&world, "storm.toml", &config(&world, ""));
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
     open_accounts(&world).await;
     let mut traffic = Traffic::new(deliveries());
     let queue = format!("{}-points", world.name);
@@ -194,7 +173,7 @@ async fn consumers_killed_at_random_lose_and_double_nothing() {
     let mut consumers: Vec<Child> =
         (0..CONSUMERS).map(|_| Child::start("consume", &config, &quiet)).collect();
 
-    let (mut kills, mut sequence) = (0_u32, Sequence(7));
+    let (mut kills, mut sequence) = (0_u32, Random::new(7));
     let sending = post.send_all(&queue, "OrderPaid", traffic.messages.iter().cloned());
     let storm = async {
         let mut seen = 0;
@@ -231,8 +210,7 @@ async fn consumers_killed_at_random_lose_and_double_nothing() {
         world.eventually(DEADLINE, "one more is applied", applied).await;
     }
     for consumer in &mut consumers {
-        consumer.terminate();
-        assert!(consumer.wait(DEADLINE).await.success());
+        consumer.drain(DEADLINE).await;
     }
 
     assert!(kills >= 3, "only {kills} consumers were killed: send more deliveries");

@@ -1,4 +1,4 @@
-//! Requests to a dashboard, without a browser.
+//! A minimal HTTP client for testing the dashboard without a browser.
 
 use std::fmt::Write as _;
 
@@ -10,14 +10,14 @@ use tokio::time::{Duration, Instant, sleep};
 use crate::harness::Child;
 use crate::post::SOON;
 
-/// Who asks, and where.
+/// The server address and the headers to send.
 #[derive(Clone)]
 pub struct Client {
     pub address: String,
     headers: Vec<(&'static str, String)>,
 }
 
-/// A request or an answer.
+/// An HTTP request or response.
 #[derive(Debug)]
 pub struct Http {
     pub head: String,
@@ -29,7 +29,7 @@ impl Client {
         Self { address: address.into(), headers: vec![("host", address.into())] }
     }
 
-    /// For the address that the program says it answers at.
+    /// Returns a client for the address that the program logs when its dashboard starts.
     pub async fn of(program: &Child) -> Self {
         let find = || {
             Some(Self::at(program.log().split_once("the dashboard answers address=")?.1.split_once('\n')?.0))
@@ -43,7 +43,7 @@ impl Client {
         Self { address: self.address.clone(), headers: others.chain([(name, value.into())]).collect() }
     }
 
-    /// As a page of the dashboard asks.
+    /// Adds the `origin` header that a browser sends from a dashboard page.
     pub fn on_a_page(&self) -> Self {
         self.with("origin", &format!("http://{}", self.address))
     }
@@ -61,27 +61,27 @@ impl Client {
         self.headers.iter().for_each(|(name, value)| write!(request, "{name}: {value}\r\n").unwrap());
         let mut stream = TcpStream::connect(&self.address).await.unwrap();
         stream.write_all(format!("{request}\r\n{body}").as_bytes()).await.unwrap();
-        Http::read(&mut stream).await.expect("an answer")
+        Http::read(&mut stream).await.expect("the connection closed without a response")
     }
 
-    /// The page, once it has this text.
+    /// Polls a page until it contains `text`, and returns the page.
     pub async fn until(&self, path: &str, text: &str) -> String {
-        const LOOK_EVERY: Duration = Duration::from_millis(200);
-        // The sampler rests a hundred times as long as a busy machine took to answer.
+        const POLL_INTERVAL: Duration = Duration::from_millis(200);
+        // The deadline is long because the dashboard's sampler pauses for 100 times as long as its last query took.
         let end = Instant::now() + 4 * SOON;
         loop {
             let page = self.get(path).await.body;
             if page.contains(text) {
                 return page;
             }
-            assert!(Instant::now() < end, "{path} does not say {text:?}: {page}");
-            sleep(LOOK_EVERY).await;
+            assert!(Instant::now() < end, "{path} does not contain {text:?}: {page}");
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 impl Http {
-    /// `None` when the other side hangs up first.
+    /// Reads one message, or returns `None` if the peer closes the connection first.
     pub async fn read(stream: &mut TcpStream) -> Option<Self> {
         let (mut stream, mut read) =
             (BufReader::new(stream), Self { head: String::new(), body: String::new() });
@@ -94,17 +94,17 @@ impl Http {
     }
 
     pub fn status(&self) -> u16 {
-        self.head[9..12].parse().expect("a status")
+        self.head[9..12].parse().expect("the status line is invalid")
     }
 
-    /// Empty when there is none.
+    /// Returns a header's value, or an empty string if it is missing.
     pub fn header(&self, name: &str) -> &str {
         let mut headers = self.head.lines().filter_map(|line| line.split_once(':'));
         headers.find(|(known, _)| known.eq_ignore_ascii_case(name)).map_or("", |(_, value)| value.trim())
     }
 }
 
-/// What stands in quotes behind each `before` of a page.
+/// Returns the quoted value that follows each occurrence of `before` in a page.
 pub fn quoted(page: &str, before: &str) -> Vec<String> {
     page.split(before).skip(1).map(|rest| rest.split('"').nth(1).unwrap().replace("&amp;", "&")).collect()
 }

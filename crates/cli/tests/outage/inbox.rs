@@ -37,7 +37,7 @@ async fn repeat(scene: &Scene, orders: std::ops::RangeInclusive<u32>) {
 
 /// Sends one command and gives the answer's first bytes.
 fn redis(command: &[&str]) -> String {
-    let url = std::env::var("CONSIGN_TEST_REDIS_URL").expect("CONSIGN_TEST_REDIS_URL is set");
+    let url = crate::harness::environment("CONSIGN_TEST_REDIS_URL");
     let address = url.trim_start_matches("redis://").trim_end_matches('/');
     let mut stream = TcpStream::connect(address).expect("Redis listens");
     let mut request = format!("*{}\r\n", command.len()).into_bytes();
@@ -76,7 +76,7 @@ async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
     let world = &scene.place;
     scene.control(&["up", REDIS]);
     redis(&["FLUSHALL"]);
-    let url = std::env::var("CONSIGN_TEST_REDIS_URL").expect("CONSIGN_TEST_REDIS_URL is set");
+    let url = crate::harness::environment("CONSIGN_TEST_REDIS_URL");
     let config = world.prepare(world.config().raw(&format!("[filter]\ntype = \"redis\"\nurl = \"{url}\"\n")));
     let mut chain = Child::start("run", &config, &[("CONSIGN_LOG", "info")]);
     world.insert_many(FIRST).await;
@@ -109,8 +109,7 @@ async fn filter_that_is_flushed_lies_and_dies_costs_no_effect() {
         queue.messages == 0
     };
     world.eventually(DEADLINE, "every repeat is taken", drained).await;
-    chain.terminate();
-    assert!(chain.wait(DEADLINE).await.success(), "{}", chain.log());
+    chain.drain(DEADLINE).await;
     assert_eq!(world.number("SELECT COUNT(*) FROM consign_conflict").await, 0, "a lie is no conflict");
     world.assert_effects_once(ORDERS).await;
 }
@@ -125,8 +124,7 @@ async fn database_that_turns_read_only_is_waited_for() {
     world.insert_many(ORDERS).await;
     let mut relay = Child::start("relay", &config, &[]);
     world.eventually(DEADLINE, "all is sent", async || world.is_sent(ORDERS).await).await;
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success());
+    relay.drain(DEADLINE).await;
     let mut consumers = Child::start("consume", &config, &[]);
     let some = async || world.number("SELECT COUNT(*) FROM consumed_operation").await > 50;
     world.eventually(DEADLINE, "consumers are busy", some).await;

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::DEADLINE;
 use crate::harness::rocketmq::entry;
 use crate::harness::{Child, consign, text};
-use crate::servers::{FURTHER_PROXY, STRICT_ROCKETMQ, Scene, told};
+use crate::servers::{FURTHER_PROXY, STRICT_ROCKETMQ, Scene, setting};
 
 /// What `topology check` says about a config.
 fn checked(config: &std::path::Path) -> String {
@@ -38,7 +38,7 @@ async fn a_member_with_other_tags_does_not_join_a_group_behind_a_proxy_in_cluste
             group.insert("tags".into(), vec![tag].into());
         })
     };
-    let remoting = vec![told(FURTHER_PROXY, "REMOTING")];
+    let remoting = vec![setting(FURTHER_PROXY, "REMOTING")];
     let first = behind("first.toml", "OrderPaid", remoting.clone());
     let other = behind("other.toml", "OrderCreated", remoting);
     let blind = behind("blind.toml", "OrderCreated", Vec::new());
@@ -65,7 +65,7 @@ async fn a_committed_message_is_not_missing_where_the_broker_writes_no_index() {
     let scene = Scene::over_strict_rocketmq(|_| {}).await;
     let site = &scene.place;
     let (topic, group) = (site.topic(), format!("{}-points-award", site.world.name));
-    let connect: Options = told(STRICT_ROCKETMQ, "URL").parse().unwrap();
+    let connect: Options = setting(STRICT_ROCKETMQ, "URL").parse().unwrap();
     let producer = Producer::start(&connect, [topic.clone()]).await.unwrap();
     let stored = async || {
         let message = Message {

@@ -204,8 +204,7 @@ async fn strangers_are_turned_away_and_an_unflushed_message_is_no_proof_unless_i
         seen
     };
     world.eventually(DEADLINE, "the broker does not wait for its disk", doubt).await;
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     let _relay = Child::start("relay", &trusting, &[]);
     world.eventually_finished(DEADLINE, orders).await;
     assert!(site.assert_whole(orders).await > 0, "what was doubted had been stored, and was sent again");

@@ -1,9 +1,9 @@
-//! Power over the servers, for one test at a time; they are up again afterwards, however the test ends.
+//! Gives one test at a time control over the servers, and restores them afterwards even if the test fails.
 
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use consign_testkit::servers::services;
 use tokio::sync::{Mutex, MutexGuard};
 use toml::Table;
 
@@ -13,61 +13,61 @@ use crate::inbox::REDIS;
 use crate::rocketmq::ROCKETMQ;
 use crate::{MYSQL, RABBITMQ};
 
-/// A further proxy of RocketMQ.
+/// A second RocketMQ proxy, in cluster mode.
 pub const FURTHER_PROXY: &str = "rocketmqproxy";
 
-/// A RocketMQ that gives up waiting for its disk, writes no index, makes no groups by itself, and has callers sign in.
+/// A RocketMQ server whose disk flushes time out. It has no message index, does not create groups automatically, and
+/// requires authentication.
 pub const STRICT_ROCKETMQ: &str = "rocketmqflush";
 
-/// One test at a time.
-static TURN: Mutex<()> = Mutex::const_new(());
+static EXCLUSIVE: Mutex<()> = Mutex::const_new(());
 
-/// A world, or what stands in one, on servers that may be broken.
+/// A test's fixture, plus the exclusive right to break the servers.
 pub struct Scene<Place = World> {
-    // Dropped in this order: the servers come back, the world is cleaned away on them, the next test has its turn.
+    // The field order matters: restore the servers, clean up the fixture, then let the next test start.
     _servers: Servers,
     pub place: Place,
-    _turn: MutexGuard<'static, ()>,
+    _lock: MutexGuard<'static, ()>,
 }
 
 impl Scene<Site> {
-    /// Waits for the turn, and makes the example over RocketMQ with changes to its config.
+    /// Sets up the RocketMQ example, with changes to its config.
     pub async fn over_rocketmq(change: impl FnOnce(&mut Table)) -> Self {
-        let (servers, turn) = Servers::taken(&[MYSQL, ROCKETMQ]).await;
-        Self::prepared(Site::changed(change).await, servers, turn)
+        let (servers, lock) = Servers::acquire(&[MYSQL, ROCKETMQ]).await;
+        Self::prepared(Site::changed(change).await, servers, lock)
     }
 
-    /// The same over [`STRICT_ROCKETMQ`], which stays up for the next of its tests: a start takes half a minute.
+    /// Sets up the example on [`STRICT_ROCKETMQ`]. That server stays up for later tests, because it takes 30 seconds to
+    /// start.
     pub async fn over_strict_rocketmq(change: impl FnOnce(&mut Table)) -> Self {
-        let (servers, turn) = Servers::taken(&[MYSQL, STRICT_ROCKETMQ]).await;
-        let told = |what| told(STRICT_ROCKETMQ, what);
-        let cluster = Cluster { url: told("URL"), name_server: told("NAMESRV") };
-        Self::prepared(Site::on(&cluster, change).await, servers, turn)
+        let (servers, lock) = Servers::acquire(&[MYSQL, STRICT_ROCKETMQ]).await;
+        let strict = |key| setting(STRICT_ROCKETMQ, key);
+        let cluster = Cluster { url: strict("URL"), name_server: strict("NAMESRV") };
+        Self::prepared(Site::on(&cluster, change).await, servers, lock)
     }
 
-    /// Over the usual RocketMQ with a further proxy, one in cluster mode, which is started now and ended with the scene;
-    /// gives its url, too.
+    /// Sets up the example and starts [`FURTHER_PROXY`] for this test only. Also returns that proxy's URL.
     pub async fn behind_two_proxies(change: impl FnOnce(&mut Table)) -> (Self, String) {
-        let (servers, turn) = Servers::taken(&[MYSQL, ROCKETMQ]).await;
-        let servers = servers.with_guest(FURTHER_PROXY);
-        (Self::prepared(Site::changed(change).await, servers, turn), told(FURTHER_PROXY, "URL"))
+        let (servers, lock) = Servers::acquire(&[MYSQL, ROCKETMQ]).await;
+        let servers = servers.with_temporary(FURTHER_PROXY);
+        (Self::prepared(Site::changed(change).await, servers, lock), setting(FURTHER_PROXY, "URL"))
     }
 
-    fn prepared(place: Site, servers: Servers, turn: MutexGuard<'static, ()>) -> Self {
+    fn prepared(place: Site, servers: Servers, lock: MutexGuard<'static, ()>) -> Self {
         place.prepare();
-        Self { _servers: servers, place, _turn: turn }
+        Self { _servers: servers, place, _lock: lock }
     }
 }
 
 impl Scene {
-    /// Waits for the turn and makes a fresh world over RabbitMQ.
+    /// Sets up a migrated database and RabbitMQ 4.
     pub async fn set() -> Self {
-        let (servers, turn) = Servers::taken(&[MYSQL, RABBITMQ, REDIS]).await;
+        let (servers, lock) = Servers::acquire(&[MYSQL, RABBITMQ, REDIS]).await;
         let world = World::migrated_on(Broker::RabbitMq4).await;
-        Self { _servers: servers, place: world, _turn: turn }
+        Self { _servers: servers, place: world, _lock: lock }
     }
 
-    /// Has the broker block its publishers, as one that is out of memory does.
+    /// Raises a memory alarm, which makes the broker block publishers.
     pub fn alarm(&self) {
         ALARMED.store(true, Ordering::Relaxed);
         self.control(&["ctl", RABBITMQ, "set_vm_memory_high_watermark", "0.0000001"]);
@@ -75,10 +75,10 @@ impl Scene {
 
     /// Ends the memory alarm.
     pub fn calm(&self) {
-        self.control(&CALM);
+        self.control(&CLEAR_ALARM);
     }
 
-    /// Buys, whatever the database does: after an error it looks whether the purchase was committed all the same.
+    /// Retries a purchase until it is committed. After an error, it first checks whether the commit succeeded anyway.
     pub async fn buy(&self, order: u32) {
         const PAUSE: Duration = Duration::from_millis(50);
         while self.place.purchase(order).await.is_err() {
@@ -98,91 +98,74 @@ impl Scene {
 
 impl<Place> Scene<Place> {
     /// Runs `cargo xtask services` with these arguments; it must succeed.
-    #[expect(clippy::unused_self, reason = "only who has the turn may do this")]
+    #[expect(clippy::unused_self, reason = "only the test that holds the scene may control the servers")]
     pub fn control(&self, arguments: &[&str]) {
-        Servers::run(arguments).unwrap_or_else(|error| panic!("services {arguments:?}: {error}"));
+        services(arguments, &[]).unwrap();
     }
 
-    /// The same, while other work of the test goes on.
+    /// Like [`Scene::control`], without blocking the test's other tasks.
     pub async fn control_aside(&self, arguments: &[&'static str]) {
         let words = arguments.to_vec();
-        let run = tokio::task::spawn_blocking(move || Servers::run(&words));
-        run.await.unwrap().unwrap_or_else(|error| panic!("services {arguments:?}: {error}"));
+        let run = tokio::task::spawn_blocking(move || services(&words, &[]));
+        run.await.unwrap().unwrap();
     }
 }
 
-/// Whether the memory alarm may be on. A run that was killed could have left it so.
+/// Whether the memory alarm may be on. Initially true, because a killed test run may have left it on.
 static ALARMED: AtomicBool = AtomicBool::new(true);
-const CALM: [&str; 5] = ["ctl", RABBITMQ, "set_vm_memory_high_watermark", "absolute", "1GiB"];
+const CLEAR_ALARM: [&str; 5] = ["ctl", RABBITMQ, "set_vm_memory_high_watermark", "absolute", "1GiB"];
 
-/// Where a server is, as its runner tells the tests.
-pub fn told(name: &str, what: &str) -> String {
-    let urls = Servers::run(&["urls", name]).unwrap();
-    let variable = format!("CONSIGN_TEST_{}_{what}=", name.to_uppercase());
+/// Returns the value of `CONSIGN_TEST_<NAME>_<KEY>` that `cargo xtask services urls` prints.
+pub fn setting(name: &str, key: &str) -> String {
+    let urls = services(&["urls", name], &[]).unwrap();
+    let variable = format!("CONSIGN_TEST_{}_{key}=", name.to_uppercase());
     let line = urls.lines().find_map(|line| line.strip_prefix(&variable));
-    line.unwrap_or_else(|| panic!("{what} of {name} is not in {urls}")).to_owned()
+    line.unwrap_or_else(|| panic!("{key} of {name} is not in {urls}")).to_owned()
 }
 
 /// The servers that a test may break.
 struct Servers {
-    /// Up again afterwards.
-    lasting: &'static [&'static str],
-    /// Down again afterwards.
-    guest: Option<&'static str>,
+    /// The servers to bring back up after the test.
+    shared: &'static [&'static str],
+    /// A server to stop after the test.
+    temporary: Option<&'static str>,
 }
 
 impl Servers {
-    /// Waits for the turn, and has these servers up.
-    async fn taken(lasting: &'static [&'static str]) -> (Self, MutexGuard<'static, ()>) {
-        let turn = TURN.lock().await;
-        let servers = Self { lasting, guest: None };
-        // A run that was killed could not put its servers back.
+    /// Waits for exclusive access and makes sure that the servers are up.
+    async fn acquire(shared: &'static [&'static str]) -> (Self, MutexGuard<'static, ()>) {
+        let lock = EXCLUSIVE.lock().await;
+        let servers = Self { shared, temporary: None };
+        // A killed test run may have left servers down.
         servers.restore();
-        (servers, turn)
+        (servers, lock)
     }
 
-    /// Starts a further one.
-    fn with_guest(self, name: &'static str) -> Self {
-        Self::run(&["up", name]).unwrap_or_else(|error| panic!("services up {name}: {error}"));
-        Self { guest: Some(name), ..self }
+    fn with_temporary(self, name: &'static str) -> Self {
+        services(&["up", name], &[]).unwrap();
+        Self { temporary: Some(name), ..self }
     }
 
-    /// `up` wakes a frozen server, starts a dead one and leaves a healthy one alone.
+    /// `up` resumes a frozen server, starts a stopped server, and does nothing to a healthy one.
     fn restore(&self) {
-        Self::try_to(&[&["up"], self.lasting].concat());
-        if self.lasting.contains(&RABBITMQ) && ALARMED.swap(false, Ordering::Relaxed) {
-            Self::try_to(&CALM);
+        Self::try_to(&[&["up"], self.shared].concat());
+        if self.shared.contains(&RABBITMQ) && ALARMED.swap(false, Ordering::Relaxed) {
+            Self::try_to(&CLEAR_ALARM);
         }
     }
 
     fn try_to(arguments: &[&str]) {
-        if let Err(error) = Self::run(arguments) {
-            eprintln!("services {arguments:?}: {error}");
+        if let Err(error) = services(arguments, &[]) {
+            eprintln!("{error}");
         }
-    }
-
-    /// Gives what it prints.
-    fn run(arguments: &[&str]) -> Result<String, String> {
-        let runner = std::env::var_os("CONSIGN_XTASK")
-            .ok_or("CONSIGN_XTASK is not set: run these tests by `cargo xtask test`")?;
-        let output = Command::new(runner)
-            .arg("services")
-            .args(arguments)
-            .stdin(Stdio::null())
-            .output()
-            .map_err(|error| error.to_string())?;
-        if output.status.success() {
-            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
-        }
-        Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)))
     }
 }
 
 impl Drop for Servers {
     fn drop(&mut self) {
         self.restore();
-        if let Some(guest) = self.guest {
-            Self::try_to(&["down", guest]);
+        if let Some(temporary) = self.temporary {
+            Self::try_to(&["down", temporary]);
         }
     }
 }

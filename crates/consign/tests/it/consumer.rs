@@ -70,7 +70,7 @@ async fn attempts_are_counted_across_restarts_and_end_among_the_dead() {
     world.until(PARKED, 0).await;
     consumer.drain().await;
 
-    assert_eq!(world.texts("SELECT reason FROM consign_dead_delivery").await, ["0 accounts, not 1"]);
+    assert_eq!(world.lines("SELECT reason FROM consign_dead_delivery").await, ["0 accounts, not 1"]);
     assert_eq!((world.number(MARKERS).await, world.number(AWARDS).await), (1, 1));
 }
 
@@ -91,7 +91,7 @@ async fn a_step_that_comes_early_waits_for_the_one_before_it_even_over_a_restart
     let end = consumer.drain().await;
 
     assert_eq!(
-        world.texts("SELECT CAST(version AS TEXT) FROM award ORDER BY id").await,
+        world.lines("SELECT CAST(version AS TEXT) FROM award ORDER BY id").await,
         ["1", "2", "3"],
         "{end:?}"
     );
@@ -108,7 +108,7 @@ async fn a_gap_that_never_closes_ends_among_the_dead_with_both_versions() {
     consumer.drain().await;
 
     assert_eq!(
-        world.texts("SELECT reason FROM consign_dead_delivery").await,
+        world.lines("SELECT reason FROM consign_dead_delivery").await,
         ["version 2 of order:1 came before version 1"]
     );
     assert_eq!((world.number(AWARDS).await, world.number(MARKERS).await), (0, 0));
@@ -193,7 +193,7 @@ async fn a_handler_that_panics_or_hangs_leaves_nothing_and_its_neighbours_are_ap
 
         assert_eq!((end.totals.applied, end.totals.dead), (9, 1), "{end:?}");
         assert_eq!(world.number("SELECT points FROM account WHERE user = 7").await, 45);
-        let reasons = world.texts("SELECT reason FROM consign_dead_delivery").await;
+        let reasons = world.lines("SELECT reason FROM consign_dead_delivery").await;
         let expected = if bad == PANICS { "panicked" } else { "took longer" };
         assert!(reasons[0].contains(expected), "{reasons:?}");
     }
@@ -212,7 +212,7 @@ async fn a_payload_that_cannot_be_read_goes_to_the_dead_letters_without_its_cont
     within(world.until_queued(0)).await;
     consumer.drain().await;
 
-    let reasons = world.texts("SELECT reason FROM consign_dead_delivery").await;
+    let reasons = world.lines("SELECT reason FROM consign_dead_delivery").await;
     assert!(!reasons[0].contains("secret"), "{reasons:?}");
 }
 

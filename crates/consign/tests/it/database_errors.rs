@@ -1,14 +1,11 @@
 //! A database error that one message causes ends in a dead letter, whatever its code. An outage ends in none.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use consign::adapters::AnyDestination;
-use consign::clock::ProcessClock;
-use consign::consumer::{ConsumerRuntime, ConsumerSettings, DeadLetters, Interpret, NoFilter, NoObserver};
+use consign::consumer::{ConsumerSettings, DeadLetters, Interpret};
 use consign::inbox::{Inbox, consumer};
-use consign::shutdown::shutdown;
 use consign_conformance::waiting::eventually;
 use consign_core::declared::{
     Binding, BindingSource, Bindings, DeclaredComparison, DeclaredConsumer, ExpectRows, KeyTemplate,
@@ -18,12 +15,12 @@ use consign_core::ports::{InboxStore, Parking};
 use consign_core::value::ValueType;
 use consign_store::record::DeadFilter;
 use consign_store::{Backend, mysql, sqlite};
-use sqlx::{AssertSqlSafe, raw_sql};
+use consign_testkit::mysql::Server;
 
 use crate::losses::shop::Shop;
 use crate::world::{DEAD, PARKED, PATIENCE, Started, World};
 
-const SERVERS: [&str; 2] = ["CONSIGN_TEST_MYSQL_URL", "CONSIGN_TEST_MARIADB_URL"];
+const SERVERS: [Server; 2] = [Server::MySql, Server::MariaDb];
 const NOTE: &str = "CREATE TABLE note (id VARCHAR(20), t VARCHAR(200)) CHARSET utf8mb3";
 const INSERT: &str = "INSERT INTO note (id, t) VALUES (:id, :t)";
 const NOTES: &str = "SELECT COUNT(*) FROM note";
@@ -70,22 +67,9 @@ where
 {
     // One worker keeps the order, so a success follows each failure.
     let retry_delay = Duration::from_millis(10);
-    let runtime = ConsumerRuntime {
-        inbox: Arc::new(inbox),
-        consumer: Arc::new(consumer),
-        dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
-        filter: Arc::new(NoFilter),
-        observer: Arc::new(NoObserver),
-        settings: ConsumerSettings {
-            workers: 1,
-            attempts_max: 2,
-            retry_delay,
-            ..ConsumerSettings::default()
-        },
-        clock: ProcessClock::start(),
-    };
-    let (trigger, asked) = shutdown();
-    Started { trigger, running: tokio::spawn(runtime.run(world.source(), asked)) }
+    let settings =
+        ConsumerSettings { workers: 1, attempts_max: 2, retry_delay, ..ConsumerSettings::default() };
+    Started::new(inbox, consumer, world.source(), DeadLetters::<AnyDestination>::Table, settings)
 }
 
 async fn publish(world: &World, id: &str, text: &str) {
@@ -124,10 +108,6 @@ async fn expect_dead<D, C>(
     }
 }
 
-async fn run(shop: &Shop, sql: &str) {
-    raw_sql(AssertSqlSafe(sql)).execute(&shop.eye).await.unwrap();
-}
-
 /// apache/devlake#7528, go-gitea/gitea#17825. Without a trigger, the inserts of a batch are one statement.
 #[tokio::test]
 async fn a_character_that_a_column_cannot_hold_or_compare_costs_one_dead_letter() {
@@ -140,12 +120,12 @@ async fn a_character_that_a_column_cannot_hold_or_compare_costs_one_dead_letter(
         (mariadb, compares, "(1267)"),
     ] {
         let (shop, world) = (Shop::on(server).await, World::new().await);
-        run(&shop, &format!("{NOTE}; CREATE TABLE legacy (t TEXT) CHARSET latin1")).await;
-        run(&shop, "INSERT INTO legacy VALUES ('fine')").await;
+        shop.run(&format!("{NOTE}; CREATE TABLE legacy (t TEXT) CHARSET latin1")).await;
+        shop.run("INSERT INTO legacy VALUES ('fine')").await;
 
         expect_dead(&world, shop.inbox(), declared(sql), &[("Thanks 🎉", code)]).await;
 
-        assert_eq!(shop.number(NOTES).await, 2, "{server}: {sql}");
+        assert_eq!(shop.number(NOTES).await, 2, "{server:?}: {sql}");
     }
 }
 
@@ -169,14 +149,14 @@ async fn any_server_error_that_one_message_causes_ends_in_a_dead_letter() {
     let bad = cases.each_ref().map(|(text, _, reason)| (*text, *reason));
     for server in SERVERS {
         let (shop, world) = (Shop::on(server).await, World::new().await);
-        run(&shop, &format!("{NOTE}; CREATE TABLE strict (id INT, needed INT NOT NULL)")).await;
-        run(&shop, &format!("CREATE TRIGGER picky BEFORE INSERT ON note FOR EACH ROW BEGIN {branches} END"))
+        shop.run(&format!("{NOTE}; CREATE TABLE strict (id INT, needed INT NOT NULL)")).await;
+        shop.run(&format!("CREATE TRIGGER picky BEFORE INSERT ON note FOR EACH ROW BEGIN {branches} END"))
             .await;
 
         expect_dead(&world, shop.inbox(), declared(INSERT), &bad).await;
         expect_dead(&world, shop.inbox(), handled!(mysql::Transaction), &bad).await;
 
-        assert_eq!((shop.number(NOTES).await, shop.number(PARKED).await), (40, 0), "{server}");
+        assert_eq!((shop.number(NOTES).await, shop.number(PARKED).await), (40, 0), "{server:?}");
     }
 }
 
@@ -192,7 +172,7 @@ async fn any_sqlite_error_that_one_message_causes_ends_in_a_dead_letter() {
             WHEN 'json' THEN json(NEW.t)
             WHEN 'AND AND' THEN (SELECT 1 FROM search WHERE search MATCH NEW.t)
         END; END";
-    raw_sql(tables).execute(&world.eye).await.unwrap();
+    world.run(tables).await;
     let bad = [
         ("abort", "database is locked"),
         ("fail", "no such table: 🎉"),
@@ -216,12 +196,12 @@ async fn an_error_that_every_message_gets_dead_letters_nothing() {
         (format!("{full} = 1114"), "DROP TRIGGER no_room"),
     ];
     let (shop, world) = (Shop::new().await, World::new().await);
-    run(&shop, NOTE).await;
+    shop.run(NOTE).await;
     publish(&world, "before", "fine").await;
     let running = start(&world, shop.inbox(), declared(INSERT));
     shop.until(NOTES, 1).await;
     for ((begins, ends), notes) in outages.iter().zip([2, 3]) {
-        run(&shop, begins).await;
+        shop.run(begins).await;
         publish(&world, &notes.to_string(), "fine").await;
         shop.until(PARKED, 1).await;
         // More tries than attempts_max allows.
@@ -231,7 +211,7 @@ async fn an_error_that_every_message_gets_dead_letters_nothing() {
         }
         assert_eq!(shop.number(DEAD).await, 0, "{begins}");
 
-        run(&shop, ends).await;
+        shop.run(ends).await;
         shop.run("UPDATE consign_parked_delivery SET due_at = NOW(6)").await;
         shop.until(NOTES, notes).await;
         shop.until(PARKED, 0).await;

@@ -12,6 +12,7 @@ use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, Lane, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
+use consign_testkit::mysql::Server;
 
 use crate::world::{PATIENCE, Paid, World, paid, within};
 
@@ -128,10 +129,10 @@ async fn dead_letters_that_are_never_taken_let_the_others_pass_and_are_recorded(
 /// Brokers take messages that the database does not take in one piece.
 #[tokio::test]
 async fn a_dead_letter_larger_than_the_database_takes_is_kept_whole_in_parts() {
-    let shop = Shop::on("CONSIGN_TEST_MARIADB_URL").await;
+    let shop = Shop::on(Server::MariaDb).await;
     let world = World::new().await;
     // Tests of the store change the limit for a moment.
-    let mut lock = shop.eye.acquire().await.unwrap();
+    let mut lock = shop.pool.acquire().await.unwrap();
     sqlx::query("SELECT GET_LOCK('consign-test-packet-limit', 300)").execute(&mut *lock).await.unwrap();
     let limit = shop.number("SELECT CAST(@@GLOBAL.max_allowed_packet AS SIGNED)").await;
     let size = usize::try_from(limit).unwrap() + 1000;
@@ -150,7 +151,7 @@ async fn a_dead_letter_larger_than_the_database_takes_is_kept_whole_in_parts() {
     assert_eq!((end.totals.applied, end.totals.dead), (1, 1), "{end:?}");
     let parts: Vec<(Vec<u8>, i64)> =
         sqlx::query_as("SELECT payload, payload_bytes FROM consign_dead_delivery ORDER BY id")
-            .fetch_all(&shop.eye)
+            .fetch_all(&shop.pool)
             .await
             .unwrap();
     assert!(parts.iter().all(|(_, bytes)| usize::try_from(*bytes).unwrap() == size));

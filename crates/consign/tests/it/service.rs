@@ -1,16 +1,18 @@
 //! A whole service from the builder, on SQLite and the embedded queue, and on real servers.
 
-use std::time::Duration;
-
 use consign::inbox::consumer;
 use consign::partitions::PARTITIONS;
 use consign::relay::{DeadHead, RelaySettings};
 use consign::service::{StartError, Subscription};
 use consign::{Consign, HandlerError, NewEvent, Running};
+use consign_testkit::mysql::{Server, TestDatabase};
+use consign_testkit::servers::environment;
+use consign_testkit::sql::Sql;
 use serde::Deserialize;
 use sqlx::sqlite::SqlitePool;
-use sqlx::{AssertSqlSafe, Connection, Executor, MySql, MySqlConnection, MySqlPool, Sqlite, Transaction};
+use sqlx::{Executor, MySql, MySqlPool, Sqlite, Transaction};
 
+use crate::world::PATIENCE;
 use crate::world::{pool, within};
 
 #[derive(Deserialize)]
@@ -48,12 +50,7 @@ async fn pay(pool: &SqlitePool, service: &Running<Sqlite>, order: i64, amount: i
 }
 
 async fn until(pool: &SqlitePool, sql: &'static str, wanted: i64) {
-    within(async {
-        while sqlx::query_scalar::<_, i64>(sql).fetch_one(pool).await.unwrap() != wanted {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    Sql::Sqlite(pool.clone()).until(PATIENCE, sql, wanted).await;
 }
 
 #[tokio::test]
@@ -170,13 +167,9 @@ async fn award_in_mysql(tx: &mut Transaction<'_, MySql>, paid: &Paid) -> Result<
 
 #[tokio::test]
 async fn an_ordered_service_on_mysql_and_rabbitmq_makes_what_it_needs() {
-    let variable = |name| std::env::var(name).expect("run the tests with cargo xtask test");
-    let (server, broker) = (variable("CONSIGN_TEST_MYSQL_URL"), variable("CONSIGN_TEST_RABBITMQ4_URL"));
-    let name = format!("consign_service_{}", uuid::Uuid::new_v4().simple());
-    let mut connection = MySqlConnection::connect(&server).await.unwrap();
-    connection.execute(AssertSqlSafe(format!("CREATE DATABASE {name}"))).await.unwrap();
-    let options = server.parse::<sqlx::mysql::MySqlConnectOptions>().unwrap().database(&name);
-    let pool = MySqlPool::connect_with(options).await.unwrap();
+    let (database, broker) =
+        (TestDatabase::new(Server::MySql).await, environment("CONSIGN_TEST_RABBITMQ4_URL"));
+    let (name, pool) = (database.name.clone(), MySqlPool::connect(&database.url()).await.unwrap());
     pool.execute("CREATE TABLE award (`order` BIGINT, amount BIGINT)").await.unwrap();
 
     let consign = Consign::new(&pool).create_tables().declare_queues().rabbitmq(&broker, &name);
@@ -187,18 +180,11 @@ async fn an_ordered_service_on_mysql_and_rabbitmq_makes_what_it_needs() {
     service.outbox().append(&mut tx, event).await.unwrap();
     tx.commit().await.unwrap();
     service.wakeup().wake();
-    within(async {
-        while sqlx::query_scalar::<_, i64>("SELECT COUNT(*) FROM award").fetch_one(&pool).await.unwrap() != 1
-        {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    database.until(PATIENCE, "SELECT COUNT(*) FROM award", 1).await;
     // Without partitions of its own an ordered relay would have claimed nothing.
     let partitions = sqlx::query_scalar::<_, i64>("SELECT COUNT(*) FROM consign_partition");
     assert_eq!(partitions.fetch_one(&pool).await.unwrap(), i64::from(PARTITIONS));
 
     let drained = within(service.drain()).await;
     assert_eq!((drained.relay.sent, drained.consumers[&name].totals.applied), (1, 1));
-    connection.execute(AssertSqlSafe(format!("DROP DATABASE {name}"))).await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! One consumer's world: a SQLite database, a queue file, and a runtime to start and stop.
+//! Fixtures for consumer tests: a SQLite database, an embedded queue, and a consumer runtime.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,24 +18,28 @@ use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, InboxTransaction, Lane, Source};
+use consign_core::ports::Parking;
+use consign_core::ports::{Destination, InboxStore, InboxTransaction, Lane, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping};
 use consign_store::sqlite::{self, Creation, Database, Options, Schema};
+use consign_testkit::sql::Sql;
+use consign_testkit::waiting::eventually;
 use serde::Deserialize;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 use tokio::task::JoinHandle;
 
 pub const QUEUE: &str = "points";
 
-/// How long a condition may take: less than the minute for which a parked delivery is leased, so that none comes true by that.
+/// The deadline for a condition. It is shorter than the one-minute lease of a parked delivery, so that no condition
+/// becomes true merely because that lease expired.
 pub const PATIENCE: Duration = Duration::from_secs(50);
 
-/// For leases and limits that are not to end during a test.
+/// A duration for leases and timeouts that must not expire during a test.
 pub const LONG: Duration = Duration::from_mins(10);
 
-/// What an order's payment carries.
+/// The payload of an `OrderPaid` event.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Paid {
     pub order: i64,
@@ -45,7 +49,7 @@ pub struct Paid {
     pub version: i64,
 }
 
-/// What the handler does besides its award, by amount.
+/// Amounts that make the handler panic or hang after it has updated the account.
 pub const PANICS: i64 = 666;
 pub const HANGS: i64 = 777;
 
@@ -54,67 +58,100 @@ pub type Consumer = HandledConsumer<sqlite::Transaction, Paid>;
 pub struct World {
     folder: tempfile::TempDir,
     queue: Queue,
-    pub eye: SqlitePool,
+    sql: Sql,
     published: std::sync::atomic::AtomicU64,
 }
 
-/// A runtime that can be asked to drain.
+consign_testkit::delegate!(World => sql: Sql);
+
+/// A running consumer.
 pub struct Started {
     pub trigger: ShutdownTrigger,
     pub running: JoinHandle<ConsumerEnd>,
 }
 
+/// Returns consumer settings with short delays, changed by `adjust`.
+pub fn settings(adjust: impl FnOnce(&mut ConsumerSettings)) -> ConsumerSettings {
+    let mut settings = ConsumerSettings {
+        workers: 2,
+        batch: 50,
+        batch_bytes: 1 << 20,
+        linger: Duration::from_millis(5),
+        attempts_max: 3,
+        retry_delay: Duration::from_millis(50),
+        gap_wait: LONG,
+        on_conflict: ConflictPolicy::RecordAndAck,
+        publish_deadline: Duration::from_secs(5),
+    };
+    adjust(&mut settings);
+    settings
+}
+
 impl Started {
+    pub fn new<S: InboxStore + Parking + Clone + 'static>(
+        inbox: Inbox<S>,
+        consumer: impl Interpret<S::Transaction> + 'static,
+        source: impl Source + 'static,
+        dead_letters: DeadLetters<impl Destination + 'static>,
+        settings: ConsumerSettings,
+    ) -> Self {
+        let runtime = ConsumerRuntime {
+            inbox: Arc::new(inbox),
+            consumer: Arc::new(consumer),
+            dead_letters: Arc::new(dead_letters),
+            filter: Arc::new(NoFilter),
+            observer: Arc::new(NoObserver),
+            settings,
+            clock: ProcessClock::start(),
+        };
+        let (trigger, requested) = shutdown();
+        Self { trigger, running: tokio::spawn(runtime.run(source, requested)) }
+    }
+
     pub async fn drain(self) -> ConsumerEnd {
         self.trigger.request();
-        self.running.await.expect("the consumer breaks no invariant")
+        self.running.await.expect("the consumer panicked")
     }
 
     /// Waits until the consumer stops by itself.
     pub async fn ended(self) -> ConsumerEnd {
-        within(async { self.running.await.expect("the consumer breaks no invariant") }).await
+        within(async { self.running.await.expect("the consumer panicked") }).await
     }
 }
 
 pub async fn within<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, work).await.expect("it happens in time")
+    tokio::time::timeout(PATIENCE, work).await.expect("the operation timed out")
 }
 
-/// A store that does not take a busy machine for a locked file.
+/// Opens a store with a busy timeout that is long enough for an overloaded machine.
 pub async fn database(path: &Path, creation: Creation) -> Database {
     let options = Options { creation, busy_timeout: PATIENCE, ..Options::default() };
     Database::open_with(path, options).await.unwrap()
 }
 
-/// A test's own connections to a file, which wait as long for its lock.
+/// Opens the test's own connections to a file, with the same busy timeout.
 pub async fn pool(path: &Path) -> SqlitePool {
     let file = SqliteConnectOptions::new().filename(path).create_if_missing(true).busy_timeout(PATIENCE);
     SqlitePool::connect_with(file).await.unwrap()
 }
 
 impl World {
-    /// A world with the account of user 7.
+    /// Creates the tables, the queue and the account of user 7.
     pub async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let queue = Queue::open(folder.path().join("queue.db")).await.unwrap();
         queue.declare(QUEUE, &["*"]).await.unwrap();
         let path = folder.path().join("store.db");
         let database = database(&path, Creation::IfMissing).await;
-        let columns = ["user", "amount"].map(|name| ComparisonColumn {
-            name: Identifier::column(name).unwrap(),
-            kind: ValueType::Integer,
-        });
-        let schema = Schema::new(database).with_markers(mapping()).with_comparison(columns.into());
+        let schema = Schema::new(database).with_markers(mapping()).with_comparison(compared_columns());
         schema.apply().await.unwrap();
-        let eye = pool(&path).await;
-        sqlx::raw_sql(
+        let sql = Sql::Sqlite(pool(&path).await);
+        sql.run(
             "CREATE TABLE account (user INTEGER PRIMARY KEY, points INTEGER NOT NULL);
              CREATE TABLE award (id INTEGER PRIMARY KEY AUTOINCREMENT, \"order\" INTEGER, version INTEGER);",
         )
-        .execute(&eye)
-        .await
-        .unwrap();
-        let world = Self { folder, queue, eye, published: 0.into() };
+        .await;
+        let world = Self { folder, queue, sql, published: 0.into() };
         world.open_account(7).await;
         world
     }
@@ -124,25 +161,24 @@ impl World {
     }
 
     pub async fn drop_parked(&self) {
-        sqlx::query("DROP TABLE consign_parked_delivery").execute(&self.eye).await.unwrap();
+        self.run("DROP TABLE consign_parked_delivery").await;
     }
 
-    /// Ends the wait of parked deliveries.
+    /// Makes all parked deliveries due now.
     pub async fn make_parked_due(&self) {
-        let update = sqlx::query("UPDATE consign_parked_delivery SET due_at = parked_at");
-        update.execute(&self.eye).await.unwrap();
+        self.run("UPDATE consign_parked_delivery SET due_at = parked_at").await;
     }
 
-    /// From now on the store fails.
+    /// Drops the deduplication table, so that every later store operation fails.
     pub async fn drop_markers(&self) {
-        sqlx::query("DROP TABLE consumed_operation").execute(&self.eye).await.unwrap();
+        self.run("DROP TABLE consumed_operation").await;
     }
 
     pub async fn open_account(&self, user: i64) {
-        sqlx::query("INSERT INTO account VALUES (?, 0)").bind(user).execute(&self.eye).await.unwrap();
+        self.run(&format!("INSERT INTO account VALUES ({user}, 0)")).await;
     }
 
-    /// Puts a payment into the queue; every message has an id of its own.
+    /// Publishes a payment to the queue with a new message id.
     pub async fn publish(&self, paid: &Paid) {
         let Paid { order, user, amount, version } = paid;
         let payload = format!(r#"{{"order":{order},"user":{user},"amount":{amount},"version":{version}}}"#);
@@ -176,12 +212,12 @@ impl World {
         Inbox::new(sqlite::Inbox::new(database, mapping()))
     }
 
-    /// The points consumer, guarded when `sequential`.
+    /// Returns the consumer that awards points. If `sequential` is set, it applies the versions of an order in sequence.
     pub async fn consumer(&self, sequential: bool) -> Consumer {
         self.consumer_within(sequential, LONG).await
     }
 
-    /// The same with a handler that may take so long.
+    /// Like [`World::consumer`], with `limit` as the handler's timeout.
     pub async fn consumer_within(&self, sequential: bool, limit: Duration) -> Consumer {
         let keyed = self
             .inbox()
@@ -218,7 +254,6 @@ impl World {
         })
     }
 
-    /// Starts a consumer.
     pub async fn start<C>(&self, consumer: C, adjust: impl FnOnce(&mut ConsumerSettings)) -> Started
     where
         C: Interpret<sqlite::Transaction> + 'static,
@@ -226,88 +261,52 @@ impl World {
         self.start_on(self.source(), consumer, adjust).await
     }
 
-    /// The queue, as a consumer takes it.
     pub fn source(&self) -> EmbeddedSource {
         self.source_of(200)
     }
 
-    /// The same for so many deliveries at once.
     pub fn source_of(&self, prefetch: u16) -> EmbeddedSource {
         self.queue.source(SourceOptions { queue: QUEUE.into(), prefetch, lease: LONG })
     }
 
-    /// Starts a consumer of this source.
-    pub async fn start_on<Q, C>(
+    pub async fn start_on(
         &self,
-        source: Q,
-        consumer: C,
+        source: impl Source + 'static,
+        consumer: impl Interpret<sqlite::Transaction> + 'static,
         adjust: impl FnOnce(&mut ConsumerSettings),
-    ) -> Started
-    where
-        Q: Source + 'static,
-        C: Interpret<sqlite::Transaction> + 'static,
-    {
-        let mut settings = ConsumerSettings {
-            workers: 2,
-            batch: 50,
-            batch_bytes: 1 << 20,
-            linger: Duration::from_millis(5),
-            attempts_max: 3,
-            retry_delay: Duration::from_millis(50),
-            gap_wait: LONG,
-            on_conflict: ConflictPolicy::RecordAndAck,
-            publish_deadline: Duration::from_secs(5),
-        };
-        adjust(&mut settings);
-        let runtime: ConsumerRuntime<_, _, AnyDestination, _> = ConsumerRuntime {
-            inbox: Arc::new(self.inbox().await),
-            consumer: Arc::new(consumer),
-            dead_letters: Arc::new(DeadLetters::Table),
-            filter: Arc::new(NoFilter),
-            observer: Arc::new(NoObserver),
-            settings,
-            clock: ProcessClock::start(),
-        };
-        let (trigger, asked) = shutdown();
-        Started { trigger, running: tokio::spawn(runtime.run(source, asked)) }
+    ) -> Started {
+        Started::new(
+            self.inbox().await,
+            consumer,
+            source,
+            DeadLetters::<AnyDestination>::Table,
+            settings(adjust),
+        )
     }
 
-    pub async fn number(&self, sql: &'static str) -> i64 {
-        sqlx::query_scalar(sql).fetch_one(&self.eye).await.unwrap()
-    }
-
-    pub async fn texts(&self, sql: &'static str) -> Vec<String> {
-        sqlx::query_scalar(sql).fetch_all(&self.eye).await.unwrap()
-    }
-
-    /// Waits until a query gives the wanted number.
+    /// Waits until a query returns `wanted`.
     pub async fn until(&self, sql: &'static str, wanted: i64) {
-        let deadline = tokio::time::Instant::now() + PATIENCE;
-        let mut found = self.number(sql).await;
-        while found != wanted {
-            assert!(tokio::time::Instant::now() < deadline, "{sql}: {found}, not {wanted}");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-            found = self.number(sql).await;
-        }
+        self.sql.until(PATIENCE, sql, wanted).await;
     }
 
-    /// Messages in the queue, whatever their state.
+    /// Returns the number of messages in the queue, in any state.
     pub async fn queued(&self) -> u64 {
         let counts: Vec<QueueCounts> = self.queue.counts().await.unwrap();
         counts.iter().map(|counts| counts.ready + counts.delayed + counts.leased).sum()
     }
 
     pub async fn until_queued(&self, wanted: u64) {
-        within(async {
-            while self.queued().await != wanted {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        })
-        .await;
+        eventually(PATIENCE, || async { self.queued().await == wanted }).await;
     }
 }
 
-fn mapping() -> MarkerMapping {
+pub fn compared_columns() -> Vec<ComparisonColumn> {
+    let column =
+        |name| ComparisonColumn { name: Identifier::column(name).unwrap(), kind: ValueType::Integer };
+    vec![column("user"), column("amount")]
+}
+
+pub fn mapping() -> MarkerMapping {
     MarkerMapping::new(Identifier::table("consumed_operation").unwrap())
 }
 

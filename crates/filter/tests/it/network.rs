@@ -1,24 +1,17 @@
 //! The network between: slow, lossy, cut.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
-use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
 use consign_core::filter::{Hint, RepeatFilter};
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
-use redis::{ConnectionAddr, IntoConnectionInfo};
+use consign_testkit::proxy::{Cut, Direction, Flow, Proxy};
 
 use crate::operations::{DEADLINE, eventually, hint, options, points, remember, works};
 use crate::server::{connect, keys, shared, variable};
 
 async fn proxy(url: &str) -> Proxy {
-    let server = url.into_connection_info().unwrap();
-    let (ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. }) = server.addr() else {
-        panic!("the shared server is on TCP")
-    };
-    let mut addresses = tokio::net::lookup_host((host.as_str(), *port)).await.unwrap();
-    Proxy::start(addresses.find(SocketAddr::is_ipv4).unwrap()).await.unwrap()
+    consign_testkit::servers::proxied(url).await.0
 }
 
 fn through(proxy: &Proxy, deadline: Duration) -> FilterOptions {

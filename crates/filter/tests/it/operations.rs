@@ -1,4 +1,4 @@
-//! Operations to ask about, and filters to ask.
+//! Operations and filter options for the tests.
 
 use std::time::Duration;
 
@@ -6,15 +6,12 @@ use consign_core::filter::{Hint, RepeatFilter};
 use consign_core::operation::{Compared, Comparison, Operation};
 use consign_core::value::Value;
 use consign_filter::{FilterOptions, RedisFilter};
-use tokio::time::{Instant, sleep};
+use consign_testkit::random::unique;
+pub use consign_testkit::waiting::{PATIENCE, wait_until as eventually};
 
-/// How long a condition may take to come true: longer than two pauses of the circuit.
-pub const PATIENCE: Duration = Duration::from_mins(1);
-
-/// Generous, so that a busy machine is not taken for a slow server.
+/// The deadline for a Redis call. It is long so that a busy machine is not mistaken for a slow server.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
-/// An operation of the consumer `points`.
 pub fn points(key: &str, amount: &str) -> Operation {
     operation("points", key, amount)
 }
@@ -29,18 +26,15 @@ pub fn operation(consumer: &str, key: &str, amount: &str) -> Operation {
     }
 }
 
-/// Options with a prefix nobody else uses.
+/// Returns options with a unique key prefix.
 pub fn options(url: &str) -> FilterOptions {
-    let mut bits = [0; 8];
-    getrandom::fill(&mut bits).unwrap();
     FilterOptions {
-        prefix: format!("consign-test-{:016x}", u64::from_le_bytes(bits)),
+        prefix: unique("filter"),
         deadline: DEADLINE,
         ..FilterOptions::new(url, Duration::from_mins(10))
     }
 }
 
-/// The hint about one operation.
 pub async fn hint(filter: &RedisFilter, operation: &Operation) -> Hint {
     let hints = filter.hints(&[operation]).await;
     assert_eq!(hints.len(), 1);
@@ -51,18 +45,8 @@ pub async fn remember(filter: &RedisFilter, operations: &[Operation]) {
     filter.remember(&operations.iter().collect::<Vec<_>>()).await;
 }
 
-/// Whether an operation can be remembered and recognised.
+/// Stores an operation and returns whether the filter then reports it as a duplicate.
 pub async fn works(filter: &RedisFilter, operation: &Operation) -> bool {
     remember(filter, std::slice::from_ref(operation)).await;
     hint(filter, operation).await == Hint::Repeat
-}
-
-/// Asks until the condition holds.
-pub async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    const PAUSE: Duration = Duration::from_millis(50);
-    let deadline = Instant::now() + PATIENCE;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "not within {PATIENCE:?}: {what}");
-        sleep(PAUSE).await;
-    }
 }

@@ -1,49 +1,19 @@
 //! Administration of a real cluster.
 
-use std::time::{Duration, Instant};
-
 use consign_rocketmq::TopicKind;
 use consign_rocketmq::admin::{Admin, AdminError, AdminOptions, DISCARDED_TOPIC, GroupConfig, ServerVersion};
+use consign_testkit::random::unique;
+use consign_testkit::waiting::wait_for as eventually;
 
 use crate::remoting::{send, send_expired_half};
 
-/// How long a server may take for what it does by itself. The check rounds of the test cluster are a second apart.
-const PATIENCE: Duration = Duration::from_mins(1);
-
-const VARIABLE: &str = "CONSIGN_TEST_ROCKETMQ_NAMESRV";
-
-fn admin() -> Admin {
-    let name_server = std::env::var(VARIABLE).unwrap_or_else(|_| {
-        panic!("{VARIABLE} is not set: start the test services and export their addresses")
-    });
-    let options = AdminOptions::new(&name_server).unwrap_or_else(|error| panic!("{VARIABLE}: {error}"));
-    Admin::new(AdminOptions { deadline: PATIENCE, ..options })
-}
-
-/// A name nobody else uses.
-fn unique(what: &str) -> String {
-    let mut bits = [0; 8];
-    getrandom::fill(&mut bits).unwrap();
-    format!("consign-test-{what}-{:016x}", u64::from_le_bytes(bits))
-}
+use crate::broker::admin;
 
 /// The one master of the test cluster.
 async fn master(admin: &Admin) -> String {
     let masters = admin.masters().await.unwrap();
     assert_eq!(masters.len(), 1, "{masters:?}");
     masters[0].address.clone()
-}
-
-/// Asks until there is an answer.
-async fn eventually<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = ask().await {
-            return found;
-        }
-        assert!(start.elapsed() < PATIENCE, "{what} did not come within {PATIENCE:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
 }
 
 #[tokio::test]
@@ -184,9 +154,7 @@ async fn a_half_message_that_the_broker_gave_up_is_found_and_can_be_asked_about_
 
 #[tokio::test]
 async fn a_closed_port_is_an_error_that_names_the_address() {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    drop(listener);
+    let address = format!("127.0.0.1:{}", consign_testkit::servers::closed_port());
 
     let error = Admin::new(AdminOptions::new(&address).unwrap()).masters().await.unwrap_err();
 

@@ -1,5 +1,4 @@
-//! Against a real Apache RocketMQ, named by the environment. Without it these tests fail: a test that passes because it
-//! did not run proves nothing.
+//! Tests against a real Apache RocketMQ cluster. They fail, rather than skip, if the cluster is not configured.
 
 use std::time::Duration;
 
@@ -7,14 +6,16 @@ use consign_rocketmq::admin::{Admin, AdminOptions};
 use consign_rocketmq::{
     Consumer, Filter, Message, Options, Producer, Readiness, Received, Subscription, TopicKind,
 };
+use consign_testkit::servers::{environment, parsed};
+use consign_testkit::waiting::{PATIENCE, wait_for as eventually};
 use tokio::time::{Instant, timeout};
 
-/// The kind of proxy that a test speaks to.
+/// The mode of the RocketMQ proxy that a test connects to.
 #[derive(Clone, Copy, Debug)]
 enum Mode {
-    /// Proxy and broker in one process.
+    /// The proxy runs inside the broker process.
     Local,
-    /// A process by itself, as several share a cluster. It keeps groups, clients and half messages in other ways.
+    /// The proxy is a separate process. It tracks groups, clients and half messages differently.
     Cluster,
 }
 
@@ -22,12 +23,12 @@ tokio::task_local! {
     static MODE: Mode;
 }
 
-/// The local kind, unless the test is one of [`through_both_proxies`].
+/// Returns the mode that [`through_both_proxies`] set for this test. The default is local.
 fn mode() -> Mode {
     MODE.try_with(|mode| *mode).unwrap_or(Mode::Local)
 }
 
-/// Makes a test of each behaviour for each kind of proxy.
+/// Generates a test for each function and each proxy mode.
 macro_rules! through_both_proxies {
     (@$mode:ident in $module:ident: $($behaviour:ident),*) => {
         mod $module {
@@ -53,16 +54,8 @@ mod transactions;
 
 const NAME_SERVERS: &str = "CONSIGN_TEST_ROCKETMQ_NAMESRV";
 
-/// Longest wait for anything that must happen.
-const PATIENCE: Duration = Duration::from_mins(1);
-/// How long a message may stay unsettled in these tests.
+/// The time before an unacknowledged message is redelivered.
 const INVISIBLE: Duration = Duration::from_secs(30);
-
-fn environment(variable: &str) -> String {
-    std::env::var(variable).unwrap_or_else(|_| {
-        panic!("{variable} is not set: start the test services and export their addresses")
-    })
-}
 
 fn options() -> Options {
     let variable = match mode() {
@@ -72,27 +65,26 @@ fn options() -> Options {
     options_from(variable)
 }
 
-/// With time limits that a stalled server does not reach.
+/// Reads the options from an environment variable, with timeouts long enough for a slow server.
 fn options_from(variable: &str) -> Options {
-    let options = environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
     let long = Duration::from_secs(20);
-    Options { connection_timeout: long, request_timeout: long, ..options }
+    Options { connection_timeout: long, request_timeout: long, ..parsed(variable) }
 }
 
 fn soon() -> Instant {
     Instant::now() + PATIENCE
 }
 
-fn admin() -> Admin {
+pub fn admin() -> Admin {
     Admin::new(AdminOptions { deadline: PATIENCE, ..AdminOptions::new(&environment(NAME_SERVERS)).unwrap() })
 }
 
-/// A name of this test run.
+/// Returns a name that is unique to this process and proxy mode.
 fn unique(purpose: &str) -> String {
     format!("consign_client_{purpose}_{:?}_{}", mode(), std::process::id())
 }
 
-/// A fresh topic that every proxy can see.
+/// Creates a topic and waits until the proxy routes to it.
 async fn topic(purpose: &str, kind: TopicKind) -> String {
     let name = unique(purpose);
     admin().create_topic(&name, kind.clone(), 4).await.unwrap();
@@ -114,16 +106,16 @@ async fn producer(topic: &str) -> Producer {
 
 async fn connected(mut readiness: tokio::sync::watch::Receiver<Readiness>) {
     let waited = timeout(PATIENCE, readiness.wait_for(|readiness| *readiness == Readiness::Connected)).await;
-    waited.expect("a proxy takes the settings").unwrap();
+    waited.expect("no proxy accepted the client settings in time").unwrap();
 }
 
-/// A consumer that sees what is sent from now on: a new group begins at the end, and only once it has asked.
+/// Starts a consumer that receives every message sent from now on.
 async fn consumer(topic: &str, group: &str, ordered: bool) -> Consumer {
     admin().create_group(group, ordered, 3).await.unwrap();
     let subscription = Subscription { topic: topic.to_owned(), filter: Filter::All };
     let consumer = Consumer::start(&options(), group, vec![subscription]).await.unwrap();
     connected(consumer.readiness()).await;
-    // Each of the queues must have been asked once; the broker asks all of them in one poll.
+    // A new group starts at the end of a queue when it first polls that queue. One poll covers all queues.
     let first = eventually("an empty poll", async || {
         consumer.receive(1, INVISIBLE, Duration::from_secs(1)).await.ok()
     });
@@ -131,20 +123,7 @@ async fn consumer(topic: &str, group: &str, ordered: bool) -> Consumer {
     consumer
 }
 
-/// Asks until there is an answer, with a pause too short to matter.
-async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    let asked = async {
-        loop {
-            if let Some(answer) = ask().await {
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    timeout(PATIENCE, asked).await.unwrap_or_else(|_| panic!("{what} did not come within {PATIENCE:?}"))
-}
-
-/// Receives until there are as many messages.
+/// Receives until at least `count` messages have arrived.
 async fn receive(consumer: &Consumer, count: usize) -> Vec<Received> {
     let mut received = Vec::new();
     let enough = async {
@@ -152,7 +131,7 @@ async fn receive(consumer: &Consumer, count: usize) -> Vec<Received> {
             received.extend(consumer.receive(16, INVISIBLE, Duration::from_secs(5)).await.unwrap());
         }
     };
-    timeout(PATIENCE, enough).await.unwrap_or_else(|_| panic!("{count} messages did not come"));
+    timeout(PATIENCE, enough).await.unwrap_or_else(|_| panic!("timed out waiting for {count} messages"));
     received
 }
 

@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use consign_conformance::store::request::claim;
 use consign_core::event::{EventId, NewEvent};
-use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{ProcessError, Processed};
-use consign_core::operation::{Compared, Comparison, Operation};
-use consign_core::ports::Claimed;
-use consign_core::value::Value;
+use consign_core::operation::Operation;
 use consign_store::append::AppendError;
 use consign_store::record::ConflictFilter;
 
+use crate::mysql::server::ids;
+use crate::operation::{paid as award, step};
 use crate::site::{Held, Place, Site};
 
 on_every_database!(
@@ -32,10 +31,6 @@ const LEVELS: [&str; 2] = ["READ COMMITTED", "REPEATABLE READ"];
 
 fn paid() -> NewEvent {
     NewEvent::new("OrderPaid", 42, r#"{"orderId":42}"#)
-}
-
-fn ids(claimed: &Claimed) -> Vec<&str> {
-    claimed.claims.iter().map(|claim| claim.event().id.as_str()).collect()
 }
 
 async fn append(site: &Site, event: NewEvent) -> Result<EventId, AppendError> {
@@ -133,21 +128,6 @@ async fn a_delayed_event_waits(place: Place) {
     assert!(claim(&site.outbox().await, 1).await.claims.is_empty());
     let wait = format!("SELECT {} FROM outbox_event", site.millis_until("available_at"));
     assert!((3_500_000..=3_600_000).contains(&site.number(&wait).await));
-}
-
-fn award(key: &str, amount: i128) -> Operation {
-    let amount = Compared { column: "amount".into(), value: Value::Integer(amount) };
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        comparison: Comparison::Columns(vec![amount]),
-        ..Operation::default()
-    }
-}
-
-fn step(key: &str, version: i64) -> Operation {
-    let step = Step::Sequential { version, first: 1 };
-    Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..award(key, 1) }
 }
 
 /// One account without points.

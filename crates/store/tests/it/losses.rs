@@ -1,26 +1,12 @@
 //! What the tests of standing still for ever share: deliveries processed as a consumer does, on any store.
 
-use std::time::Duration;
+use crate::operation::{NoReceipt, of_event, paid};
 
-use consign_core::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
-use consign_core::event::EventId;
+use consign_core::delivery::{Delivery, Message};
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{Handler, HandlerError, Inbox, ProcessError, Processed, Unit};
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::{InboxStore, InboxTransaction};
-use consign_core::value::Value;
-
-struct NoReceipt;
-
-impl Receipt for NoReceipt {
-    async fn ack(self, _: AckPermit) -> Result<(), ReceiptLost> {
-        Ok(())
-    }
-
-    async fn retry(self, _: Duration) -> Result<(), ReceiptLost> {
-        Ok(())
-    }
-}
 
 /// Changes nothing beside the marker.
 struct Nothing;
@@ -33,16 +19,7 @@ impl<Tx: InboxTransaction> Handler<Tx> for Nothing {
 
 /// An operation under `key`, told by the event `event`.
 pub fn award(consumer: &str, key: &str, event: &str) -> Operation {
-    Operation {
-        consumer: consumer.into(),
-        key: key.into(),
-        event_id: Some(EventId::stored(event)),
-        comparison: Comparison::Columns(vec![Compared {
-            column: "amount".into(),
-            value: Value::Integer(100),
-        }]),
-        ..Operation::default()
-    }
+    Operation { consumer: consumer.into(), ..of_event(event, paid(key, 100)) }
 }
 
 /// The operation as the first step of an aggregate.

@@ -41,6 +41,7 @@ mod hostile;
 mod losses;
 mod mysql;
 mod once;
+mod operation;
 mod operators;
 mod ordered;
 mod oversize;

@@ -24,7 +24,6 @@ mod rows;
 mod schema;
 mod security;
 pub mod server;
-pub mod shelf;
 mod strangers;
 mod time;
 mod transaction;

@@ -1,4 +1,4 @@
-//! A database of any dialect, and a way to look into it behind the stores.
+//! Fixtures for tests that run on MySQL, MariaDB and SQLite alike.
 
 use std::time::Duration;
 
@@ -11,12 +11,13 @@ use consign_store::append::AppendError;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::retention::Keeping;
 use consign_store::{Database, Inbox, Outbox, PayloadColumn, Schema};
-use sqlx::{AssertSqlSafe, MySql, Row, Sqlite, Transaction, raw_sql};
+use consign_testkit::sql::Sql;
+use sqlx::{AssertSqlSafe, MySql, Sqlite, Transaction, raw_sql};
 
 use crate::mysql::server::{Bench, CONTRACT_MARKERS, CONTRACT_OUTBOX, Server};
 use crate::sqlite::file::{CONTRACT, File};
 
-/// Where a test's database is.
+/// The kind of database that a test runs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     Server(Server),
@@ -29,13 +30,24 @@ impl Place {
     pub const SQLITE: Self = Self::File;
 }
 
-/// A database that no other test has at the time.
+/// A database that belongs to one test.
 pub enum Site {
     Server(Bench),
     File(File),
 }
 
-/// A transaction that holds locks.
+impl std::ops::Deref for Site {
+    type Target = Sql;
+
+    fn deref(&self) -> &Sql {
+        match self {
+            Self::Server(bench) => bench,
+            Self::File(file) => file,
+        }
+    }
+}
+
+/// An open transaction, which holds its locks until it ends.
 pub enum Held {
     Server(Transaction<'static, MySql>),
     File(Transaction<'static, Sqlite>),
@@ -48,7 +60,7 @@ impl Held {
             Self::Server(held) => held.rollback().await,
             Self::File(held) => held.rollback().await,
         };
-        ended.expect("the locks are released");
+        ended.expect("the rollback failed");
     }
 
     pub async fn commit(self) {
@@ -56,7 +68,7 @@ impl Held {
             Self::Server(held) => held.commit().await,
             Self::File(held) => held.commit().await,
         };
-        ended.expect("the commit succeeds");
+        ended.expect("the commit failed");
     }
 
     pub async fn run(&mut self, sql: &str) {
@@ -68,21 +80,22 @@ impl Held {
         result.unwrap_or_else(|error| panic!("{sql}: {error}"));
     }
 
-    /// Appends events, as a producer does.
+    /// Appends events, as a producer would.
     pub async fn append(&mut self, site: &Site, events: Vec<NewEvent>) -> Result<Vec<EventId>, AppendError> {
         match (self, site) {
             (Self::Server(held), Site::Server(bench)) => bench.outbox().append_all(held, events).await,
             (Self::File(held), Site::File(file)) => file.outbox().await.append_all(held, events).await,
-            (Self::Server(_), Site::File(_)) | (Self::File(_), Site::Server(_)) => panic!("another database"),
+            (Self::Server(_), Site::File(_)) | (Self::File(_), Site::Server(_)) => {
+                panic!("the transaction belongs to another database")
+            }
         }
     }
 
-    /// Applies an operation, as a consumer with a loop of its own does.
+    /// Applies an operation, as an application with its own consumer loop would.
     pub async fn apply(&mut self, site: &Site, operation: &Operation) -> Result<Processed, ProcessError> {
         self.apply_message(site, operation, &Message::default()).await
     }
 
-    /// The same for this message.
     pub async fn apply_message(
         &mut self,
         site: &Site,
@@ -92,13 +105,14 @@ impl Held {
         match (self, site) {
             (Self::Server(held), Site::Server(bench)) => bench.inbox().apply(held, operation, message).await,
             (Self::File(held), Site::File(file)) => file.inbox().await.apply(held, operation, message).await,
-            (Self::Server(_), Site::File(_)) | (Self::File(_), Site::Server(_)) => panic!("another database"),
+            (Self::Server(_), Site::File(_)) | (Self::File(_), Site::Server(_)) => {
+                panic!("the transaction belongs to another database")
+            }
         }
     }
 }
 
 impl Site {
-    /// Without tables.
     pub async fn empty(place: Place) -> Self {
         match place {
             Place::Server(server) => Self::Server(Bench::new(server).await),
@@ -106,7 +120,7 @@ impl Site {
         }
     }
 
-    /// With all of consign's tables, and markers that are compared by `user_id` and `amount`.
+    /// Creates all of consign's tables. Duplicates are compared by `user_id` and `amount`.
     pub async fn migrated(place: Place) -> Self {
         match place {
             Place::Server(server) => {
@@ -118,14 +132,14 @@ impl Site {
         }
     }
 
-    /// With the contract's two tables and nothing else.
+    /// Creates a database with only the minimal outbox and deduplication tables.
     pub async fn contract(place: Place) -> Self {
         let site = Self::empty(place).await;
         site.run_contract().await;
         site
     }
 
-    /// Creates the contract's two tables.
+    /// Creates the minimal outbox and deduplication tables.
     pub async fn run_contract(&self) {
         match self {
             Self::Server(bench) => {
@@ -136,15 +150,15 @@ impl Site {
         }
     }
 
-    /// With the contract's outbox, and all of consign's tables beside it.
+    /// Creates the minimal outbox table and all of consign's other tables.
     pub async fn contract_outbox(place: Place) -> Self {
         let site = Self::contract(place).await;
         let records = Schema::new(site.database().await).with_markers(MarkerMapping::default());
-        records.apply().await.expect("the migration succeeds");
+        records.apply().await.expect("the migration failed");
         site
     }
 
-    /// All of consign's tables under their contract names.
+    /// Returns the schema of all of consign's tables, with their default names.
     pub async fn schema(&self, payload: PayloadColumn) -> Schema {
         Schema::new(self.database().await)
             .with_outbox(OutboxMapping::default(), payload)
@@ -152,7 +166,7 @@ impl Site {
             .with_transactions()
     }
 
-    /// Connections of their own, as another process has them.
+    /// Opens separate connections, as another process would.
     pub async fn database(&self) -> Database {
         match self {
             Self::Server(bench) => bench.database().into(),
@@ -172,78 +186,32 @@ impl Site {
         Inbox::new(self.database().await, MarkerMapping::default())
     }
 
-    /// The server's database.
     pub fn into_bench(self) -> Bench {
         match self {
             Self::Server(bench) => bench,
-            Self::File(_) => panic!("a file is on no server"),
+            Self::File(_) => panic!("this test needs MySQL or MariaDB"),
         }
     }
 
-    /// Runs SQL behind the stores' back; gives the database's refusal as an error.
-    pub async fn attempt(&self, sql: &str) -> Result<(), String> {
-        let statement = raw_sql(AssertSqlSafe(sql));
-        let result = match self {
-            Self::Server(bench) => statement.execute(&bench.pool).await.map(drop),
-            Self::File(file) => statement.execute(&file.eye).await.map(drop),
-        };
-        result.map_err(|error| error.to_string())
-    }
-
-    /// Runs SQL behind the stores' back.
-    pub async fn run(&self, sql: &str) {
-        self.attempt(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
-    }
-
-    /// What a query finds, as text.
-    pub async fn rows(&self, sql: &str) -> Vec<Vec<Option<String>>> {
-        fn cells<R: Row<Database: sqlx::Database<Row = R>>>(row: &R) -> Vec<Option<String>>
-        where
-            usize: sqlx::ColumnIndex<R>,
-            for<'r> Option<String>: sqlx::Decode<'r, R::Database>,
-        {
-            (0..row.len()).map(|column| row.try_get_unchecked(column).expect("text")).collect()
-        }
-        let statement = raw_sql(AssertSqlSafe(sql));
-        let rows = match self {
-            Self::Server(bench) => {
-                let rows = statement.fetch_all(&bench.pool).await;
-                rows.map(|rows| rows.iter().map(cells).collect())
-            }
-            Self::File(file) => {
-                let rows = statement.fetch_all(&file.eye).await;
-                rows.map(|rows| rows.iter().map(cells).collect())
-            }
-        };
-        rows.unwrap_or_else(|error| panic!("{sql}: {error}"))
-    }
-
-    /// The first column of what a query finds, which is never NULL.
-    pub async fn lines(&self, sql: &str) -> Vec<String> {
-        let rows = self.rows(sql).await.into_iter();
-        rows.map(|row| row.into_iter().next().flatten().expect("not NULL")).collect()
-    }
-
-    pub async fn number(&self, sql: &str) -> i64 {
-        self.lines(sql).await[0].parse().expect("a number")
-    }
-
-    /// A transaction that writes.
+    /// Begins a write transaction.
     pub async fn begin(&self) -> Held {
         self.begin_at("REPEATABLE READ").await
     }
 
-    /// The same on this isolation level, which a file does not know.
+    /// Begins a write transaction at an isolation level. SQLite ignores the level.
     pub async fn begin_at(&self, level: &str) -> Held {
         match self {
             Self::Server(bench) => {
-                let mut connection = bench.pool.acquire().await.expect("a connection");
+                let mut connection = bench.pool.acquire().await.expect("cannot get a connection");
                 let level = format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}");
-                raw_sql(AssertSqlSafe(level)).execute(&mut *connection).await.expect("the level is set");
-                Held::Server(Transaction::begin(connection, None).await.expect("it begins"))
+                raw_sql(AssertSqlSafe(level))
+                    .execute(&mut *connection)
+                    .await
+                    .expect("cannot set the isolation level");
+                Held::Server(Transaction::begin(connection, None).await.expect("cannot begin a transaction"))
             }
             Self::File(file) => {
-                Held::File(file.eye.begin_with("BEGIN IMMEDIATE").await.expect("a transaction begins"))
+                Held::File(file.pool.begin_with("BEGIN IMMEDIATE").await.expect("cannot begin a transaction"))
             }
         }
     }
@@ -255,35 +223,35 @@ impl Site {
         held
     }
 
-    /// How many other sessions have a transaction open: on a server one stands for all.
+    /// Returns 1 if another session has an open transaction, and 0 otherwise.
     pub async fn open_transactions(&self) -> u32 {
         match self {
-            Self::Server(bench) => bench.open_transactions().await.try_into().expect("a count"),
+            Self::Server(bench) => bench.open_transactions().await.try_into().expect("the count is negative"),
             Self::File(file) => file.is_locked().await.into(),
         }
     }
 
-    /// A text as an expression, whatever is in it.
+    /// Returns a SQL literal for arbitrary text.
     pub fn text(&self, text: &str) -> String {
         match self {
             Self::Server(_) => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''")),
-            // In a file's SQL a NUL ends the statement.
+            // In SQLite, a NUL character would end the statement.
             Self::File(_) => format!("CAST({} AS TEXT)", Self::bytes(text.as_bytes())),
         }
     }
 
-    /// Bytes as an expression.
+    /// Returns a SQL literal for arbitrary bytes.
     pub fn bytes(bytes: &[u8]) -> String {
         const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-        // Payloads of megabytes come this way, and a chain of iterators that is not optimised takes seconds for each.
+        // A plain loop, because an iterator chain takes seconds for a payload of megabytes in a debug build.
         let mut hex = vec![0; 2 * bytes.len()];
         for (byte, pair) in bytes.iter().zip(hex.as_chunks_mut::<2>().0) {
             *pair = [DIGITS[*byte as usize / 16], DIGITS[*byte as usize % 16]];
         }
-        format!("X'{}'", String::from_utf8(hex).expect("digits are text"))
+        format!("X'{}'", String::from_utf8(hex).expect("hexadecimal digits are valid UTF-8"))
     }
 
-    /// The date so many milliseconds from now, as an expression.
+    /// Returns a SQL expression for the time `millis` milliseconds from now.
     pub fn at(&self, millis: i64) -> String {
         match self {
             Self::Server(_) => format!("NOW(6) + INTERVAL {millis} * 1000 MICROSECOND"),
@@ -295,12 +263,12 @@ impl Site {
         }
     }
 
-    /// The date this long ago, as an expression.
+    /// Returns a SQL expression for the current time minus `time`.
     pub fn ago(&self, time: Duration) -> String {
-        self.at(-i64::try_from(time.as_millis()).expect("a short time"))
+        self.at(-i64::try_from(time.as_millis()).expect("the duration is too long"))
     }
 
-    /// How many milliseconds there are until the date in a column, as an expression.
+    /// Returns a SQL expression for the milliseconds until the timestamp in `column`.
     pub fn millis_until(&self, column: &str) -> String {
         match self {
             Self::Server(_) => format!("TIMESTAMPDIFF(MICROSECOND, NOW(6), {column}) DIV 1000"),
@@ -310,7 +278,8 @@ impl Site {
         }
     }
 
-    /// Appends events in one transaction, after `before` earlier ones; `full` tables know the types of aggregates.
+    /// Inserts `rows` in one statement, ordered after `before` earlier events. Set `full` if the table has an
+    /// `aggregate_type` column.
     pub async fn append(&self, rows: &[OrderedRow], before: usize, full: bool) {
         let optional =
             |text: &Option<String>| text.as_ref().map_or("NULL".to_owned(), |text| self.text(text));
@@ -333,7 +302,7 @@ impl Site {
         .await;
     }
 
-    /// Inserts an event that is due since a second.
+    /// Inserts an event that became due one second ago.
     pub async fn insert(&self, id: &str) {
         let due = self.ago(Duration::from_secs(1));
         self.run(&format!(

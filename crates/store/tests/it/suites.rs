@@ -12,9 +12,9 @@ use consign_store::mapping::{MarkerMapping, OutboxMapping, Statuses};
 use consign_store::order::OrderSettings;
 use consign_store::retention::{Keeping, OnSent};
 use consign_store::{Database, Inbox, OrderedOutbox, Outbox, PayloadColumn, Schema};
+use consign_testkit::mysql::TestDatabase;
 
 use crate::mysql::server::{Bench, Server};
-use crate::mysql::shelf::Make;
 use crate::site::{Held, Place, Site};
 
 macro_rules! suites {
@@ -76,9 +76,7 @@ impl Tables {
     async fn create(self) -> Site {
         let site = match self.place {
             // The contract's DDL names no collation: the database's decides, and keys must be told apart.
-            Place::Server(server) => {
-                Site::Server(Bench::with_collation(server, Some(server.exact_collation())).await)
-            }
+            Place::Server(server) => Site::Server(Bench(TestDatabase::with_exact_collation(server).await)),
             Place::File => Site::empty(self.place).await,
         };
         site.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
@@ -179,11 +177,9 @@ impl Fixture {
     async fn make(tables: Tables) -> Self {
         let site = match tables.place {
             Place::Server(server) => {
-                let make = Make {
-                    server,
-                    tables: format!("{:?} {} {:?}", tables.payload, tables.order, tables.words),
-                };
-                Site::Server(Bench::used(make, async { tables.create().await.into_bench() }).await)
+                let layout = format!("{:?} {} {:?}", tables.payload, tables.order, tables.words);
+                let create = async { tables.create().await.into_bench().0 };
+                Site::Server(Bench(TestDatabase::reused(server, layout, Box::pin(create)).await))
             }
             Place::File => tables.create().await,
         };
@@ -267,7 +263,7 @@ impl StoreFixture for Fixture {
              payload{headers}) VALUES ({id}, {kind}, {aggregate_id}, {attempts}, '{status}', {due}, {}, {payload}{value})",
             self.site.at(0)
         );
-        self.site.attempt(&insert).await
+        self.site.attempt(&insert).await.map(drop)
     }
 
     async fn row(&self, id: &str) -> Option<StoredRow> {

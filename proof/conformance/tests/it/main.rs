@@ -1,5 +1,3 @@
 //! The suites' own tools.
 
-mod proxy;
 mod suites;
-mod waiting;

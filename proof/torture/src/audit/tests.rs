@@ -2,8 +2,7 @@
 //!
 //! The database is the one of `CONSIGN_TEST_MYSQL_URL`.
 
-use sqlx::mysql::{MySqlConnectOptions, MySqlPool};
-use sqlx::{AssertSqlSafe, ConnectOptions, Connection, raw_sql};
+use consign_testkit::mysql::{Server, TestDatabase};
 
 use super::*;
 use crate::stage::TABLES;
@@ -38,23 +37,9 @@ async fn findings(damage: &str) -> Findings {
 }
 
 async fn findings_in(mode: Mode, damage: &str) -> Findings {
-    let url = std::env::var("CONSIGN_TEST_MYSQL_URL").expect(
-        "CONSIGN_TEST_MYSQL_URL is not set: start the servers with `cargo xtask services up` and export their urls",
-    );
-    let server: MySqlConnectOptions = url.parse().expect("the url can be read");
-    let name = format!("torture_audit_{:016x}", getrandom::u64().expect("the system has random bytes"));
-    let mut connection = server.connect().await.expect("the database server answers");
-    let run = async |connection: &mut sqlx::MySqlConnection, statements: String| {
-        raw_sql(AssertSqlSafe(statements)).execute(connection).await.expect("the statements run")
-    };
-    run(&mut connection, format!("CREATE DATABASE {name}; USE {name}; {TABLES} {PRODUCT} {WELL} {damage}"))
-        .await;
-    let pool = MySqlPool::connect_lazy_with(server.database(&name));
-    let findings = ask(&pool, mode).await;
-    pool.close().await;
-    run(&mut connection, format!("DROP DATABASE {name}")).await;
-    connection.close().await.expect("the connection ends");
-    findings.expect("the audit answers")
+    let database = TestDatabase::new(Server::MySql).await;
+    database.run(&format!("{TABLES} {PRODUCT} {WELL} {damage}")).await;
+    ask(&database.pool, mode).await.expect("the audit answers")
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
+use consign_testkit::proxy::{Cut, Direction, Flow, Proxy};
 use tokio::time::sleep;
 
 use crate::stage::Stage;

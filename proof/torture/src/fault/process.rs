@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use rustix::process::Signal;
+use consign_testkit::process::Signal;
 use tokio::time::{Instant, sleep};
 
 use crate::fleet::{Mode, Role};

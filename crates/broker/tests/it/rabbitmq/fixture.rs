@@ -1,6 +1,5 @@
-//! A fresh exchange and queue on a real server, behind a proxy that can break connections.
+//! A new exchange and queue on a real RabbitMQ server, behind a proxy that can break connections.
 
-use std::net::{SocketAddr, ToSocketAddrs};
 use std::num::NonZeroU16;
 use std::time::Duration;
 
@@ -11,20 +10,24 @@ use consign_amqp::{
 use consign_broker::rabbitmq::{DestinationOptions, RabbitMqDestination, RabbitMqSource, SourceOptions};
 use consign_conformance::proxy::Proxy;
 use consign_core::event::Event;
+use consign_core::finding::{Finding, Severity};
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, Lane};
+pub use consign_testkit::random::unique;
+use consign_testkit::servers::{environment, parsed, proxied};
 use tokio::time::Instant;
 
+pub use crate::events::accepting;
 use crate::events::{PATIENCE, PUBLISH_WAIT, publish, within};
 
-/// Queues go by themselves some time after the tests.
+/// The broker deletes a test's queue after it has been unused for this long.
 const EXPIRES_MILLISECONDS: i64 = 600_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Server {
     V3,
     V4,
-    /// From here on returns are another matter than before.
+    /// Version 4.3, which changed how returned messages are handled.
     V43,
 }
 
@@ -32,31 +35,28 @@ impl Server {
     pub const BOTH: [Self; 2] = [Self::V3, Self::V4];
     pub const ALL: [Self; 3] = [Self::V3, Self::V4, Self::V43];
 
-    /// How to reach it, directly.
-    pub fn connect(self) -> ConnectOptions {
-        let variable = match self {
+    fn variable(self) -> &'static str {
+        match self {
             Self::V3 => "CONSIGN_TEST_RABBITMQ_URL",
             Self::V4 => "CONSIGN_TEST_RABBITMQ4_URL",
             Self::V43 => "CONSIGN_TEST_RABBITMQ43_URL",
-        };
-        let url = std::env::var(variable)
-            .unwrap_or_else(|_| panic!("{variable} is not set: run the tests with cargo xtask test"));
-        let options = url.parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
-        // A server that stalls must not cost a connection: the tests cut those that are to end.
+        }
+    }
+
+    /// Returns options that connect directly to the server.
+    pub fn connect(self) -> ConnectOptions {
+        // Long timeouts keep a slow server from dropping a connection. Tests cut connections explicitly.
         let long = Duration::from_secs(30);
-        ConnectOptions { heartbeat: long, connection_timeout: long, ..options }
+        ConnectOptions { heartbeat: long, connection_timeout: long, ..parsed(self.variable()) }
     }
 
     pub async fn open(self) -> Connection {
         Connection::open(&self.connect()).await.unwrap_or_else(|error| panic!("{self:?}: {error}"))
     }
-}
 
-/// A name nobody else uses.
-pub fn unique(what: &str) -> String {
-    let mut bits = [0; 8];
-    getrandom::fill(&mut bits).unwrap();
-    format!("consign-test-{what}-{:016x}", u64::from_le_bytes(bits))
+    pub async fn channel(self) -> Channel {
+        self.open().await.open_channel().await.unwrap()
+    }
 }
 
 pub struct Fixture {
@@ -65,20 +65,19 @@ pub struct Fixture {
     pub queue: String,
     pub proxy: Proxy,
     pub origin: Instant,
-    /// Straight to the server, past the proxy.
+    /// A channel that bypasses the proxy.
     pub side: Channel,
 }
 
 impl Fixture {
-    /// A direct exchange and a queue of this type, bound under `bound`.
+    /// Declares a direct exchange and a queue of type `kind`, bound with the routing key `bound`.
     pub async fn new(server: Server, kind: &str) -> Self {
         Self::with(server, FieldTable::new().with("x-queue-type", kind)).await
     }
 
     pub async fn with(server: Server, mut arguments: FieldTable) -> Self {
-        let connect = server.connect();
-        let upstream = address(&connect);
-        let side = server.open().await.open_channel().await.unwrap();
+        let (proxy, _) = proxied(&environment(server.variable())).await;
+        let side = server.channel().await;
         let (exchange, queue) = (unique("exchange"), unique("queue"));
         if arguments.get("x-queue-type").and_then(|kind| kind.as_text()) == Some("stream") {
             arguments.insert("x-max-age", "10m");
@@ -88,19 +87,12 @@ impl Fixture {
         let declaration = ExchangeDeclaration { auto_delete: true, ..ExchangeDeclaration::durable("direct") };
         side.exchange_declare(&exchange, &declaration).await.unwrap();
         side.queue_declare(&queue, &QueueDeclaration::durable(arguments)).await.unwrap();
-        let fixture = Self {
-            server,
-            exchange,
-            queue,
-            proxy: Proxy::start(upstream).await.unwrap(),
-            origin: Instant::now(),
-            side,
-        };
+        let fixture = Self { server, exchange, queue, proxy, origin: Instant::now(), side };
         fixture.bind("bound").await;
         fixture
     }
 
-    /// How to reach the server through the proxy.
+    /// Returns options that connect through the proxy.
     pub fn connect(&self) -> ConnectOptions {
         let address = self.proxy.address();
         ConnectOptions { host: address.ip().to_string(), port: address.port(), ..self.server.connect() }
@@ -110,7 +102,7 @@ impl Fixture {
         DestinationOptions::new(self.connect(), self.exchange.clone())
     }
 
-    /// A destination that is connected.
+    /// Returns a connected destination.
     pub async fn destination(&self) -> RabbitMqDestination {
         self.destination_with(self.destination_options()).await
     }
@@ -145,10 +137,10 @@ impl Fixture {
         key: &str,
     ) -> Outcome {
         let publish = publish(event, key, self.origin, PUBLISH_WAIT);
-        within("the outcome", destination.publish(lane, publish)).await
+        within("the result of the publish", destination.publish(lane, publish)).await
     }
 
-    /// Publishes past the adapter.
+    /// Publishes with the AMQP client directly, bypassing the adapter.
     pub async fn publish_raw(&self, properties: Properties) {
         let publisher = self.server.open().await.open_publisher().await.unwrap();
         let publication = Publication {
@@ -162,17 +154,7 @@ impl Fixture {
     }
 }
 
-/// Waits until a destination takes publishes.
-pub async fn accepting(destination: &RabbitMqDestination) {
-    within("the readiness", async {
-        let mut known = Readiness::Unavailable("never asked".to_owned());
-        while known != Readiness::Accepting {
-            known = destination.readiness_after(&known).await;
-        }
-    })
-    .await;
-}
-
-fn address(connect: &ConnectOptions) -> SocketAddr {
-    (connect.host.as_str(), connect.port).to_socket_addrs().unwrap().next().expect("the host has an address")
+/// Returns the codes of the findings whose severity is error.
+pub fn errors(findings: &[Finding]) -> Vec<&str> {
+    findings.iter().filter(|it| it.severity == Severity::Error).map(|it| it.code).collect()
 }

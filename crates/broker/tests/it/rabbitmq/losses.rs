@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use consign_amqp::{Channel, FieldTable, QueueDeclaration};
 use consign_broker::rabbitmq::{Queue, QueueKind, Topology};
-use consign_core::finding::{Finding, Severity};
 use consign_core::ports::{Lane, Source};
 
+use super::fixture::errors;
 use super::fixture::{Fixture, Server, unique};
 use crate::events::{ack, event, eventually, next, retry};
 
@@ -56,14 +56,6 @@ async fn empty(side: &Channel, queue: &str) -> Vec<String> {
 
 async fn ready(side: &Channel, queue: &str) -> u32 {
     side.queue_declare_passive(queue).await.unwrap().messages
-}
-
-fn errors(findings: &[Finding]) -> Vec<&str> {
-    findings
-        .iter()
-        .filter(|finding| finding.severity == Severity::Error)
-        .map(|finding| finding.code)
-        .collect()
 }
 
 /// `rabbit_fifo.erl` of `rabbitmq/rabbitmq-server` v3.13.7, `return_one`: given up when the count is above the limit, and 1 is

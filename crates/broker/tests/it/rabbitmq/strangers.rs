@@ -1,20 +1,15 @@
 //! Topologies as other people have them, on every version of the broker. What a finding advises is done, and the finding is gone.
 
-use consign_amqp::{
-    Channel, ExchangeDeclaration, FieldTable, FieldValue, Properties, Publication, QueueDeclaration,
-};
+use consign_amqp::{ExchangeDeclaration, FieldTable, FieldValue, Properties, Publication, QueueDeclaration};
 use consign_broker::rabbitmq::{
     DeadLetterStrategy, Exchange, ExchangeKind, HeadersBinding, Overflow, Queue, QueueKind, Topology,
     TopologyError,
 };
 use consign_core::finding::{Finding, Severity};
 
+use super::fixture::errors;
 use super::fixture::{Server, unique};
 use crate::events::{PATIENCE, eventually};
-
-async fn side(server: Server) -> Channel {
-    server.open().await.open_channel().await.unwrap()
-}
 
 fn of(queue: Queue) -> Topology {
     Topology { exchanges: Vec::new(), queues: vec![queue] }
@@ -27,14 +22,6 @@ async fn check(topology: &Topology, server: Server) -> Vec<Finding> {
 /// The codes of what is not in order.
 fn troubles(findings: &[Finding]) -> Vec<&str> {
     findings.iter().filter(|finding| finding.severity > Severity::Fine).map(|finding| finding.code).collect()
-}
-
-fn errors(findings: &[Finding]) -> Vec<&str> {
-    findings
-        .iter()
-        .filter(|finding| finding.severity == Severity::Error)
-        .map(|finding| finding.code)
-        .collect()
 }
 
 fn fix<'a>(findings: &'a [Finding], code: &str) -> &'a str {
@@ -69,7 +56,7 @@ async fn an_argument_that_the_broker_has_can_be_written_down_as_the_finding_says
         (QueueKind::Stream, "x-max-age", "604800s".into(), "arguments = { \"x-max-age\" = \"604800s\" }"),
     ];
     for server in Server::ALL {
-        let side = side(server).await;
+        let side = server.channel().await;
         for (kind, argument, value, written) in &cases {
             let name = unique("tasks");
             let arguments =
@@ -95,7 +82,7 @@ async fn an_argument_that_the_broker_has_can_be_written_down_as_the_finding_says
 #[tokio::test]
 async fn a_queue_and_an_exchange_of_others_must_be_there_and_are_neither_made_nor_judged() {
     for server in Server::ALL {
-        let (queue, exchange, side) = (unique("theirs"), unique("theirs"), side(server).await);
+        let (queue, exchange, side) = (unique("theirs"), unique("theirs"), server.channel().await);
         let theirs = Topology {
             exchanges: vec![Exchange {
                 external: true,
@@ -137,7 +124,7 @@ async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
         topology.apply(&connect).await.unwrap();
         let findings = check(&topology, server).await;
 
-        side(server).await.exchange_delete(&name, false).await.unwrap();
+        server.channel().await.exchange_delete(&name, false).await.unwrap();
         assert_eq!(troubles(&findings), Vec::<&str>::new(), "{findings:#?}");
     }
 }
@@ -153,7 +140,7 @@ async fn a_queue_whose_dead_letters_a_policy_may_set_is_no_error() {
         topology.apply(&connect).await.unwrap();
         let findings = check(&topology, server).await;
 
-        side(server).await.queue_delete(&name, false, false).await.unwrap();
+        server.channel().await.queue_delete(&name, false, false).await.unwrap();
         let limit =
             findings.iter().find(|finding| finding.code == "delivery-limit-loses").expect("it is told");
         assert!(limit.text.contains("unless a policy says otherwise"), "{limit:?}");
@@ -208,7 +195,7 @@ async fn bindings_to_several_exchanges_and_by_headers_take_what_they_say() {
             taken.push(matches!(verdict, consign_amqp::Verdict::Acked { .. }));
         }
 
-        let side = side(server).await;
+        let side = server.channel().await;
         side.queue_delete(&queue, false, false).await.unwrap();
         for exchange in [&keys, &headers] {
             side.exchange_delete(exchange, false).await.unwrap();
@@ -235,7 +222,7 @@ async fn an_exchange_type_without_its_plugin_is_named_and_holds_up_nothing_else(
         let refused = topology.apply(&server.connect()).await.unwrap_err();
         let after = check(&topology, server).await;
 
-        let side = side(server).await;
+        let side = server.channel().await;
         side.queue_delete(&queue, false, false).await.unwrap();
         side.exchange_delete(&plain, false).await.unwrap();
         assert!(fix(&before, "exchange-type-unknown").contains(PLUGIN), "{before:#?}");
@@ -253,7 +240,7 @@ async fn an_exchange_type_without_its_plugin_is_named_and_holds_up_nothing_else(
 async fn what_is_the_default_may_be_written_for_a_queue_that_exists_without_it() {
     for server in Server::ALL {
         for kind in [QueueKind::Classic, QueueKind::Quorum] {
-            let (name, side) = (unique("limited"), side(server).await);
+            let (name, side) = (unique("limited"), server.channel().await);
             let arguments = FieldTable::new().with("x-queue-type", kind.as_str()).with("x-max-length", 5);
             side.queue_declare(&name, &QueueDeclaration::durable(arguments)).await.unwrap();
             let silent = Queue { max_length: Some(5), ..Queue::durable(name.clone(), kind) };
@@ -391,7 +378,7 @@ async fn the_arguments_of_every_type_of_queue_are_what_each_version_takes() {
 #[tokio::test]
 async fn a_delivery_limit_of_none_at_all_loses_what_a_consumer_held() {
     for server in Server::BOTH {
-        let (name, side) = (unique("zero"), side(server).await);
+        let (name, side) = (unique("zero"), server.channel().await);
         let queue = Queue { delivery_limit: Some(0), ..Queue::durable(name.clone(), QueueKind::Quorum) };
         of(queue.clone()).apply(&server.connect()).await.unwrap();
         let publisher = server.open().await.open_publisher().await.unwrap();

@@ -6,8 +6,7 @@ use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 
-use super::fixture::{Fixture, Server, accepting};
-use crate::events::eventually;
+use super::fixture::{Fixture, Server};
 
 consign_conformance::broker_suite!(quorum_on_3, RabbitMq, (Server::V3, "quorum"));
 consign_conformance::broker_suite!(classic_on_3, RabbitMq, (Server::V3, "classic"));
@@ -70,24 +69,8 @@ impl BrokerFixture for RabbitMq {
         self.fixture.ready().await
     }
 
-    /// What a client sees of an orderly restart: what was under way arrives, then connections end and are refused
-    /// for a while. The server is shared with other tests and lives on.
     async fn restart(&self) {
-        let proxy = &self.fixture.proxy;
-        let (mut seen, mut silent) = (0, 0);
-        eventually("silence on the wire", || {
-            let now = proxy.bytes(Direction::ToServer);
-            silent = if now == seen { silent + 1 } else { 0 };
-            seen = now;
-            let over = silent == 10;
-            async move { over }
-        })
-        .await;
-        proxy.refuse();
-        proxy.cut(Cut::Close);
-        eventually("a refused reconnect", || async { proxy.refused() > 0 }).await;
-        proxy.heal();
-        accepting(&self.destination).await;
+        crate::events::restart(&self.fixture.proxy, &self.destination).await;
     }
 
     async fn freeze(&self) {

@@ -67,10 +67,6 @@ impl Names {
     }
 }
 
-async fn side(server: Server) -> Channel {
-    server.open().await.open_channel().await.unwrap()
-}
-
 fn errors(findings: &[Finding]) -> Vec<(&str, &str)> {
     findings
         .iter()
@@ -89,7 +85,7 @@ async fn what_apply_made_is_found_as_configured_and_applying_again_changes_nothi
         topology.apply(&connect).await.unwrap();
         let findings = topology.check(&connect).await;
 
-        names.delete(&side(server).await).await;
+        names.delete(&server.channel().await).await;
         assert_eq!(errors(&findings), [], "{server:?}");
         let as_configured = |code: &str| findings.iter().filter(|finding| finding.code == code).count();
         assert_eq!(as_configured("queue-as-configured"), 3, "{findings:#?}");
@@ -115,7 +111,7 @@ async fn apply_binds_so_that_messages_arrive() {
         let verdict =
             publisher.publish(publication, tokio::time::Instant::now() + crate::events::PATIENCE).await;
 
-        let side = side(server).await;
+        let side = server.channel().await;
         let arrived = side.get(&names.quorum).await.unwrap();
         names.delete(&side).await;
         assert!(matches!(verdict, consign_amqp::Verdict::Acked { .. }), "{verdict:?}");
@@ -141,7 +137,7 @@ async fn checking_an_empty_broker_reports_everything_as_missing_and_makes_nothin
 #[tokio::test]
 async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
     for server in Server::BOTH {
-        let (name, connect, side) = (unique("differs"), server.connect(), side(server).await);
+        let (name, connect, side) = (unique("differs"), server.connect(), server.channel().await);
         let existing = QueueDeclaration::durable(
             FieldTable::new().with("x-queue-type", "classic").with("x-max-length", 5),
         );
@@ -184,7 +180,7 @@ async fn the_delivery_limit_that_holds_is_reported_with_what_it_means_for_consum
 
         let findings = consumed.check(&connect).await;
 
-        side(server).await.queue_delete(&name, false, false).await.unwrap();
+        server.channel().await.queue_delete(&name, false, false).await.unwrap();
         let told = |code: &str| findings.iter().any(|finding| finding.code == code);
         let codes = ["delivery-limit", "delivery-limit-loses", "attempts-reach-delivery-limit"];
         let expected = match server {
@@ -200,7 +196,7 @@ async fn the_delivery_limit_that_holds_is_reported_with_what_it_means_for_consum
 #[tokio::test]
 async fn a_classic_queue_that_was_declared_without_a_type_is_as_configured() {
     for server in Server::BOTH {
-        let (name, connect, side) = (unique("untyped"), server.connect(), side(server).await);
+        let (name, connect, side) = (unique("untyped"), server.connect(), server.channel().await);
         side.queue_declare(&name, &QueueDeclaration::durable(FieldTable::new())).await.unwrap();
         let topology = Topology {
             exchanges: Vec::new(),
@@ -219,7 +215,7 @@ async fn a_classic_queue_that_was_declared_without_a_type_is_as_configured() {
 #[tokio::test]
 async fn an_exchange_of_another_type_differs() {
     for server in Server::BOTH {
-        let (name, connect, side) = (unique("kind"), server.connect(), side(server).await);
+        let (name, connect, side) = (unique("kind"), server.connect(), server.channel().await);
         let exchange =
             |kind| Topology { exchanges: vec![Exchange::durable(name.clone(), kind)], queues: Vec::new() };
         exchange(ExchangeKind::Direct).apply(&connect).await.unwrap();

@@ -1,6 +1,5 @@
-//! A fresh topic on a real cluster, behind a proxy that can break connections.
+//! A new topic on a real RocketMQ cluster, behind a TCP proxy that can break connections.
 
-use std::net::ToSocketAddrs;
 use std::time::Duration;
 
 use consign_broker::rocketmq::{
@@ -9,10 +8,12 @@ use consign_broker::rocketmq::{
 use consign_conformance::proxy::Proxy;
 use consign_core::event::Event;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, Lane};
+use consign_testkit::servers::proxied;
 use tokio::time::Instant;
 
 use super::{Mode, admin, unique};
+pub use crate::events::accepting;
 use crate::events::{PUBLISH_WAIT, eventually, publish, within};
 
 pub const QUEUES: u32 = 4;
@@ -23,7 +24,7 @@ pub struct Fixture {
     pub proxy: Proxy,
     pub origin: Instant,
     pub admin: Admin,
-    /// The group that reads what is stored.
+    /// The consumer group that [`Fixture::stored`] reads with.
     pub reader: String,
     pub master: String,
 }
@@ -33,7 +34,6 @@ impl Fixture {
         Self::through(Mode::Local, kind).await
     }
 
-    /// Through a proxy of this mode.
     pub async fn through(mode: Mode, kind: TopicKind) -> Self {
         let admin = admin();
         let (topic, reader) = (unique("topic"), unique("reader"));
@@ -41,13 +41,12 @@ impl Fixture {
         admin.create_group(&reader, false, 16).await.unwrap();
         let master = admin.masters().await.unwrap()[0].address.clone();
         let Options { addresses, .. } = mode.options();
-        let upstream =
-            (addresses[0].host.as_str(), addresses[0].port).to_socket_addrs().unwrap().next().unwrap();
-        let proxy = Proxy::start(upstream).await.unwrap();
+        let (proxy, _) = proxied(&format!("{}:{}", addresses[0].host, addresses[0].port)).await;
         Self { mode, topic, proxy, origin: Instant::now(), admin, reader, master }
     }
 
-    /// Makes another topic, and waits until the proxy has heard of it: it remembers for a while what was missing.
+    /// Creates another topic and waits until the RocketMQ proxy routes to it. That proxy caches "topic not found" for a
+    /// while.
     pub async fn create_topic(&self, name: &str, kind: TopicKind) {
         self.admin.create_topic(name, kind, QUEUES).await.unwrap();
         let producer =
@@ -62,14 +61,14 @@ impl Fixture {
         producer.close().await;
     }
 
-    /// Lets a new group read from the start, where by itself it would begin at the end.
+    /// Makes a new group read from the start of the topic. By default it would start at the end.
     pub async fn begin_at_the_start(&self, group: &str, topic: &str) {
         for queue in 0..QUEUES {
             self.admin.put_group_offset(&self.master, group, topic, queue, 0).await.unwrap();
         }
     }
 
-    /// How many messages of the topic a group has not settled, those that wait for their next attempt included.
+    /// Returns the number of messages that a group has not acknowledged, including those in its retry topics.
     pub async fn behind(&self, group: &str, topic: &str) -> u64 {
         let retries = [format!("%RETRY%{group}_{topic}"), format!("%RETRY%{group}+{topic}")];
         let queues = (0..QUEUES).map(|queue| (topic, queue)).chain(retries.iter().map(|retry| (&**retry, 0)));
@@ -82,14 +81,14 @@ impl Fixture {
         behind
     }
 
-    /// How to reach the cluster through the proxy.
+    /// Returns options that connect through the TCP proxy.
     pub fn connect(&self) -> Options {
         let address = self.proxy.address();
         let mut options = self.mode.options();
         options.addresses.truncate(1);
         options.addresses[0].host = address.ip().to_string();
         options.addresses[0].port = address.port();
-        // The proxy names its own address in every route.
+        // Routes contain the RocketMQ proxy's own address, which would bypass the TCP proxy.
         options.access_points_only = true;
         options
     }
@@ -98,7 +97,7 @@ impl Fixture {
         DestinationOptions { topics: vec![self.topic.clone()], ..DestinationOptions::new(self.connect()) }
     }
 
-    /// A destination that is connected.
+    /// Returns a connected destination.
     pub async fn destination(&self) -> RocketMqDestination {
         self.destination_with(self.options()).await
     }
@@ -121,13 +120,13 @@ impl Fixture {
         topic: &str,
     ) -> Outcome {
         let publish = publish(event, topic, self.origin, PUBLISH_WAIT);
-        within("the outcome", destination.publish(lane, publish)).await
+        within("the result of the publish", destination.publish(lane, publish)).await
     }
 
-    /// What the topic holds, queue by queue and in their order; waits until there are `count`.
+    /// Waits until the topic has `count` messages, and returns them ordered by queue and offset.
     pub async fn stored(&self, count: usize) -> Vec<StoredMessage> {
         eventually("the messages in the topic", || async { self.pulled().await.len() >= count }).await;
-        // Once more: what is too much would come late.
+        // Read again, because surplus messages would arrive last.
         let stored = self.pulled().await;
         assert_eq!(stored.len(), count, "messages in the topic");
         stored
@@ -150,15 +149,4 @@ impl Fixture {
         }
         stored
     }
-}
-
-/// Waits until a destination takes publishes.
-pub async fn accepting(destination: &RocketMqDestination) {
-    within("the readiness", async {
-        let mut known = Readiness::Unavailable("never asked".to_owned());
-        while known != Readiness::Accepting {
-            known = destination.readiness_after(&known).await;
-        }
-    })
-    .await;
 }

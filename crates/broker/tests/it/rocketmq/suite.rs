@@ -14,9 +14,8 @@ use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 use consign_rocketmq::Filter;
 
-use super::fixture::{Fixture, accepting};
+use super::fixture::Fixture;
 use super::{Mode, unique};
-use crate::events::eventually;
 
 consign_conformance::broker_suite!(on_5, RocketMq, Way { mode: Mode::Local, in_order: false });
 consign_conformance::broker_suite!(in_order_on_5, RocketMq, Way { mode: Mode::Local, in_order: true });
@@ -139,24 +138,8 @@ impl BrokerFixture for RocketMq {
         self.fixture.behind(&self.group, self.topic()).await
     }
 
-    /// What a client sees of an orderly restart: what was under way arrives, then connections end and are refused
-    /// for a while. The server is shared with other tests and lives on.
     async fn restart(&self) {
-        let proxy = &self.fixture.proxy;
-        let (mut seen, mut silent) = (0, 0);
-        eventually("silence on the wire", || {
-            let now = proxy.bytes(Direction::ToServer);
-            silent = if now == seen { silent + 1 } else { 0 };
-            seen = now;
-            let over = silent == 10;
-            async move { over }
-        })
-        .await;
-        proxy.refuse();
-        proxy.cut(Cut::Close);
-        eventually("a refused reconnect", || async { proxy.refused() > 0 }).await;
-        proxy.heal();
-        accepting(&self.destination).await;
+        crate::events::restart(&self.fixture.proxy, &self.destination).await;
     }
 
     async fn freeze(&self) {

@@ -163,9 +163,7 @@ async fn the_check_back_budget_is_read_from_the_broker() {
 
 #[tokio::test]
 async fn a_cluster_that_cannot_be_asked_is_one_finding() {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    drop(listener);
+    let address = format!("127.0.0.1:{}", consign_testkit::servers::closed_port());
     let nobody = Admin::new(AdminOptions::new(&address).unwrap());
 
     let findings = topology().check(&nobody).await;

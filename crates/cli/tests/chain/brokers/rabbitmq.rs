@@ -1,6 +1,7 @@
 //! What a config alone cannot provoke at RabbitMQ: servers that do not answer, and what other programs declared.
 
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
+pub use consign_testkit::servers::closed_port;
 
 use super::{Site, V3, V4, V43};
 use crate::harness::environment;
@@ -8,11 +9,6 @@ use crate::harness::environment;
 const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
-
-/// A port on which nothing listens: bound once and given back.
-pub fn closed_port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
 
 /// Each end of a connection names what to correct, in a check and where the topology is applied.
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{json, points};
 use crate::harness::{Broker, World, url};
-use crate::post::{must, run, store_url, write};
+use crate::post::{must, run, set_up, write};
 
 /// The fix of a finding, wherever it stands in the document.
 fn fix(command: &[&str], config: &Path, code: &str) -> Option<String> {
@@ -31,9 +31,8 @@ async fn what_is_found_about_a_config_is_gone_when_it_was_written_as_the_fix_say
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
     let config = write(&world, "good.toml", &good);
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
-    let store = format!("{}\"\n\n", store_url(&world));
+    set_up(&config);
+    let store = format!("{}\"\n\n", world.store_url());
     // What is written first, what the fix says, and what is written then.
     for (command, code, right, wrong, said, mended) in [
         (

@@ -6,7 +6,7 @@ use tokio::net::TcpSocket;
 
 use super::{findings, json, points};
 use crate::harness::{Broker, Child, World, proxied, url};
-use crate::post::{SOON, catch_all, must, run, store_url, write};
+use crate::post::{SOON, catch_all, must, run, write};
 
 /// A port on which nothing listens, and the socket that keeps other tests from getting it.
 fn closed_port() -> (u16, TcpSocket) {
@@ -21,7 +21,7 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
     const PASSWORDS: [&str; 4] = ["s3cr3t", "hunter%2", "hunter2", "t0psecret"];
     let world = World::unmigrated().await;
     let (port, _kept) = closed_port();
-    let store = store_url(&world);
+    let store = world.store_url();
     let broker = url(Broker::RabbitMq);
     let at = |url: &str| url.split_once('@').unwrap().1.to_owned();
     let (store_at, broker_at) = (at(&store), at(&broker));
@@ -39,7 +39,7 @@ async fn passwords_are_in_no_output_whatever_goes_wrong() {
         (store.clone(), format!("amqp://guest:123/t0psecret@{broker_at}")),
     ];
     for (case, (store, broker)) in urls.iter().enumerate() {
-        let text = points(&world, broker).replace(&store_url(&world), store);
+        let text = points(&world, broker).replace(&world.store_url(), store);
         let config = write(&world, &format!("secret-{case}.toml"), &text);
         for command in [
             &["status", "--json"] as &[&str],
@@ -77,7 +77,7 @@ async fn a_store_that_is_away_is_said_clearly_and_fails_the_command() {
     let world = World::unmigrated().await;
     let (port, _kept) = closed_port();
     let text = points(&world, &url(Broker::RabbitMq))
-        .replace(&store_url(&world), &format!("mysql://root@127.0.0.1:{port}/points"));
+        .replace(&world.store_url(), &format!("mysql://root@127.0.0.1:{port}/points"));
     let config = write(&world, "away.toml", &text);
 
     for command in [&["status"] as &[&str], &["status", "--json"], &["migrate"]] {
@@ -94,7 +94,7 @@ async fn a_store_that_is_away_is_said_clearly_and_fails_the_command() {
 
     // A database that does not exist, and tables that do not.
     let absent = points(&world, &url(Broker::RabbitMq))
-        .replace(&store_url(&world), &format!("{}_absent", store_url(&world)));
+        .replace(&world.store_url(), &format!("{}_absent", world.store_url()));
     let output = run(&["status"], &write(&world, "absent.toml", &absent));
     assert_eq!(output.code, 1);
     assert!(output.stderr.contains(&format!("{}_absent", world.name)), "{}", output.stderr);
@@ -190,8 +190,7 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
     }
     let first = relay.log().matches("connecting failed").count();
     assert_eq!(first, 1, "an outage is one line, not one a second: {}", relay.log());
-    relay.terminate();
-    assert!(relay.wait(SOON).await.success(), "{}", relay.log());
+    relay.drain(SOON).await;
 
     let relay = Child::start("relay", &there, &[]);
     world.eventually(SOON, "every row is SENT", async || world.count("SENT").await == 5).await;
@@ -204,11 +203,11 @@ async fn a_relay_without_its_broker_waits_loudly_and_burns_no_attempt() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_waits_loudly_for_a_store_that_is_not_there_yet() {
     let world = World::migrated().await;
-    let (store, through) = proxied(&store_url(&world)).await;
+    let (store, through) = proxied(&world.store_url()).await;
     store.refuse();
     let there = catch_all(&world, &url(Broker::RabbitMq), "");
     must(&["topology", "apply"], &write(&world, "there.toml", &there));
-    let early = write(&world, "early.toml", &there.replace(&store_url(&world), &through));
+    let early = write(&world, "early.toml", &there.replace(&world.store_url(), &through));
     world.insert("e-1", "OrderPaid", "{}").await;
 
     let mut relay = Child::start("relay", &early, &[]);
@@ -219,8 +218,7 @@ async fn a_relay_waits_loudly_for_a_store_that_is_not_there_yet() {
             store.refused() > 6 && waits(relay.log()) && waits(asked_to_end.log())
         })
         .await;
-    asked_to_end.terminate();
-    assert!(asked_to_end.wait(SOON).await.success(), "{}", asked_to_end.log());
+    asked_to_end.drain(SOON).await;
     assert!(relay.is_running(), "{}", relay.log());
     assert_eq!(
         relay.log().matches("waiting for the store").count(),

@@ -4,14 +4,13 @@ use consign_amqp::{FieldTable, QueueDeclaration};
 
 use super::{findings, json, points};
 use crate::harness::{Broker, World, connect, url};
-use crate::post::{must, run, write};
+use crate::post::{must, run, set_up, write};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn doctor_is_content_with_a_good_setup() {
     let world = World::migrated().await;
     let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
 
     let output = run(&["doctor", "--json"], &config);
 
@@ -39,8 +38,7 @@ async fn doctor_finds_what_would_lose_or_repeat_messages_and_says_how_to_mend_it
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
     let config = write(&world, "points.toml", &good);
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
     world.run("ALTER TABLE consumed_operation MODIFY business_key VARCHAR(128) CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_ai_ci NOT NULL").await;
     world.run("ALTER TABLE outbox_event DROP KEY idx_pending, MODIFY available_at DATETIME NOT NULL").await;
     let name = &world.name;

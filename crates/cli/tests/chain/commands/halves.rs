@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::harness::World;
-use crate::post::{beginning, must, run, store_url};
+use crate::post::{beginning, run, set_up};
 
 use super::json;
 
@@ -17,8 +17,7 @@ const CONSUMING: &str = "[[consumer]]\nname = \"points\"\nsource = \"main\"\nque
 fn prepare(folder: &Path, store: &str, half: &str) -> PathBuf {
     let config = folder.join("consign.toml");
     std::fs::write(&config, [&beginning(store), QUEUE, half].concat()).unwrap();
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
     config
 }
 
@@ -44,7 +43,7 @@ async fn half_of_the_product_has_no_findings_about_the_other_half_on_mysql() {
         let world = World::unmigrated().await;
         world.run("DROP TABLE outbox_event, consumed_operation").await;
 
-        let config = prepare(world.folder.path(), &store_url(&world), half);
+        let config = prepare(world.folder.path(), &world.store_url(), half);
 
         assert_eq!(complaints(&config), own, "{half}");
     }

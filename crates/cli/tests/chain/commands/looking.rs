@@ -7,7 +7,7 @@ use sqlx::{Connection, SqliteConnection};
 
 use super::{json, points};
 use crate::harness::{Broker, World, url};
-use crate::post::{Ended, must, run, write};
+use crate::post::{Ended, must, run, set_up, write};
 
 const PAID: &str = r#"{"orderId":42,"userId":7,"amount":10}"#;
 
@@ -32,8 +32,7 @@ async fn check_is_content_with_a_good_setup_and_consumes_nothing() {
         "delivery_limit = 50\ndead_letter_strategy = \"at-least-once\"\noverflow = \"reject-publish\"",
     );
     let config = write(&world, "points.toml", &text);
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
 
     let output = run(&["consume", "--check"], &config);
 
@@ -108,8 +107,7 @@ async fn check_warns_of_messages_that_the_database_does_not_take_in_one_piece() 
     let text = points(&world, &url(Broker::RabbitMq));
     let text = text.replace("type = \"rabbitmq\"\n", "type = \"rabbitmq\"\nmessage_bytes_max = 1073741824\n");
     let config = write(&world, "large.toml", &text);
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
 
     let document = json(&run(&["consume", "--check", "--json"], &config));
 

@@ -1,4 +1,4 @@
-//! consign.toml for a test.
+//! Builds consign.toml for a test.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -7,7 +7,8 @@ use toml::{Table, Value};
 
 use super::World;
 
-/// Quick polls and retries, and a lease that no slow machine outlives: one that ends repeats events and counts attempts.
+/// Short polling and retry intervals. The lease is long, because a lease that expires on a slow machine would publish
+/// duplicates and count extra attempts.
 pub const TIMES: &str = "
 [relay]
 lease_seconds = 60
@@ -23,11 +24,11 @@ base_seconds = 1
 cap_seconds = 2
 ";
 
-/// The environment of a process whose lease or deadline a test waits for.
+/// Environment variables that shorten the lease and the publish deadline, for tests that wait for either to expire.
 pub const HURRIED: [(&str, &str); 2] =
     [("CONSIGN__RELAY__LEASE_SECONDS", "3"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "1")];
 
-/// A config in the making. Its consumers are those of the points story, its destination is called `main`.
+/// A config builder. The config has the consumers `points-award` and `sms`, and the destination `main`.
 #[derive(Clone)]
 pub struct Config {
     folder: PathBuf,
@@ -36,7 +37,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// The exchange is called as the world; the queues add `-points`, `-sms`, `-dead` and, for everything, `-audit`.
+    /// The exchange has the world's name. The queues add `-points`, `-sms`, `-dead` and `-audit`, which receives
+    /// everything.
     pub(super) fn new(world: &World, broker: &str) -> Self {
         let name = &world.name;
         let store = world.store_url();
@@ -57,8 +59,8 @@ destination = "main"
 key = "{{event_type}}"
 "#
         );
-        // The audit must read every copy exactly once. A quorum queue may forget the last acknowledgements of a channel
-        // that closes right behind them; a classic one takes both in their order.
+        // The audit queue is classic because each message must be read exactly once. A quorum queue can lose the last
+        // acknowledgements if the channel closes right after them.
         let queues = [
             ("points", "quorum", r#""OrderPaid""#),
             ("sms", "quorum", r#""OrderCreated", "OrderPaid""#),
@@ -76,38 +78,38 @@ key = "{{event_type}}"
         Self { folder: world.folder.path().into(), text, changes: Vec::new() }
     }
 
-    /// Leads to another address of the broker, for instance a proxy's.
+    /// Sets the broker's URL, for example to that of a proxy.
     #[must_use]
     pub fn broker(self, url: impl Into<String>) -> Self {
         self.set("destination.main.url", &Value::String(url.into()).to_string())
     }
 
-    /// Sets one value, written as in TOML, under its dotted key; entries of lists are named by their index.
+    /// Sets the TOML value of a dotted key. Array entries are addressed by index, as in `route.0.key`.
     #[must_use]
     pub fn set(mut self, key: &str, toml_value: &str) -> Self {
         self.changes.push((key.into(), toml_value.into()));
         self
     }
 
-    /// Adds text to the file.
+    /// Appends TOML text.
     #[must_use]
     pub fn raw(mut self, text: &str) -> Self {
         self.text.push_str(text);
         self
     }
 
-    /// The type of all queues but the audit queue.
+    /// Sets the type of every queue except the audit queue.
     #[must_use]
     pub fn queue_type(self, kind: &str) -> Self {
         let kind = format!("{kind:?}");
         (0..3).fold(self, |config, queue| config.set(&format!("destination.main.queue.{queue}.type"), &kind))
     }
 
-    /// Writes the file into the world's folder and gives its path.
+    /// Writes the file into the world's folder and returns its path.
     pub fn write(self, file: &str) -> PathBuf {
-        let mut table: Table = self.text.parse().expect("the test's config is TOML");
+        let mut table: Table = self.text.parse().expect("the config is not valid TOML");
         for (key, value) in &self.changes {
-            let mut value: Table = format!("value = {value}").parse().expect("the test's value is TOML");
+            let mut value: Table = format!("value = {value}").parse().expect("the value is not valid TOML");
             put(&mut table, key, value.remove("value").unwrap());
         }
         let path = self.folder.join(file);
@@ -159,10 +161,10 @@ fn put(table: &mut Table, key: &str, value: Value) {
     match table.entry(first).or_insert_with(|| Value::Table(Table::new())) {
         Value::Table(inner) => put(inner, rest, value),
         Value::Array(entries) => {
-            let (index, rest) = rest.split_once('.').expect("a key below an entry of the list");
-            let entry = &mut entries[index.parse::<usize>().expect("an index")];
-            put(entry.as_table_mut().expect("an entry with keys"), rest, value);
+            let (index, rest) = rest.split_once('.').expect("expected a key after the array index");
+            let entry = &mut entries[index.parse::<usize>().expect("expected an array index")];
+            put(entry.as_table_mut().expect("the array entry is not a table"), rest, value);
         }
-        other => panic!("{first} is {other} and has no keys"),
+        other => panic!("{first} is {other}, not a table"),
     }
 }

@@ -1,6 +1,4 @@
-//! The example over RocketMQ, with topics and groups of its own on a world's database.
-//!
-//! The broker is found by `CONSIGN_TEST_ROCKETMQ_URL` and `CONSIGN_TEST_ROCKETMQ_NAMESRV`.
+//! Runs `examples/rocketmq` with a test's own database, topics and consumer groups.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,19 +10,19 @@ use toml::{Table, Value};
 
 use super::{World, environment, succeed, text};
 
-/// How long deliveries of a killed consumer stay hidden: the least that the config takes.
+/// The time before the messages of a killed consumer are redelivered. This is the minimum that the config accepts.
 const INVISIBLE_SECONDS: i64 = 16;
 
-/// A RocketMQ under test.
+/// A RocketMQ test cluster.
 pub struct Cluster {
-    /// The proxy, with credentials where it wants some.
+    /// The URL of the proxy, including credentials if it requires them.
     pub url: String,
-    /// Host and port.
+    /// The name server's host:port.
     pub name_server: String,
 }
 
 impl Cluster {
-    /// The one that all tests share.
+    /// Returns the cluster that all tests share.
     fn shared() -> Self {
         Self {
             url: environment("CONSIGN_TEST_ROCKETMQ_URL"),
@@ -33,13 +31,13 @@ impl Cluster {
     }
 
     fn admin(&self) -> Admin {
-        let Options { credentials, .. } = self.url.parse().expect("the broker's url");
-        let options = AdminOptions::new(&self.name_server).expect("the name server's address");
+        let Options { credentials, .. } = self.url.parse().expect("the RocketMQ URL is invalid");
+        let options = AdminOptions::new(&self.name_server).expect("the name server address is invalid");
         Admin::new(AdminOptions { credentials, ..options })
     }
 }
 
-/// Where one test's points story happens.
+/// One test's database, config and RocketMQ admin client.
 pub struct Site {
     pub world: World,
     pub config: PathBuf,
@@ -47,17 +45,17 @@ pub struct Site {
 }
 
 impl Site {
-    /// The config alone: nothing is made yet.
+    /// Writes the config. [`Site::prepare`] creates the tables, topics and groups.
     pub async fn new() -> Self {
         Self::changed(|_| {}).await
     }
 
-    /// The same, with changes to the config.
+    /// Like [`Site::new`], with changes to the config.
     pub async fn changed(change: impl FnOnce(&mut Table)) -> Self {
         Self::on(&Cluster::shared(), change).await
     }
 
-    /// The same on another cluster than the shared one.
+    /// Like [`Site::changed`], on the given cluster.
     pub async fn on(cluster: &Cluster, change: impl FnOnce(&mut Table)) -> Self {
         let world = World::unmigrated().await;
         let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/rocketmq");
@@ -72,9 +70,9 @@ impl Site {
         for group in points["group"].as_array_mut().unwrap() {
             group.as_table_mut().unwrap().insert("invisible_seconds".into(), INVISIBLE_SECONDS.into());
         }
-        // The example's files stand beside it.
-        entry(&mut table, "setup").insert("sql_file".into(), path_text(&example.join("schema.sql")).into());
-        let schema = path_text(&example.join("order-paid.schema.json"));
+        // The example's paths are relative to its own folder.
+        entry(&mut table, "setup").insert("sql_file".into(), text(&example.join("schema.sql")).into());
+        let schema = text(&example.join("order-paid.schema.json")).to_owned();
         table["consumer"][0].as_table_mut().unwrap().insert("schema".into(), schema.into());
         change(&mut table);
         let config = world.folder.path().join("consign.toml");
@@ -82,14 +80,13 @@ impl Site {
         Self { world, config, admin: cluster.admin() }
     }
 
-    /// With its tables, topics and groups.
     pub async fn prepared() -> Self {
         let site = Self::new().await;
         site.prepare();
         site
     }
 
-    /// The same config with something else, beside it.
+    /// Writes a changed copy of the config next to the original.
     pub fn rewritten(&self, name: &str, change: impl FnOnce(&mut Table)) -> PathBuf {
         let mut table: Table = std::fs::read_to_string(&self.config).unwrap().parse().unwrap();
         change(&mut table);
@@ -98,19 +95,19 @@ impl Site {
         path
     }
 
-    /// Makes tables, topics and groups.
+    /// Creates the tables, topics and groups.
     pub fn prepare(&self) {
         for command in [&["migrate"][..], &["topology", "apply"]] {
             succeed(&[command, &["--config", text(&self.config)]].concat());
         }
     }
 
-    /// What the relay sends to.
+    /// Returns the topic that the relay publishes to.
     pub fn topic(&self) -> String {
         format!("{}-points", self.world.name)
     }
 
-    /// How many copies of a message a topic holds, by the message id that every copy carries.
+    /// Returns how many messages in a topic have the id `message`.
     pub async fn copies_in(&self, topic: &str, message: &str) -> usize {
         let mut copies = 0;
         for broker in self.admin.masters().await.unwrap() {
@@ -119,7 +116,7 @@ impl Site {
         copies
     }
 
-    /// How many messages of a topic a group has not acknowledged yet.
+    /// Returns the number of messages in a topic that a group has not acknowledged.
     pub async fn behind(&self, group: &str, topic: &str) -> u64 {
         let mut behind = 0;
         for broker in self.admin.masters().await.unwrap() {
@@ -133,7 +130,7 @@ impl Site {
         behind
     }
 
-    /// The bodies of all copies in the topic, by message id.
+    /// Returns the bodies of all messages in the topic, by message id.
     async fn stored(&self) -> BTreeMap<String, Vec<Json>> {
         const AT_ONCE: u32 = 32;
         let (topic, group) = (self.topic(), format!("{}-points-award", self.world.name));
@@ -156,25 +153,28 @@ impl Site {
         stored
     }
 
-    /// Every order from 1 to `orders` is SENT, in the topic under its event id, and took effect once at each consumer;
-    /// every repeat is a true copy. Gives how many copies are repeats.
+    /// Asserts that each order from 1 to `orders` is SENT, is in the topic under its event id, and was applied once by
+    /// each consumer, and that all duplicates are identical. Returns the number of duplicates.
     pub async fn assert_whole(&self, orders: u32) -> usize {
-        assert_eq!(self.world.count("SENT").await, i64::from(orders), "rows SENT");
+        assert_eq!(self.world.count("SENT").await, i64::from(orders), "number of SENT rows");
         self.world.assert_effects_once(orders).await;
         let rows = self.world.payloads().await;
         let stored = self.stored().await;
         let lost: Vec<&String> = rows.keys().filter(|id| !stored.contains_key(*id)).collect();
-        let strange: Vec<&String> = stored.keys().filter(|id| !rows.contains_key(*id)).collect();
+        let unexpected: Vec<&String> = stored.keys().filter(|id| !rows.contains_key(*id)).collect();
         assert!(lost.is_empty(), "{} events are not in the topic: {lost:?}", lost.len());
-        assert!(strange.is_empty(), "{} messages belong to no event: {strange:?}", strange.len());
+        assert!(unexpected.is_empty(), "{} messages belong to no event: {unexpected:?}", unexpected.len());
         for (id, copies) in &stored {
             let row: Json = serde_json::from_str(&rows[id]).unwrap();
-            assert!(copies.iter().all(|copy| *copy == row), "{id} was repeated differently: {copies:?}");
+            assert!(
+                copies.iter().all(|copy| *copy == row),
+                "a published payload of {id} differs from the outbox row: {copies:?}"
+            );
         }
         stored.values().map(|copies| copies.len() - 1).sum()
     }
 
-    /// Takes topics and groups away again.
+    /// Deletes the topics and groups.
     pub async fn clean(&self) {
         for topic in ["points", "points-dead", "points-transaction"] {
             self.admin.delete_topic(&format!("{}-{topic}", self.world.name)).await.unwrap();
@@ -185,16 +185,12 @@ impl Site {
     }
 }
 
-fn path_text(path: &Path) -> String {
-    path.display().to_string()
-}
-
-/// A section of the config.
+/// Returns a section of the config.
 pub fn entry<'t>(table: &'t mut Table, key: &str) -> &'t mut Table {
     table[key].as_table_mut().unwrap()
 }
 
-/// Puts the world's name before those of topics and groups, wherever they stand.
+/// Prefixes every topic and group name in the config with `name`.
 fn rename(value: &mut Value, name: &str) {
     const NAMES: [&str; 5] = ["points", "points-dead", "points-transaction", "points-award", "points-sms"];
     const KEYS: [&str; 4] = ["topic", "group", "key", "topics"];

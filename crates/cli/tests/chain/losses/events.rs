@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, must, run, store_url, write};
+use crate::post::{Post, SOON, beginning, must, run, write};
 
 const TABLES: &str = "
 CREATE TABLE balance (customer_id BIGINT NOT NULL PRIMARY KEY, amount INT NOT NULL);
@@ -16,7 +16,7 @@ fn config(world: &World, inbox: &str, consumers: &[(&str, &str, &str)]) -> Strin
     let mut text = format!(
         "{}[inbox]\n{inbox}\n\n[destination.bus]\ntype = \"rabbitmq\"\nurl = \"{}\"\n\n\
          [[destination.bus.queue]]\nname = \"{name}\"\ndelivery_limit = -1\n\n",
-        beginning(&store_url(world)),
+        beginning(&world.store_url()),
         url(Broker::RabbitMq4)
     );
     for (consumer, change, events) in consumers {
@@ -57,8 +57,7 @@ async fn a_charge_is_never_booked_as_a_refund_of_the_same_queue() {
     let markers = async || world.number("SELECT COUNT(*) FROM consumed_operation").await == 13;
     world.eventually(SOON, "every message has its effect", markers).await;
     assert_eq!(world.number(BALANCE).await, 70);
-    billing.terminate();
-    assert!(billing.wait(SOON).await.success());
+    billing.drain(SOON).await;
     assert_eq!(post.ready(&world.name).await, 0, "every message was acknowledged");
 }
 
@@ -102,8 +101,7 @@ async fn events_that_only_another_release_takes_wait_for_it() {
     let refunded = async || world.number(BALANCE).await == 50 && world.number(parked).await == 0;
     world.eventually(SOON, "the new release refunds", refunded).await;
     for process in [&mut before, &mut beside] {
-        process.terminate();
-        assert!(process.wait(SOON).await.success());
+        process.drain(SOON).await;
     }
     assert_eq!(world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
     assert_eq!(world.number(BALANCE).await, 50);
@@ -122,8 +120,7 @@ async fn events_that_nobody_takes_are_dead_after_their_time_and_can_be_sent_back
     send(&world, &post, "RefundCustomer", 0..1).await;
     let dead = "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL";
     world.eventually(SOON, "it is dead", async || world.number(dead).await == 1).await;
-    narrow.terminate();
-    assert!(narrow.wait(SOON).await.success());
+    narrow.drain(SOON).await;
     let listed = run(&["dead", "list", "--json"], &whole);
     assert!(listed.stdout.contains("RefundCustomer"), "{}{}", listed.stdout, listed.stderr);
     let id = world.number("SELECT id FROM consign_dead_delivery").await;
@@ -132,7 +129,6 @@ async fn events_that_nobody_takes_are_dead_after_their_time_and_can_be_sent_back
     let mut both = Child::start("consume", &whole, &[]);
 
     world.eventually(SOON, "it is refunded", async || world.number(BALANCE).await == -10).await;
-    both.terminate();
-    assert!(both.wait(SOON).await.success());
+    both.drain(SOON).await;
     assert_eq!(world.number(dead).await, 0);
 }

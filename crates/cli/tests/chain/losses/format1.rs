@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::operations::site::{Site, drain};
-use crate::post::{must, run};
+use crate::post::{must, run, set_up};
 
 const MYSQL: &str = include_str!("format1/mysql.sql");
 const SQLITE: &str = include_str!("format1/sqlite.sql");
@@ -133,8 +133,7 @@ fn earlier_events_are_traced(site: &Site) {
 
 async fn a_relay_of_the_old_version_works_beside_the_new_one(site: Site, old: OldRelay) {
     const EVENTS: u32 = 60;
-    must(&["migrate"], &site.config);
-    must(&["topology", "apply"], &site.config);
+    set_up(&site.config);
     let before = copies(&site).await.len();
     let running = site.start();
     site.until(SENT, 8).await;

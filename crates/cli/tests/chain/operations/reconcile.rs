@@ -1,7 +1,5 @@
 //! Rows, events and effects compared: what is found, what is not taken for a discrepancy, and what is repaired.
 
-use std::os::unix::process::ExitStatusExt;
-
 use serde_json::{Value, json};
 
 use super::on_both;
@@ -60,9 +58,7 @@ pub fn lines(list: &Value, keys: &[&str]) -> Vec<String> {
 
 async fn killed_at(site: &Site, point: &str, pass: u32) {
     require_failpoints();
-    let point = format!("{point}=abort@{pass}");
-    let mut doomed = Child::start("reconcile", &site.config, &[("CONSIGN_FAILPOINTS", &point)]);
-    assert_eq!(doomed.wait(SOON).await.signal(), Some(6), "{point}: {}", doomed.log());
+    Child::crash("reconcile", &site.config, &format!("{point}=abort@{pass}"), SOON).await;
 }
 
 async fn a_consumer_is_compared_with_its_events_and_each_discrepancy_has_its_place(site: Site) {

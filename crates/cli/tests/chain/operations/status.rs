@@ -3,9 +3,9 @@
 use std::fs::File;
 use std::process::{Command, Stdio};
 
+use consign_testkit::waiting::{QUICKLY, poll};
 use serde_json::{Value, json};
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
-use tokio::time::{Duration, Instant, sleep};
 
 use super::on_both;
 use super::site::{Site, drain};
@@ -104,10 +104,6 @@ async fn a_watch_goes_on_when_a_table_was_away(site: Site) {
 }
 
 async fn until(what: &str, condition: impl Fn() -> bool) {
-    const LOOK_EVERY: Duration = Duration::from_millis(20);
-    let end = Instant::now() + SOON;
-    while !condition() {
-        assert!(Instant::now() < end, "not within {SOON:?}: {what}");
-        sleep(LOOK_EVERY).await;
-    }
+    let held = poll(SOON, QUICKLY, async || condition().then_some(())).await;
+    assert!(held.is_some(), "timed out waiting for: {what}");
 }

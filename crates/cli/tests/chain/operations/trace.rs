@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::on_both;
 use super::site::{Site, drain};
 use crate::harness::{Broker, Child, World, proxied, url};
-use crate::post::{Ended, SOON, must, run, store_url};
+use crate::post::{Ended, SOON, must, run};
 
 on_both! {
     an_event_is_followed_from_its_row_to_its_effect
@@ -287,8 +287,7 @@ async fn sent(world: &World, config: &Path) {
     world.insert("e-1", "OrderPaid", "{\"orderId\":1,\"userId\":7,\"amount\":10}").await;
     let mut relay = Child::start("relay", config, &[]);
     world.eventually(SOON, "the event is SENT", async || world.count("SENT").await == 1).await;
-    relay.terminate();
-    assert!(relay.wait(SOON).await.success(), "{}", relay.log());
+    relay.drain(SOON).await;
 }
 
 /// The contract's tables alone, an account that may only read them, and dead letters that go to a queue.
@@ -299,15 +298,14 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     sent(&world, &config).await;
     let user = format!("{}_eye", &world.name[..20.min(world.name.len())]);
     world.run(&format!("CREATE USER '{user}'@'%'; GRANT SELECT ON {}.* TO '{user}'@'%'", world.name)).await;
-    let store = store_url(&world).replacen("root", &user, 1);
+    let store = world.store_url().replacen("root", &user, 1);
     let reading = world.config().set("store.url", &format!("{store:?}")).write("reading.toml");
 
     let waiting = Traced::new(&answered(&["e-1"], &reading, 0));
     let mut consumers = Child::start("consume", &config, &[]);
     let applied = async || world.number("SELECT COUNT(*) FROM consumed_operation").await == 2;
     world.eventually(SOON, "both consumers applied it", applied).await;
-    consumers.terminate();
-    assert!(consumers.wait(SOON).await.success(), "{}", consumers.log());
+    consumers.drain(SOON).await;
     let done = Traced::new(&answered(&["e-1"], &reading, 0));
     world.run(&format!("DROP USER '{user}'@'%'")).await;
 

@@ -7,9 +7,7 @@ use crate::harness::{Broker, url};
 use crate::post::{catch_all, run, write};
 
 fn bench(site: &Site, arguments: &[&str]) -> Json {
-    let ended = run(&[&["bench"], arguments, &["--json"]].concat(), &site.config);
-    assert_eq!(ended.code, 0, "{arguments:?}: {}{}", ended.stdout, ended.stderr);
-    serde_json::from_str(&ended.stdout).unwrap()
+    crate::post::document(&[&["bench"], arguments].concat(), &site.config, 0)
 }
 
 #[tokio::test(flavor = "multi_thread")]

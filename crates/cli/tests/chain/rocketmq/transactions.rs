@@ -142,8 +142,7 @@ async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
 }
 
 async fn end(site: Site, mut relay: Child) {
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     assert!(relay.log().contains("no more answers for transactions"), "{}", relay.log());
     site.clean().await;
 }
@@ -400,8 +399,7 @@ async fn a_transaction_message_that_is_there_twice_takes_effect_once() {
     let group = format!("{}-points-award", site.world.name);
     let consumed = async || site.behind(&group, &topic).await == 0;
     site.world.eventually(DEADLINE, "both are consumed", consumed).await;
-    consumers.terminate();
-    assert!(consumers.wait(DEADLINE).await.success(), "{}", consumers.log());
+    consumers.drain(DEADLINE).await;
 
     assert_eq!(site.world.number("SELECT points FROM points_account WHERE user_id = 7").await, 100);
     assert_eq!(site.world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{SOON, beginning, must, store_url, write};
+use crate::post::{SOON, beginning, must, write};
 use crate::strangers::producer;
 
 /// One program's way to say that customer 7 paid for order 1.
@@ -52,7 +52,7 @@ async fn a_fact_in_the_envelope_of_another_program_is_applied_once() {
     let (name, broker) = (&world.name, url(Broker::RabbitMq4));
     let mut text = format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{broker}\"\n\n",
-        beginning(&store_url(&world))
+        beginning(&world.store_url())
     );
     for Envelope { queue, order, customer, .. } in &ENVELOPES {
         let _ = write!(
@@ -83,6 +83,5 @@ async fn a_fact_in_the_envelope_of_another_program_is_applied_once() {
     let applied = "SELECT COUNT(DISTINCT event_type) FROM sms_message WHERE order_id = 1 AND user_id = 7";
     assert_eq!(world.number(applied).await, 3);
     assert_eq!(world.number("SELECT COUNT(*) FROM sms_message").await, 3);
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
 }

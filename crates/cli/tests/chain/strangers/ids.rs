@@ -60,9 +60,7 @@ fn config(world: &World, file: &str, prefix: &str) -> std::path::PathBuf {
 
 /// The document of a command that must succeed.
 fn json(arguments: &[&str], config: &std::path::Path) -> Value {
-    let ended = run(&[arguments, &["--json"]].concat(), config);
-    assert_eq!(ended.code, 0, "{arguments:?}: {}{}", ended.stdout, ended.stderr);
-    serde_json::from_str(&ended.stdout).unwrap()
+    crate::post::document(arguments, config, 0)
 }
 
 /// T05, beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{SOON, beginning, cell, must, run, store_url, write};
+use crate::post::{SOON, beginning, cell, must, run, set_up, write};
 use crate::strangers::producer;
 
 const TABLES: &str = "
@@ -37,11 +37,10 @@ impl Story {
              bind.op = {{ pointer = \"/op\", type = \"string\", required = false, skip = [\"d\"] }}\n\n\
              [[consumer.statement]]\nsql = \"INSERT INTO balance VALUES (:customer, :amount, 1) \
              ON DUPLICATE KEY UPDATE amount = amount + VALUES(amount), orders = orders + 1\"\n",
-            beginning(&store_url(&world))
+            beginning(&world.store_url())
         );
         let config = write(&world, "strangers.toml", &text);
-        must(&["migrate"], &config);
-        must(&["topology", "apply"], &config);
+        set_up(&config);
         must(&["consume", "--check"], &config);
         Self { world, config }
     }
@@ -108,8 +107,7 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
     assert_eq!(story.world.number("SELECT amount FROM balance").await, 50);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
 }
 
 /// T11, rabbitmq/rabbitmq-amqp-dotnet-client#115, Workable/rabbit-queue#75.
@@ -150,8 +148,7 @@ async fn what_cannot_be_read_is_put_aside_as_what_it_is() {
         assert_eq!(cell(&story.world, last).await, looked["reason"].as_str().unwrap());
     }
 
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
 }
 
 /// T17, debezium/debezium-server#13, apache/flink-cdc#1177: the delete of a row that this consumer does not care about.
@@ -169,8 +166,7 @@ async fn a_message_that_the_consumer_passes_by_is_no_dead_letter() {
     story.world.eventually(SOON, "both are done with", markers).await;
     assert_eq!(story.world.number("SELECT SUM(orders) FROM balance").await, 1);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
 }
 
 /// M4: of several rows nobody can tell which the server counted twice.

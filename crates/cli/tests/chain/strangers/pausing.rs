@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, must, run, store_url, write};
+use crate::post::{Post, SOON, beginning, must, run, write};
 
 const ORDERS: i64 = 300;
 const DEAD: &str = "SELECT COUNT(*) FROM consign_dead_delivery";
@@ -39,7 +39,7 @@ impl Shop {
              compare = [\"user_id\"]\nattempts_max = 2\nbind.order = {{ pointer = \"/{key}\", type = \"integer\" }}\n\
              bind.user_id = {{ pointer = \"/userId\", type = \"integer\" }}\n\
              [[consumer.statement]]\nsql = \"{statement}\"\n",
-            beginning(&store_url(world))
+            beginning(&world.store_url())
         )
     }
 
@@ -66,8 +66,7 @@ impl Shop {
     async fn outlast(&self) -> [Child; 2] {
         let mut consumers = [self.consume(), self.consume()];
         self.until("both have had their tries", WAITED, 5).await;
-        consumers[0].terminate();
-        assert!(consumers[0].wait(SOON).await.success(), "{}", consumers[0].log());
+        consumers[0].drain(SOON).await;
         consumers[0] = self.consume();
         self.until("the new one has had its tries", WAITED, 12).await;
         assert_eq!(self.world.number(DEAD).await, 0);
@@ -138,8 +137,7 @@ async fn a_payload_of_a_new_release_waits_for_the_config_that_reads_it() {
 
     let consumers = shop.outlast().await;
     for mut consumer in consumers {
-        consumer.terminate();
-        assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+        consumer.drain(SOON).await;
     }
     write(&shop.world, "shop.toml", &Shop::text(&shop.world, "order_number", INSERT));
     let _consumer = shop.consume();
@@ -196,8 +194,7 @@ async fn a_marker_of_a_newer_release_is_left_to_that_release_and_stops_nothing()
         shop.order("orderId", order, 7).await;
     }
     shop.until("the new release applies", MESSAGES, 5).await;
-    new.terminate();
-    assert!(new.wait(SOON).await.success(), "{}", new.log());
+    new.drain(SOON).await;
 
     let _old = shop.consume();
     for order in 1..=8 {

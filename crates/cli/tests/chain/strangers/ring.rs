@@ -3,7 +3,7 @@
 use consign_amqp::{FieldTable, QueueDeclaration};
 
 use crate::harness::{Broker, Child, World, connect, url};
-use crate::post::{Post, SOON, beginning, must, store_url, write};
+use crate::post::{Post, SOON, beginning, must, write};
 
 /// T19, rabbitmq/rabbitmq-server#1061, celery/celery#9867: messages went round without an end, or were lost on the way.
 #[tokio::test(flavor = "multi_thread")]
@@ -27,7 +27,7 @@ async fn refused_deliveries_wait_in_the_database_and_never_enter_the_ring() {
          attempts_max = 10\nbind.order = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
          bind.user = {{ pointer = \"/userId\", type = \"integer\" }}\n\
          [[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + 10 WHERE user_id = :user\"\n",
-        beginning(&store_url(&world)),
+        beginning(&world.store_url()),
         url(Broker::RabbitMq4)
     );
     let config = write(&world, "ring.toml", &config);
@@ -47,7 +47,6 @@ async fn refused_deliveries_wait_in_the_database_and_never_enter_the_ring() {
     world.eventually(SOON, "both are applied", async || world.number(points).await == 20).await;
     let dead = "SELECT COUNT(*) FROM consign_dead_delivery WHERE message_id = 'broken'";
     world.eventually(SOON, "the broken one is put aside", async || world.number(dead).await == 1).await;
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
     assert_eq!((post.ready(&tasks).await, post.ready(&waiting).await), (0, 0));
 }

@@ -1,4 +1,4 @@
-//! A quorum queue of its own on a real broker, behind a proxy that can break its connections.
+//! A new quorum queue on a real RabbitMQ server, behind a proxy that can break connections.
 
 use std::num::NonZeroU16;
 
@@ -7,9 +7,10 @@ use consign_amqp::{
 };
 use consign_broker::rabbitmq::{RabbitMqSource, SourceOptions};
 use consign_conformance::proxy::Proxy;
+use consign_testkit::random::unique;
+use consign_testkit::servers::{environment, proxied};
 use tokio::time::Instant;
 
-use super::shop::address;
 use crate::world::PATIENCE;
 
 pub struct Rabbit {
@@ -17,20 +18,19 @@ pub struct Rabbit {
     pub queue: String,
     pub proxy: Proxy,
     connection: Connection,
-    /// Straight to the server, past the proxy.
+    /// A channel that bypasses the proxy.
     side: Channel,
 }
 
 impl Rabbit {
-    /// The queue gives up messages that were returned more often than `limit`, and drops them.
+    /// Declares a queue that drops a message after it was returned more than `limit` times.
     pub async fn new(variable: &str, limit: i64) -> Self {
-        let url = std::env::var(variable)
-            .unwrap_or_else(|_| panic!("{variable} is not set: run the tests with cargo xtask test"));
+        let url = environment(variable);
         let connect = ConnectOptions { connection_timeout: PATIENCE, ..url.parse().unwrap() };
-        let proxy = Proxy::start(address(&connect.host, connect.port)).await.unwrap();
+        let (proxy, _) = proxied(&url).await;
         let connection = Connection::open(&connect).await.unwrap();
         let side = connection.open_channel().await.unwrap();
-        let queue = format!("consign-losses-{}", uuid::Uuid::new_v4().simple());
+        let queue = unique("queue");
         let arguments = FieldTable::new()
             .with("x-queue-type", "quorum")
             .with("x-delivery-limit", limit)
@@ -63,7 +63,7 @@ impl Rabbit {
         RabbitMqSource::new(SourceOptions { connect, queue: self.queue.clone(), prefetch })
     }
 
-    /// Messages that no consumer has.
+    /// Returns the number of messages that are waiting for a consumer.
     pub async fn ready(&self) -> u32 {
         self.side.queue_declare_passive(&self.queue).await.unwrap().messages
     }

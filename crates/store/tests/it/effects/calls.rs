@@ -13,6 +13,7 @@ use consign_store::ids::IdSettings;
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::retention::{Keeping, OnSent};
 use consign_store::{Outbox, PayloadColumn, Schema};
+use consign_testkit::random::random_bytes;
 
 use super::HOUR;
 use crate::site::Site;
@@ -90,8 +91,7 @@ impl Called {
 /// Claims the due event, runs one attempt, and settles a confirmation.
 pub async fn call(outbox: &Outbox, second_copy: SecondCopy, reply: Reply) -> Called {
     let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));
-    let mut bits = [0; 16];
-    getrandom::fill(&mut bits).unwrap();
+    let bits = random_bytes();
     let claim = outbox.claim(ClaimRequest::new(1, 1 << 20, HOUR, bits, now)).await.unwrap().claims.remove(0);
     let route = Route { destination: destination.clone(), key: String::new() };
     let (publish, pending) =

@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use consign_conformance::waiting::eventually;
 use consign_core::delivery::Message;
-use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{ProcessError, Processed};
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
-use consign_core::value::Value;
 use consign_store::mysql::Inbox;
 use sqlx::{AssertSqlSafe, MySql, query, raw_sql};
 
 use crate::mysql::server::{Bench, Server};
+use crate::operation::{paid, step};
 
 on_both_servers!(
     a_snapshot_older_than_the_marker_hides_nothing,
@@ -22,23 +21,6 @@ on_both_servers!(
 );
 
 const LEVELS: [&str; 2] = ["READ COMMITTED", "REPEATABLE READ"];
-
-fn paid(key: &str, amount: i128) -> Operation {
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        comparison: Comparison::Columns(vec![Compared {
-            column: "amount".into(),
-            value: Value::Integer(amount),
-        }]),
-        ..Operation::default()
-    }
-}
-
-fn step(key: &str, version: i64) -> Operation {
-    let step = Step::Sequential { version, first: 1 };
-    Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..paid(key, 1) }
-}
 
 /// One account, and a marker table whose keys are told apart.
 async fn points(server: Server) -> Bench {

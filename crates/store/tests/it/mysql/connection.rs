@@ -175,7 +175,7 @@ async fn a_server_that_comes_back_is_found_again(server: Server) {
 
 async fn a_wrong_password_is_told_without_showing_it(server: Server) {
     let bench = Bench::new(server).await;
-    let user = format!("u{}", &bench.name[8..28]);
+    let user = format!("u{}", &bench.name[8..]);
     bench.run(&format!("CREATE USER '{user}'@'%' IDENTIFIED BY 'right'")).await;
     bench.run(&format!("GRANT ALL ON {}.* TO '{user}'@'%'", bench.name)).await;
     let url = bench.options().url.replacen("root", &user, 1);

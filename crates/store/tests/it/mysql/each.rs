@@ -4,6 +4,7 @@ use consign_core::declared::{ExpectRows, Statement};
 use consign_core::ports::{EachError, InboxStore, InboxTransaction, StoreError};
 use consign_core::value::Value;
 use consign_store::mysql::{Inbox, Transaction};
+use consign_testkit::random::Random;
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
 use crate::mysql::server::{Bench, Server};
@@ -95,21 +96,7 @@ async fn loop_over(
     (matched, found)
 }
 
-/// A generator that needs nothing but its seed.
-struct Dice(u64);
-
-impl Dice {
-    fn roll(&mut self, sides: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        usize::try_from(self.0 >> 33).expect("31 bits") % sides
-    }
-
-    fn pick<T: Clone>(&mut self, from: &[T]) -> T {
-        from[self.roll(from.len())].clone()
-    }
-}
-
-fn values(dice: &mut Dice, statement: &Statement, wild: bool) -> Vec<Value> {
+fn values(dice: &mut Random, statement: &Statement, wild: bool) -> Vec<Value> {
     let long = "x".repeat(60);
     let notes =
         ["", "a", "it's \"q\" \\ \u{1f600}", "\n\t\r\u{8}", "trailing  ", "\u{e9}\u{301}", "NULL", "0.10"];
@@ -185,11 +172,11 @@ async fn random_batches_come_to_what_one_after_another_comes_to(server: Server) 
         let statement = statement(sql);
         assert!(statement.shape().is_some(), "{sql}");
         for seed in 0..BATCHES {
-            let mut dice = Dice(seed * 31 + index as u64);
-            let (length, wildness) = (2 + dice.roll(30), dice.pick(&[0, 0, 0, 1, 12]));
+            let mut dice = Random::new(seed * 31 + index as u64);
+            let (length, wildness) = (2 + dice.index(30), dice.pick(&[0, 0, 0, 1, 12]));
             let bound: Vec<Vec<Value>> = (0..length)
                 .map(|_| {
-                    let wild = dice.roll(24) < wildness;
+                    let wild = dice.index(24) < wildness;
                     values(&mut dice, &statement, wild)
                 })
                 .collect();
@@ -237,7 +224,7 @@ async fn a_hundred_operations_take_few_statements(server: Server) {
     let inbox = bench.inbox();
     for sql in STATEMENTS {
         let statement = statement(sql);
-        let mut dice = Dice(1);
+        let mut dice = Random::new(1);
         let bound: Vec<Vec<Value>> = (0..100)
             .map(|user: i128| {
                 let parameters = statement.parameters().iter();

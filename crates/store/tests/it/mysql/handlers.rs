@@ -3,13 +3,13 @@
 use consign_conformance::waiting::eventually;
 use consign_core::delivery::Message;
 use consign_core::inbox::{Handler, HandlerError, ProcessError, Processed};
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::{CommitError, InboxStore, InboxTransaction, Mark, StoreError};
-use consign_core::value::Value;
 use consign_store::mysql::Transaction;
 use sqlx::{AssertSqlSafe, query, raw_sql};
 
 use crate::mysql::server::{Bench, PATIENCE, Server};
+use crate::operation::{NoReceipt, award};
 
 on_both_servers!(
     a_handler_that_uses_the_transaction_itself_is_committed,
@@ -19,16 +19,6 @@ on_both_servers!(
     a_statement_that_ends_the_transaction_is_found_out_through_execute,
     a_savepoint_of_the_handlers_own_is_no_offence,
 );
-
-fn award(key: &str) -> Operation {
-    let compared = |column: &str, value| Compared { column: column.into(), value: Value::Integer(value) };
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        comparison: Comparison::Columns(vec![compared("user_id", 7), compared("amount", 100)]),
-        ..Operation::default()
-    }
-}
 
 async fn bench(server: Server) -> Bench {
     let bench = Bench::contract(server).await;
@@ -52,26 +42,10 @@ impl Handler<Transaction> for Careless {
 
 async fn process(bench: &Bench, key: &str, handler: &Careless) -> Result<Processed, ProcessError> {
     let inbox = consign_core::inbox::Inbox::new(bench.inbox());
-    let delivery = consign_core::delivery::Delivery { message: Message::default(), receipt: Forgetful };
+    let delivery = consign_core::delivery::Delivery { message: Message::default(), receipt: NoReceipt };
     match inbox.process(delivery, &award(key), handler).await {
         Ok(committed) => Ok(committed.processed),
         Err(failed) => Err(failed.error),
-    }
-}
-
-#[derive(Debug)]
-struct Forgetful;
-
-impl consign_core::delivery::Receipt for Forgetful {
-    async fn ack(
-        self,
-        _: consign_core::delivery::AckPermit,
-    ) -> Result<(), consign_core::delivery::ReceiptLost> {
-        Ok(())
-    }
-
-    async fn retry(self, _: std::time::Duration) -> Result<(), consign_core::delivery::ReceiptLost> {
-        Ok(())
     }
 }
 

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use consign_core::delivery::Message;
-use consign_core::event::EventId;
-use consign_core::operation::{Compared, Comparison, Operation, StoredMarker};
+use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::ports::{CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, StoreError};
 use consign_core::value::Value;
 use consign_store::mysql::PayloadColumn;
 
 use crate::mysql::server::{Bench, Server};
+use crate::operation::{compared_by, of_event};
 
 on_both_servers!(
     a_loose_collation_never_passes_one_key_for_another,
@@ -27,16 +27,7 @@ on_both_servers!(
 );
 
 fn operation(key: &str, columns: &[(&str, Value)]) -> Operation {
-    let columns =
-        columns.iter().map(|(column, value)| Compared { column: (*column).into(), value: value.clone() });
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        event_id: Some(EventId::stored("event-1")),
-        comparison: Comparison::Columns(columns.collect()),
-        aggregate_version: Some(3),
-        ..Operation::default()
-    }
+    Operation { aggregate_version: Some(3), ..of_event("event-1", compared_by(key, columns)) }
 }
 
 fn award(key: &str) -> Operation {

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use consign_conformance::proxy::{Direction, Flow};
 use consign_conformance::waiting::eventually;
-use consign_core::event::EventId;
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::{CommitError, InboxStore, InboxTransaction, Mark, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
 use consign_core::value::Value;
@@ -13,6 +12,7 @@ use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::mysql::{Database, Inbox, Options, Outbox};
 
 use crate::mysql::server::{Bench, Server, claim, ids, released, request, settle};
+use crate::operation::{award, of_event};
 
 on_both_servers!(
     eight_claimers_take_two_hundred_rows_once,
@@ -120,16 +120,7 @@ async fn shuffled_settles_of_eight_relays_never_deadlock(server: Server) {
 }
 
 fn operation(key: &str) -> Operation {
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        event_id: Some(EventId::stored("event")),
-        comparison: Comparison::Columns(vec![
-            Compared { column: "user_id".into(), value: Value::Integer(7) },
-            Compared { column: "amount".into(), value: Value::Integer(100) },
-        ]),
-        ..Operation::default()
-    }
+    of_event("event", award(key))
 }
 
 /// `TencentBlueKing/bk-ci#11779`: gap locks of locking reads and upserts on an empty table.

@@ -1,7 +1,7 @@
 //! Who can read connections, and what an account may do.
 
 mod strangers {
-    use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
+    use std::net::Ipv4Addr;
     use std::path::PathBuf;
 
     use consign_conformance::proxy::Proxy;
@@ -9,6 +9,7 @@ mod strangers {
     use consign_core::ports::StoreError;
     use consign_store::mapping::MarkerMapping;
     use consign_store::mysql::{Database, Encryption, Inbox, Options, PayloadColumn};
+    use consign_testkit::servers::{address, environment, with_address};
     use sqlx::{Row, raw_sql};
 
     use crate::mysql::server::{Bench, Server};
@@ -21,30 +22,14 @@ mod strangers {
     /// Another host, as far as anybody can tell, that leads to this machine.
     const ELSEWHERE: &str = "0.0.0.0";
 
-    fn variable(name: &str) -> String {
-        std::env::var(name).unwrap_or_else(|_| {
-            panic!(
-                "{name} is not set: start the servers with `cargo xtask services up` and export their urls"
-            )
-        })
-    }
-
     /// MySQL under another host name, verified by an authority.
     fn verified(host: &str, port: u16, authority: &str) -> Options {
-        let url = variable("CONSIGN_TEST_MYSQL_TLS_URL");
-        let (user, rest) = url.split_once('@').expect("a user in the url");
-        let (_, database) = rest.split_once('/').expect("a database in the url");
+        let url = environment("CONSIGN_TEST_MYSQL_TLS_URL");
         Options {
             encryption: Encryption::VerifyIdentity,
-            certificate_authority: Some(PathBuf::from(variable(authority))),
-            ..Options::new(format!("{user}@{host}:{port}/{database}"))
+            certificate_authority: Some(PathBuf::from(environment(authority))),
+            ..Options::new(with_address(&url, format!("{host}:{port}")))
         }
-    }
-
-    fn address(url: &str) -> SocketAddr {
-        let (_, rest) = url.split_once('@').expect("a user in the url");
-        let (address, _) = rest.split_once('/').expect("a database in the url");
-        address.to_socket_addrs().expect("it resolves").find(SocketAddr::is_ipv4).expect("an address")
     }
 
     async fn cipher(options: &Options) -> Result<String, StoreError> {
@@ -63,7 +48,7 @@ mod strangers {
     fn only_the_server_itself_is_connected_to_when_it_is_verified() {
         consign_conformance::waiting::run(async {
             const OWN: &str = "CONSIGN_TEST_MYSQL_TLS_CA";
-            let server = address(&variable("CONSIGN_TEST_MYSQL_TLS_URL"));
+            let server = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL"));
             let proxy = Proxy::start_on(Ipv4Addr::new(127, 0, 0, 2), server).await.expect("a port is free");
             let plain = address(&Server::MariaDb.url());
 
@@ -87,7 +72,7 @@ mod strangers {
     #[test]
     fn a_connection_that_others_can_read_is_found_until_the_server_is_verified() {
         consign_conformance::waiting::run(async {
-            let port = address(&variable("CONSIGN_TEST_MYSQL_TLS_URL")).port();
+            let port = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL")).port();
             let verified = verified(ELSEWHERE, port, "CONSIGN_TEST_MYSQL_TLS_CA");
             let with = |encryption| Options { encryption, certificate_authority: None, ..verified.clone() };
             let plain = Server::MariaDb.url();
@@ -122,7 +107,7 @@ mod strangers {
     /// X8: without TRIGGER the server shows no triggers, as if there were none.
     async fn an_account_hears_of_rights_that_it_has_too_many_and_of_the_one_it_lacks(server: Server) {
         let bench = Bench::migrated(server, PayloadColumn::Json).await;
-        let (user, schema) = (format!("u{}", &bench.name[8..28]), bench.name.clone());
+        let (user, schema) = (format!("u{}", &bench.name[8..]), bench.name.clone());
         bench.run(&format!("CREATE USER '{user}'@'%'")).await;
         bench.run(&format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {schema}.* TO '{user}'@'%'")).await;
         let options = Options { url: bench.options().url.replacen("root", &user, 1), ..bench.options() };

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use consign_core::event::EventId;
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, ParkReason, Parking, StoreError};
-use consign_core::value::Value;
 use consign_store::Inbox;
 use consign_store::mapping::OutboxMapping;
 use consign_store::record::{ConflictFilter, LIST_PAYLOAD_BYTES};
 
 use super::{ada, audits, message};
+use crate::operation::{self, of_event};
 use crate::site::{Place, Site};
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -26,16 +26,7 @@ on_every_database!(
 );
 
 fn paid(key: &str, event: &str, amount: i128) -> Operation {
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        event_id: Some(EventId::new(event).unwrap()),
-        comparison: Comparison::Columns(vec![Compared {
-            column: "amount".into(),
-            value: Value::Integer(amount),
-        }]),
-        ..Operation::default()
-    }
+    of_event(event, operation::paid(key, amount))
 }
 
 /// Applies one operation and records that another came under its key.

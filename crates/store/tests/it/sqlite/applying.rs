@@ -2,32 +2,13 @@
 
 use consign_conformance::waiting::drop_after;
 use consign_core::delivery::Message;
-use consign_core::guard::{Guard, Step};
 use consign_core::inbox::ProcessError;
-use consign_core::operation::{Compared, Comparison, Operation};
 use consign_core::ports::StoreError;
-use consign_core::value::Value;
 use consign_store::sqlite::Inbox;
 use sqlx::{Sqlite, query};
 
+use crate::operation::{paid, step};
 use crate::sqlite::file::File;
-
-fn paid(key: &str, amount: i128) -> Operation {
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        comparison: Comparison::Columns(vec![Compared {
-            column: "amount".into(),
-            value: Value::Integer(amount),
-        }]),
-        ..Operation::default()
-    }
-}
-
-fn step(key: &str, version: i64) -> Operation {
-    let step = Step::Sequential { version, first: 1 };
-    Operation { guard: Some(Guard { aggregate: "order:1".into(), step }), ..paid(key, 1) }
-}
 
 /// A file with one account, an inbox on it, and the caller's own way to write.
 async fn points() -> (File, Inbox) {
@@ -39,7 +20,7 @@ async fn points() -> (File, Inbox) {
 }
 
 async fn own(file: &File) -> sqlx::Transaction<'static, Sqlite> {
-    file.eye.begin_with("BEGIN IMMEDIATE").await.expect("a transaction begins")
+    file.pool.begin_with("BEGIN IMMEDIATE").await.expect("a transaction begins")
 }
 
 #[tokio::test]

@@ -1,17 +1,15 @@
-//! A fresh file and a way to look into it behind the stores.
+//! Fixtures for tests on SQLite.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::sqlite::{Creation, Database, Inbox, Options, Outbox, Schema};
+use consign_testkit::sql::Sql;
+pub use consign_testkit::waiting::PATIENCE;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool, SqlitePoolOptions};
-use sqlx::{AssertSqlSafe, Row};
 
-/// No wait of a test is longer.
-pub const PATIENCE: Duration = Duration::from_mins(1);
-
-/// The tables people have, word for word as MySQL knows them.
+/// The minimal tables that consign supports without a migration, written with MySQL's column types.
 pub const CONTRACT: &str = "
 CREATE TABLE outbox_event (
     event_id VARCHAR(64) PRIMARY KEY, aggregate_id BIGINT, event_type VARCHAR(64), payload JSON,
@@ -22,45 +20,47 @@ CREATE TABLE consumed_operation (
     consumer_name VARCHAR(64), business_key VARCHAR(128), event_id VARCHAR(64), user_id BIGINT, amount BIGINT,
     PRIMARY KEY (consumer_name, business_key));";
 
-/// A fresh file.
+/// A temporary database file.
 pub struct File {
     directory: tempfile::TempDir,
-    /// What the tests look with.
-    pub eye: SqlitePool,
+    /// The test's own connections, which bypass the stores.
+    pub pool: SqlitePool,
+    sql: Sql,
 }
 
+consign_testkit::delegate!(File => sql: Sql);
+
 impl File {
-    /// A file without tables.
     pub async fn empty() -> Self {
-        let directory = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().expect("cannot create a temporary directory");
         let path = directory.path().join("store.db");
-        Database::open(&path, Creation::IfMissing).await.expect("the file is created").close().await;
+        Database::open(&path, Creation::IfMissing).await.expect("cannot create the file").close().await;
         let options = SqliteConnectOptions::new().filename(&path).busy_timeout(PATIENCE).foreign_keys(false);
-        let eye = SqlitePoolOptions::new().max_connections(2).connect_lazy_with(options);
-        Self { directory, eye }
+        let pool = SqlitePoolOptions::new().max_connections(2).connect_lazy_with(options);
+        Self { directory, sql: Sql::Sqlite(pool.clone()), pool }
     }
 
-    /// A file with all of consign's tables, compared by `user_id` and `amount`.
+    /// Creates all of consign's tables. Duplicates are compared by `user_id` and `amount`.
     pub async fn migrated() -> Self {
         let file = Self::empty().await;
-        file.schema().await.apply().await.expect("the tables are created");
+        file.schema().await.apply().await.expect("cannot create the tables");
         file.run("ALTER TABLE consumed_operation ADD user_id BIGINT; ALTER TABLE consumed_operation ADD amount BIGINT")
             .await;
         file
     }
 
-    /// As [`File::migrated`], with what ordered relays need.
+    /// Like [`File::migrated`], plus the index that ordered relays need.
     pub async fn migrated_for_order() -> Self {
         let file = Self::migrated().await;
-        file.schema().await.with_order().apply().await.expect("the index is created");
+        file.schema().await.with_order().apply().await.expect("cannot create the index");
         file
     }
 
-    /// A file with the contract's tables, and consign's own for records.
+    /// Creates the [`CONTRACT`] tables and consign's auxiliary tables.
     pub async fn contract() -> Self {
         let file = Self::empty().await;
         file.run(CONTRACT).await;
-        for statement in file.schema().await.plan().await.expect("a plan") {
+        for statement in file.schema().await.plan().await.expect("cannot plan the migration") {
             if statement.starts_with("CREATE TABLE IF NOT EXISTS") {
                 file.run(&statement).await;
             }
@@ -68,39 +68,35 @@ impl File {
         file
     }
 
-    /// The file's path.
     pub fn path(&self) -> PathBuf {
         self.directory.path().join("store.db")
     }
 
-    /// Connections of their own, as another process has them. Their wait for the write lock also bounds how long one of them may
-    /// take to open, so it is long.
+    /// Opens separate connections, as another process would. The busy timeout is long because it also limits the time to
+    /// open a connection.
     pub async fn database(&self) -> Database {
         self.database_with(PATIENCE).await
     }
 
-    /// The same for tests that wait until a lock is given up on.
+    /// Opens connections with a short busy timeout, for tests that expect a lock wait to fail.
     pub async fn hasty_database(&self) -> Database {
         self.database_with(Duration::from_millis(500)).await
     }
 
-    /// The same with another wait for the write lock.
     pub async fn database_with(&self, busy_timeout: Duration) -> Database {
         let options = Options { busy_timeout, ..Options::default() };
-        Database::open_with(self.path(), options).await.expect("the file opens")
+        Database::open_with(self.path(), options).await.expect("cannot open the file")
     }
 
-    /// An outbox with connections of its own.
     pub async fn outbox(&self) -> Outbox {
         Outbox::new(self.database().await, OutboxMapping::default(), "test")
     }
 
-    /// An inbox with connections of its own.
     pub async fn inbox(&self) -> Inbox {
         Inbox::new(self.database().await, MarkerMapping::default())
     }
 
-    /// All of consign's tables under their contract names.
+    /// Returns the schema of all of consign's tables, with their default names.
     pub async fn schema(&self) -> Schema {
         Schema::new(self.database().await)
             .with_outbox(OutboxMapping::default())
@@ -108,24 +104,12 @@ impl File {
             .with_transactions()
     }
 
-    /// Runs statements.
-    pub async fn run(&self, sql: &str) {
-        let result = sqlx::raw_sql(AssertSqlSafe(sql)).execute(&self.eye).await;
-        result.unwrap_or_else(|error| panic!("{sql}: {error}"));
-    }
-
-    /// The number a query gives.
-    pub async fn number(&self, sql: &str) -> i64 {
-        let row = sqlx::query(AssertSqlSafe(sql)).fetch_one(&self.eye).await;
-        row.unwrap_or_else(|error| panic!("{sql}: {error}")).get(0)
-    }
-
-    /// Whether some connection holds the write lock at this moment.
+    /// Returns whether any connection currently holds the write lock.
     pub async fn is_locked(&self) -> bool {
         let options = SqliteConnectOptions::new().filename(self.path()).busy_timeout(Duration::ZERO);
-        let mut connection = sqlx::ConnectOptions::connect(&options).await.expect("the file opens");
+        let mut connection = sqlx::ConnectOptions::connect(&options).await.expect("cannot open the file");
         let begun = sqlx::raw_sql("BEGIN IMMEDIATE").execute(&mut connection).await;
-        sqlx::Connection::close(connection).await.expect("the connection closes");
+        sqlx::Connection::close(connection).await.expect("cannot close the connection");
         begun.is_err()
     }
 }

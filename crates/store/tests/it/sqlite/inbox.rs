@@ -1,20 +1,15 @@
 //! What SQLite adds to the inbox: affinities, statement counts, placeholders.
 
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::{CommitError, InboxStore, InboxTransaction, Mark, StoreError};
 use consign_core::value::Value;
 use consign_store::sqlite::Inbox;
 
+use crate::operation::compared_by;
 use crate::sqlite::file::File;
 
 fn comparing(column: &str, value: Value) -> Operation {
-    Operation {
-        consumer: "points-award".into(),
-        key: "order:42:paid".into(),
-        event_id: None,
-        comparison: Comparison::Columns(vec![Compared { column: column.into(), value }]),
-        ..Operation::default()
-    }
+    compared_by("order:42:paid", &[(column, value)])
 }
 
 /// Inserts the marker and reads it back; gives whether it stands for the same operation.

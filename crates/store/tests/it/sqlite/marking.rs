@@ -2,24 +2,17 @@
 
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::guard::Progress;
-use consign_core::operation::{Compared, Comparison, EarlierComparison, Operation};
+use consign_core::operation::{Comparison, EarlierComparison, Operation};
 use consign_core::ports::{Advance, CommitError, EachError, InboxStore, InboxTransaction, Mark, StoreError};
 use consign_core::value::Value;
 use consign_store::sqlite::Inbox;
 
+use crate::operation::compared_by;
 use crate::sqlite::file::File;
 
 fn comparing(key: &str, columns: &[(&str, i128)]) -> Operation {
-    let columns = columns
-        .iter()
-        .map(|(column, number)| Compared { column: (*column).into(), value: Value::Integer(*number) })
-        .collect();
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        comparison: Comparison::Columns(columns),
-        ..Operation::default()
-    }
+    let columns: Vec<_> = columns.iter().map(|&(column, number)| (column, Value::Integer(number))).collect();
+    compared_by(key, &columns)
 }
 
 async fn apply(inbox: &Inbox, operations: &[&Operation]) {

@@ -3,23 +3,25 @@
 //! A worker is this very test binary, told by the environment to run [`worker`] alone.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use consign_conformance::store::request::{settle, sweeping};
 use consign_conformance::store::settlement::sent;
 use consign_conformance::waiting::eventually;
-use consign_core::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
+use consign_core::delivery::{Delivery, Message};
 use consign_core::event::NewEvent;
 use consign_core::inbox::{Handler, HandlerError, Inbox as Process, Unit};
 use consign_core::lease::ClaimRequest;
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::{InboxTransaction, OutboxStore};
 use consign_core::time::Monotonic;
-use consign_core::value::Value;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::sqlite::{Creation, Database, Inbox, Options, Outbox};
+use consign_testkit::process::Process as Worker;
+use consign_testkit::random::{random_bytes, unique_suffix};
 
+use crate::operation::{NoReceipt, paid};
 use crate::sqlite::file::{File, PATIENCE};
 
 const ROLE: &str = "CONSIGN_TEST_SQLITE_ROLE";
@@ -46,26 +48,13 @@ async fn worker() {
 
 async fn relay(outbox: Outbox) {
     loop {
-        let mut bits = [0; 16];
-        getrandom::fill(&mut bits).expect("random bits");
+        let bits = random_bytes();
         let request = ClaimRequest::new(5, 1 << 20, Duration::from_millis(300), bits, Monotonic::default());
         // Errors are what a busy file gives now and then; the next round asks again.
         if let Ok(claimed) = outbox.claim(request).await {
             settle(&outbox, claimed.claims.into_iter().map(sent).collect()).await;
         }
         let _ = outbox.sweep(sweeping(50, Duration::ZERO)).await;
-    }
-}
-
-struct NoReceipt;
-
-impl Receipt for NoReceipt {
-    async fn ack(self, _: AckPermit) -> Result<(), ReceiptLost> {
-        Ok(())
-    }
-
-    async fn retry(self, _: Duration) -> Result<(), ReceiptLost> {
-        Ok(())
     }
 }
 
@@ -83,20 +72,11 @@ impl<Tx: InboxTransaction> Handler<Tx> for Award {
     }
 }
 
-fn award(key: String) -> Operation {
-    Operation {
-        consumer: "points-award".into(),
-        key,
-        comparison: Comparison::Columns(vec![Compared { column: "amount".into(), value: Value::Integer(1) }]),
-        ..Operation::default()
-    }
-}
-
 /// Every worker processes every key over and over.
 async fn consume(inbox: Inbox) {
     let process = Process::new(inbox);
     for key in (0..TOTAL).cycle() {
-        let operation = award(format!("order:{key}:paid"));
+        let operation = paid(&format!("order:{key}:paid"), 1);
         let delivery = Delivery { message: Message::default(), receipt: NoReceipt };
         if let Ok(committed) = process.process(delivery, &operation, &Award).await {
             let _ = committed.ack().await;
@@ -112,7 +92,7 @@ async fn consume_batches(inbox: Inbox) {
         keys.insert(5, POISON.to_owned());
         let units = keys.into_iter().map(|key| Unit {
             delivery: Delivery { message: Message::default(), receipt: NoReceipt },
-            operation: award(key),
+            operation: paid(&key, 1),
             handler: Award,
         });
         for concluded in process.process_all(units.collect(), false).await {
@@ -123,32 +103,10 @@ async fn consume_batches(inbox: Inbox) {
     }
 }
 
-/// A worker process; killed when the test ends, however it ends.
-struct Worker(Child);
-
-impl Worker {
-    fn spawn(role: &str, path: &Path) -> Self {
-        let child = Command::new(std::env::current_exe().expect("the test binary"))
-            .args(["sqlite::processes::worker", "--exact", "--nocapture"])
-            .env(ROLE, role)
-            .env(PATH, path)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn();
-        Self(child.expect("a worker starts"))
-    }
-
-    fn lives(&mut self) -> bool {
-        self.0.try_wait().expect("a child").is_none()
-    }
-}
-
-impl Drop for Worker {
-    fn drop(&mut self) {
-        // It may be gone already, which is as good.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+fn spawn_worker(role: &str, path: &Path) -> Worker {
+    let mut command = Command::new(std::env::current_exe().expect("the test binary"));
+    command.args(["sqlite::processes::worker", "--exact", "--nocapture"]).env(ROLE, role).env(PATH, path);
+    Worker::spawn(&mut command, path.with_extension(unique_suffix())).expect("cannot start a worker")
 }
 
 /// Kills workers one after the other, each time when the total came a step further.
@@ -156,13 +114,13 @@ async fn torture(file: &File, role: &str, progress: &str) {
     const STEP: i64 = 20;
     // Starting processes takes its time on a busy machine.
     const TORTURE_PATIENCE: Duration = Duration::from_mins(2);
-    let mut workers: Vec<Worker> = (0..WORKERS).map(|_| Worker::spawn(role, &file.path())).collect();
+    let mut workers: Vec<Worker> = (0..WORKERS).map(|_| spawn_worker(role, &file.path())).collect();
     for step in 1..=TOTAL / STEP {
         let reached = async || file.number(progress).await >= step * STEP;
         eventually(TORTURE_PATIENCE, reached).await;
-        assert!(workers.iter_mut().all(Worker::lives), "a worker ended by itself");
+        assert!(workers.iter_mut().all(Worker::is_running), "a worker ended by itself");
         workers.remove(0);
-        workers.push(Worker::spawn(role, &file.path()));
+        workers.push(spawn_worker(role, &file.path()));
         let wrong = "SELECT COUNT(*) FROM pragma_quick_check WHERE quick_check <> 'ok'";
         assert_eq!(file.number(wrong).await, 0);
     }

@@ -53,7 +53,7 @@ async fn every_file_can_be_explained_as_it_is() {
 
 async fn plan(file: &File, name: &str) -> String {
     let explain = format!("EXPLAIN QUERY PLAN {}", plain(name));
-    let rows = sqlx::query(AssertSqlSafe(explain)).fetch_all(&file.eye).await.unwrap();
+    let rows = sqlx::query(AssertSqlSafe(explain)).fetch_all(&file.pool).await.unwrap();
     rows.iter().map(|row| row.get::<String, _>("detail")).collect::<Vec<_>>().join("; ")
 }
 

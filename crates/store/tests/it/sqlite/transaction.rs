@@ -50,7 +50,7 @@ async fn a_late_local_transaction_cannot_commit_behind_a_rollback_marker() {
 
     assert!(matches!(answer(&markers).await, Verdict::Rollback(_)));
 
-    let mut tx = file.eye.begin().await.unwrap();
+    let mut tx = file.pool.begin().await.unwrap();
     assert_eq!(markers.mark(&mut tx, &key(), &order()).await, Ok(Mark::Taken));
     tx.rollback().await.unwrap();
     assert_eq!(markers.look(&key()).await.unwrap().marker, Some(Marker::RolledBack));
@@ -60,7 +60,7 @@ async fn a_late_local_transaction_cannot_commit_behind_a_rollback_marker() {
 async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits_and_is_confirmed() {
     let file = File::migrated().await;
     let markers = markers(&file).await;
-    let mut tx = file.eye.begin().await.unwrap();
+    let mut tx = file.pool.begin().await.unwrap();
     assert_eq!(markers.mark(&mut tx, &key(), &order()).await, Ok(Mark::Inserted));
 
     let name = StoreName::new("orders").unwrap();

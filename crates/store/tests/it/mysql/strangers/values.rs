@@ -2,11 +2,12 @@
 
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::event::EventId;
-use consign_core::operation::{Compared, Comparison, Operation};
+use consign_core::operation::Operation;
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_core::value::{Timestamp, Value};
 
 use crate::mysql::server::{Bench, Server};
+use crate::operation::compared_by;
 
 on_both_servers!(
     a_time_is_compared_as_far_as_its_column_keeps_digits,
@@ -16,13 +17,7 @@ on_both_servers!(
 );
 
 fn paid(key: &str, at: &str) -> Operation {
-    let value = Value::Timestamp(Timestamp::parse(at).expect("a time"));
-    Operation {
-        consumer: "points-award".into(),
-        key: key.into(),
-        comparison: Comparison::Columns(vec![Compared { column: "paid_at".into(), value }]),
-        ..Operation::default()
-    }
+    compared_by(key, &[("paid_at", Value::Timestamp(Timestamp::parse(at).expect("a time")))])
 }
 
 async fn mark(bench: &Bench, operation: &Operation) -> Result<Mark, StoreError> {

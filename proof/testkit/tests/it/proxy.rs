@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
-use consign_conformance::waiting::{eventually, within};
+use consign_testkit::proxy::{Cut, Direction, Flow, Proxy};
+use consign_testkit::waiting::{eventually, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};

@@ -1,10 +1,28 @@
-//! Numbers from a seed: the same seed, the same choices.
+//! Seeded random numbers and unique names.
 
-/// A splitmix64 generator.
+/// Returns random bytes from the operating system.
+pub fn random_bytes<const N: usize>() -> [u8; N] {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).expect("the operating system provides no random bytes");
+    bytes
+}
+
+/// Returns twelve random hexadecimal digits.
+pub fn unique_suffix() -> String {
+    format!("{:012x}", u64::from_le_bytes(random_bytes()) >> 16)
+}
+
+/// Returns a unique name for a queue, topic or key prefix on a shared server.
+pub fn unique(purpose: &str) -> String {
+    format!("consign-test-{purpose}-{}", unique_suffix())
+}
+
+/// A SplitMix64 generator. The same seed always produces the same numbers.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
 impl Random {
+    /// Creates a generator.
     pub fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -17,26 +35,36 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `end`, which is not 0.
+    /// Returns a number below `end`, which must not be 0.
     pub fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
 
-    /// A number from `first` to `last`, both possible.
+    /// Returns a number from `first` to `last`, inclusive.
     pub fn between(&mut self, first: u64, last: u64) -> u64 {
         first + self.below(last - first + 1)
     }
 
-    /// A generator of its own for another part of the run.
+    /// Derives an independent generator.
+    #[must_use]
     pub fn fork(&mut self) -> Self {
         Self(self.next())
     }
 
-    /// Brings a list into another order.
+    /// Returns an index into a list of `length` items.
+    pub fn index(&mut self, length: usize) -> usize {
+        usize::try_from(self.below(length as u64)).expect("the index is below a usize")
+    }
+
+    /// Returns a random item of a list.
+    pub fn pick<T: Clone>(&mut self, list: &[T]) -> T {
+        list[self.index(list.len())].clone()
+    }
+
+    /// Shuffles a list in place.
     pub fn shuffle<T>(&mut self, list: &mut [T]) {
         for last in (1..list.len()).rev() {
-            let other = self.below(last as u64 + 1);
-            list.swap(last, usize::try_from(other).expect("below the length of a list"));
+            list.swap(last, self.index(last + 1));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use consign_conformance::waiting::{drop_after, eventually, within};
+use consign_testkit::waiting::{drop_after, eventually, within};
 
 #[tokio::test]
 async fn a_condition_is_looked_at_until_it_holds() {

@@ -1,0 +1,86 @@
+//! Child processes.
+
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
+
+pub use rustix::process::Signal;
+use rustix::process::{Pid, kill_process};
+
+use crate::waiting::{QUICKLY, poll};
+
+/// Runs a command and returns its standard output. If the command fails, the error contains its standard error.
+pub fn output(command: &mut Command) -> io::Result<String> {
+    let line = format!("{} {:?}", command.get_program().display(), command.get_args().collect::<Vec<_>>());
+    let failed = |reason: String| io::Error::other(format!("{line} failed: {reason}"));
+    let output = command.stdin(Stdio::null()).output().map_err(|error| failed(error.to_string()))?;
+    if !output.status.success() {
+        return Err(failed(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr).trim())));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// A long-running process. Dropping it kills the process and, if the test is failing, prints the end of its log.
+pub struct Process {
+    child: Child,
+    log: PathBuf,
+}
+
+impl Process {
+    /// Starts `command` with its standard output and standard error redirected to the file `log`.
+    pub fn spawn(command: &mut Command, log: PathBuf) -> io::Result<Self> {
+        let file = File::create(&log)?;
+        Ok(Self { child: command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).spawn()?, log })
+    }
+
+    /// Returns the output of the process so far.
+    pub fn log(&self) -> String {
+        String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
+    }
+
+    /// Sends a signal.
+    pub fn signal(&self, signal: Signal) -> io::Result<()> {
+        Ok(kill_process(Pid::from_child(&self.child), signal)?)
+    }
+
+    /// Sends SIGKILL and waits for the exit. A process that had already exited keeps its own status.
+    pub fn kill(&mut self) -> Option<ExitStatus> {
+        let _ = self.child.kill();
+        self.child.wait().ok()
+    }
+
+    /// Returns the exit status, or `None` while the process is running.
+    pub fn status(&mut self) -> Option<ExitStatus> {
+        self.child.try_wait().expect("cannot read the status of a child process")
+    }
+
+    /// Returns whether the process has not exited yet.
+    pub fn is_running(&mut self) -> bool {
+        self.status().is_none()
+    }
+
+    /// Waits for the process to exit. Returns `None` if it is still running after `deadline`.
+    pub async fn exit_within(&mut self, deadline: Duration) -> Option<ExitStatus> {
+        poll(deadline, QUICKLY, async || self.status()).await
+    }
+
+    /// Returns the peak resident memory so far, including shared libraries and the executable. Linux only.
+    pub fn peak_memory_kib(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap_or_default();
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix(" kB"));
+        peak.and_then(|kib| kib.trim().parse().ok()).expect("cannot read VmHWM from /proc")
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.kill();
+        if std::thread::panicking() {
+            let log = self.log();
+            let tail: Vec<&str> = log.lines().skip(log.lines().count().saturating_sub(40)).collect();
+            eprintln!("-- last lines of {}:\n{}", self.log.display(), tail.join("\n"));
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Finds and controls the servers that `cargo xtask services` runs.
+
+use std::fmt::Display;
+use std::io;
+use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
+use std::process::Command;
+use std::str::FromStr;
+
+use crate::process::output;
+use crate::proxy::Proxy;
+
+/// Returns an environment variable that `cargo xtask test` sets, such as `CONSIGN_TEST_MYSQL_URL`.
+pub fn environment(name: &str) -> String {
+    std::env::var(name).unwrap_or_else(|_| {
+        panic!(
+            "{name} is not set: run `cargo xtask test`, or export the output of `cargo xtask services urls`"
+        )
+    })
+}
+
+/// Parses the value of [`environment`], usually into a client's connection options.
+pub fn parsed<T: FromStr<Err: Display>>(name: &str) -> T {
+    environment(name).parse().unwrap_or_else(|error| panic!("{name} is invalid: {error}"))
+}
+
+/// Runs `cargo xtask services` with additional environment `variables` and returns its standard output.
+pub fn services(arguments: &[&str], variables: &[(&str, &str)]) -> io::Result<String> {
+    let xtask = std::env::var_os("CONSIGN_XTASK")
+        .ok_or_else(|| io::Error::other("CONSIGN_XTASK is not set: run this test with `cargo xtask test`"))?;
+    output(Command::new(xtask).arg("services").args(arguments).envs(variables.iter().copied()))
+}
+
+/// Splits a URL into the text before `host:port`, `host:port` itself, and the rest.
+fn split(url: &str) -> (&str, &str, &str) {
+    let start = url.rfind('@').map(|at| at + 1).or_else(|| url.find("//").map(|at| at + 2)).unwrap_or(0);
+    let end = url[start..].find(['/', '?']).map_or(url.len(), |length| start + length);
+    (&url[..start], &url[start..end], &url[end..])
+}
+
+/// Resolves the host and port of a URL, preferring IPv4 because the test servers listen there.
+pub fn address(url: &str) -> SocketAddr {
+    let host = split(url).1;
+    let found = host.to_socket_addrs().ok().and_then(|found| found.min_by_key(SocketAddr::is_ipv6));
+    found.unwrap_or_else(|| panic!("cannot resolve {host}"))
+}
+
+/// Replaces the `host:port` of a URL.
+pub fn with_address(url: &str, address: impl Display) -> String {
+    let (before, _, after) = split(url);
+    format!("{before}{address}{after}")
+}
+
+/// Replaces the database name in a MySQL URL.
+pub fn with_database(url: &str, name: &str) -> String {
+    let (before, host, _) = split(url);
+    format!("{before}{host}/{name}")
+}
+
+/// Starts a proxy in front of the server at `url`. Returns the proxy and the URL that connects through it.
+pub async fn proxied(url: &str) -> (Proxy, String) {
+    let proxy = Proxy::start(address(url)).await.expect("cannot start the proxy");
+    let through = with_address(url, proxy.address());
+    (proxy, through)
+}
+
+/// Returns a loopback port that currently has no listener.
+pub fn closed_port() -> u16 {
+    TcpListener::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).expect("no free port").port()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn with_address_keeps_the_rest_of_the_url() {
+        assert_eq!(
+            with_address("amqp://guest:guest@127.0.0.1:28074/%2f", "h:4"),
+            "amqp://guest:guest@h:4/%2f"
+        );
+        assert_eq!(with_address("mysql://root@127.0.0.1:28006/mysql", "h:4"), "mysql://root@h:4/mysql");
+        assert_eq!(with_address("rocketmq://127.0.0.1:8081?a=b", "h:4"), "rocketmq://h:4?a=b");
+    }
+}

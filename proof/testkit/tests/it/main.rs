@@ -1,0 +1,4 @@
+//! Tests of the proxy and of the waiting functions.
+
+mod proxy;
+mod waiting;
