@@ -19,9 +19,9 @@
 pub mod broker;
 pub mod inbox;
 pub mod ordered;
-pub mod proxy;
 pub mod store;
-pub mod waiting;
+
+pub use consign_testkit::{proxy, waiting};
 
 /// Generates one `#[test]` per behaviour. Used by the suite macros.
 #[doc(hidden)]

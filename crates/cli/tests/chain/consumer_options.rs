@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, cell, must, store_url, write};
+use crate::operations::site::drain;
+use crate::post::{Post, SOON, beginning, cell, points_consumer, set_up, write};
 
 /// Returns a config with one consumer. `keys` go into its `[[consumer]]` table, and `tables` follow its
 /// statement.
@@ -12,14 +13,9 @@ fn config(world: &World, keys: &str, tables: &str) -> String {
     format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{broker}\"\nexchange = {{ name = \"{name}\" }}\n\n\
          [[destination.main.queue]]\nname = \"{name}-points\"\nbindings = [\"OrderPaid\"]\n\n\
-         [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n\n\
-         [[consumer]]\nname = \"points-award\"\nsource = \"main\"\nqueue = \"{name}-points\"\n{keys}\n\
-         bind.order_id = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
-         bind.user_id = {{ pointer = \"/userId\", type = \"integer\" }}\n\
-         bind.amount = {{ pointer = \"/amount\", type = \"integer\" }}\n\n\
-         [[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + :amount WHERE user_id = :user_id\"\n\
-         {tables}\n",
-        beginning(&store_url(world))
+         [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n{}{tables}\n",
+        beginning(&world.store_url()),
+        points_consumer(&format!("{name}-points"), keys)
     )
 }
 
@@ -37,8 +33,7 @@ impl Story {
 
     fn prepare(&self, keys: &str, tables: &str) -> PathBuf {
         let config = write(&self.world, "declared.toml", &config(&self.world, keys, tables));
-        must(&["migrate"], &config);
-        must(&["topology", "apply"], &config);
+        set_up(&config);
         config
     }
 
@@ -68,11 +63,6 @@ fn consume(config: &Path) -> Child {
     Child::start("consume", config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
 }
 
-async fn stop(mut child: Child) {
-    child.terminate();
-    assert!(child.wait(SOON).await.success(), "{}", child.log());
-}
-
 /// A retry cannot succeed, and would only delay other messages.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_schema_violation_is_dead_lettered_without_retries() {
@@ -100,7 +90,7 @@ async fn a_schema_violation_is_dead_lettered_without_retries() {
     let file = write(&story.world, "message.json", r#"{"orderId":3,"userId":7,"amount":1001}"#);
     let look = crate::post::run(&["consume", "--dry-run", file.to_str().unwrap()], &config);
     assert!(look.code == 3 && look.stdout.contains("maximum failed"), "{}{}", look.stdout, look.stderr);
-    stop(consumer).await;
+    drain(consumer).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,7 +114,7 @@ async fn timestamps_are_compared_by_instant_at_the_column_precision() {
         cell(&story.world, "SELECT CAST(paid_at AS CHAR) FROM consumed_operation").await,
         "2026-01-31 23:59:59.500000"
     );
-    stop(consumer).await;
+    drain(consumer).await;
 
     story.world.run("ALTER TABLE consumed_operation MODIFY paid_at DATETIME(3) NULL").await;
     let consumer = consume(&config);
@@ -137,7 +127,7 @@ async fn timestamps_are_compared_by_instant_at_the_column_precision() {
     let kept = "SELECT CAST(paid_at AS CHAR) FROM consumed_operation WHERE business_key = 'order:2:paid'";
     assert_eq!(cell(&story.world, kept).await, "2026-01-31 23:59:59.987");
     assert_eq!(story.points().await, 20);
-    stop(consumer).await;
+    drain(consumer).await;
 }
 
 /// Adding a field to the comparison must not turn duplicates of older operations into conflicts.
@@ -151,7 +141,7 @@ async fn old_markers_are_compared_by_their_own_comparison_version() {
     let consumer = consume(&config);
     story.send("e-1", &paid(1, 7, 10)).await;
     story.said(&consumer, "processed=Applied", 1).await;
-    stop(consumer).await;
+    drain(consumer).await;
 
     let grown = "compare = [\"user_id\", \"amount\"]\ncompare_version = 2\n\
                  compare_history = [{ version = 1, compare = [\"user_id\"] }]";
@@ -169,7 +159,7 @@ async fn old_markers_are_compared_by_their_own_comparison_version() {
     let versions =
         "SELECT GROUP_CONCAT(IFNULL(comparison_version, 1) ORDER BY business_key) FROM consumed_operation";
     assert_eq!(cell(&story.world, versions).await, "1,2");
-    stop(consumer).await;
+    drain(consumer).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -202,5 +192,5 @@ async fn a_guard_skips_old_versions_and_rejects_forbidden_states() {
     );
     let reason = cell(&story.world, "SELECT reason FROM consign_dead_delivery").await;
     assert!(reason.contains("order:1 cannot go from \"PAID\" to \"CANCELLED\""), "{reason}");
-    stop(consumer).await;
+    drain(consumer).await;
 }

@@ -1,8 +1,8 @@
 //! Crashes at failpoints and at random moments. No event is lost, duplicates are identical, and each is
 //! applied once.
 
+use consign_testkit::random::{Random, random_bytes};
 use std::collections::BTreeSet;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,7 +12,6 @@ use crate::operations::site::{Site, drain};
 
 const ORDERS: u32 = 30;
 const DEADLINE: Duration = Duration::from_mins(1);
-const SIGABRT: i32 = 6;
 
 /// Returns a world with pending orders, and its config.
 async fn world_with_orders() -> (World, PathBuf) {
@@ -25,9 +24,7 @@ async fn world_with_orders() -> (World, PathBuf) {
 
 /// Runs the program until it aborts at the failpoint `point`.
 async fn crash(command: &'static str, config: &Path, point: &str) {
-    let mut doomed = Child::start(command, config, &[("CONSIGN_FAILPOINTS", point)]);
-    let status = doomed.wait(DEADLINE).await;
-    assert_eq!(status.signal(), Some(SIGABRT), "{point} must abort the process; log:\n{}", doomed.log());
+    Child::crash(command, config, point, DEADLINE).await;
 }
 
 /// Expires the leases and runs new processes until the work is done.
@@ -130,8 +127,7 @@ async fn consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     // Wait for the log, because a duplicate changes no table and may arrive after the tables are complete.
     let repeated = async || second.log().contains("processed=Duplicate");
     world.eventually(DEADLINE, "a committed message is redelivered", repeated).await;
-    second.terminate();
-    assert!(second.wait(DEADLINE).await.success());
+    second.drain(DEADLINE).await;
     assert!(
         total(&second.log(), "duplicates") > 0,
         "a committed message must be redelivered:\n{}",
@@ -189,26 +185,11 @@ async fn recovers_from_every_store_failpoint_on_sqlite() {
     crash_at_every_store_failpoint(site).await;
 }
 
-/// A seeded random number generator (splitmix64), which makes the kill points reproducible.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (mixed ^ (mixed >> 31)) % end
-    }
-}
-
 fn seed() -> u64 {
     if let Ok(text) = std::env::var("CONSIGN_TEST_SEED") {
         return text.parse().expect("CONSIGN_TEST_SEED is a number");
     }
-    let mut bytes = [0; 8];
-    getrandom::fill(&mut bytes).unwrap();
-    u64::from_le_bytes(bytes)
+    u64::from_le_bytes(random_bytes())
 }
 
 /// Repeatedly sends SIGKILL to relays and consumers while purchases are being inserted.
@@ -218,7 +199,7 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
     const KILL_ONE_IN: u64 = 25;
     let seed = seed();
     println!("CONSIGN_TEST_SEED={seed}");
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let world = World::migrated().await;
     let config = world.prepare(world.config());
     let commands = ["relay", "relay", "consume", "consume"];

@@ -84,8 +84,7 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
 
     let fenced = async || fenced(&direct) == 1;
     world.eventually(DEADLINE, "the status counts the fenced settle", fenced).await;
-    first.terminate();
-    assert!(first.wait(DEADLINE).await.success());
+    first.drain(DEADLINE).await;
     let found: String = sqlx::query_scalar(row).fetch_one(&world.pool).await.unwrap();
     assert_eq!(found, left, "the row stays as the second relay left it");
     let copies = world.assert_sent(1).await;
@@ -138,8 +137,7 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     second_proxy.cut(Cut::Reset);
     let sent = async || world.is_sent(1).await;
     world.eventually(DEADLINE, "the second relay sends the row again, on a new connection", sent).await;
-    second.terminate();
-    assert!(second.wait(DEADLINE).await.success());
+    second.drain(DEADLINE).await;
     world.assert_sent(1).await;
 }
 
@@ -237,8 +235,7 @@ async fn a_large_backlog_needs_less_than_64_mebibytes_of_memory() {
     let peak = relay.peak_memory_kib();
     println!("{} of {ROWS} rows sent, {peak} KiB at most", world.number(sent).await);
     assert!(peak < LIMIT_KIB, "the relay used {peak} KiB");
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     let (sent, left) = (world.count("SENT").await, world.count("NEW").await);
     assert_eq!(sent + left, i64::from(ROWS), "every row is SENT or NEW");
 }

@@ -69,11 +69,6 @@ fn assert_duplicates_are_marked(copies: &[Copy]) {
     }
 }
 
-async fn all_sent(world: &World, rows: u32) {
-    let sent = async || world.count("SENT").await == i64::from(rows);
-    world.eventually(DEADLINE, "every row is SENT", sent).await;
-}
-
 async fn sent_beyond(world: &World, rows: i64) {
     let beyond = async || world.count("SENT").await > rows;
     world.eventually(DEADLINE, "more rows are SENT", beyond).await;
@@ -96,14 +91,14 @@ async fn order_survives_killed_relays() {
         relays.push(Child::start("relay", &config, &[]));
     }
 
-    all_sent(&world, AGGREGATES * STEPS).await;
+    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
     let copies = world.audit().await;
     assert_in_order(&copies);
     assert_duplicates_are_marked(&copies);
     assert!(copies.len() >= (AGGREGATES * STEPS) as usize);
 
     succeed(&["replay", "--aggregate", "7", "--rate", "100000", "--config", text(&config)]);
-    all_sent(&world, AGGREGATES * STEPS).await;
+    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
     let with_replay = world.audit().await;
     assert!(with_replay.len() >= copies.len() + STEPS as usize, "the replay is published");
     assert_duplicates_are_marked(&with_replay);
@@ -127,11 +122,10 @@ async fn order_survives_scaling_up_and_down() {
         relay.ready().await;
     }
     for mut relay in relays.drain(1..) {
-        relay.terminate();
-        assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+        relay.drain(DEADLINE).await;
     }
 
-    all_sent(&world, AGGREGATES * STEPS).await;
+    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
     let copies = world.audit().await;
     assert_in_order(&copies);
     assert_eq!(
@@ -171,7 +165,7 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
 
     let _relay = Child::start("relay", &config, &[]);
 
-    all_sent(&world, 2 * HEALTHY).await;
+    world.until_sent(DEADLINE, 2 * HEALTHY).await;
     // The poison event is marked DEAD at its second attempt. The healthy aggregates do not wait for that.
     let given_up = async || world.count("DEAD").await > 0 && world.count("SENDING").await == 0;
     world.eventually(DEADLINE, "the poison event is DEAD", given_up).await;
@@ -183,7 +177,7 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
         plain.lines().find(|line| line.contains("poison")).expect("the text output names the aggregate");
     assert!(held_up.starts_with("outbox "), "the line must name the outbox: {plain}");
     succeed(&["dead", "discard", "outbox:e-poison-1", "--note", "test", "--config", text(&config)]);
-    all_sent(&world, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
+    world.until_sent(DEADLINE, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
     assert_in_order(&without_poison_head(world.audit().await));
 }
 
@@ -215,7 +209,7 @@ async fn the_unmigrated_table_is_ordered_by_creation() {
 
     let _relays = start(&config, 2);
 
-    all_sent(&world, 600).await;
+    world.until_sent(DEADLINE, 600).await;
     assert_in_order(&world.audit().await);
 }
 
@@ -242,7 +236,7 @@ async fn an_alter_table_in_the_middle_loses_nothing() {
     assert!(world.count("SENT").await < i64::from(ROWS), "the relay finished before the index was rebuilt");
     world.run(&format!("ALTER TABLE outbox_event {rebuild}")).await;
 
-    all_sent(&world, ROWS).await;
+    world.until_sent(DEADLINE, ROWS).await;
     assert!(relay.is_running());
     world.assert_sent(ROWS).await;
 }

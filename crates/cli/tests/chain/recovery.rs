@@ -109,8 +109,7 @@ async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
     world.eventually(DEADLINE, "the redelivery is a duplicate", repeated).await;
     world.purchase(2).await.unwrap();
     world.eventually_finished(DEADLINE, 2).await;
-    consumer.terminate();
-    assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
+    consumer.drain(DEADLINE).await;
     let drain_summary = drain_summary(&consumer);
     assert!(drain_summary.contains("receipts_lost: 1"), "{drain_summary}");
     assert!(drain_summary.contains("retried: 0") && drain_summary.contains("dead: 0"), "{drain_summary}");

@@ -1,8 +1,6 @@
 //! Resuming a replay that was killed while a relay was publishing the replayed events.
 
-use std::fs::File;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -20,59 +18,29 @@ const RATE: u32 = 80;
 const STRETCH: u32 = 23 * (RATE / 10);
 const CHOICE: [&str; 3] = ["replay", "--type", "OrderCreated"];
 
-/// A running `consign replay`; killed when dropped.
-struct Replay {
-    process: std::process::Child,
-    output: PathBuf,
-}
+/// Starts a replay, blocks it after `lines` audit rows and kills it. Returns the resume key that it printed.
+async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) -> String {
+    let next = format!(
+        "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
+         ORDER BY sequence LIMIT 1 OFFSET {lines}"
+    );
+    let next = cell(world, &next).await;
+    let mut keeper = world.pool.acquire().await.unwrap();
+    let close = format!("DO GET_LOCK('{}{next}', 0)", world.name);
+    sqlx::raw_sql(AssertSqlSafe(close)).execute(&mut *keeper).await.unwrap();
 
-impl Replay {
-    fn start(world: &World, config: &Path, choice: [&str; 2], name: &str) -> Self {
-        let output = world.folder.path().join(name);
-        let process = Command::new(env!("CARGO_BIN_EXE_consign"))
-            .args(CHOICE)
-            .args(choice)
-            .args(["--rate", &format!("{RATE}/s"), "--config", text(config)])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(File::create(&output).unwrap())
-            .spawn()
-            .unwrap();
-        Self { process, output }
-    }
+    let rate = format!("{RATE}/s");
+    let mut replay = Child::with_arguments(&[&CHOICE[..], &choice, &["--rate", &rate]].concat(), config, &[]);
+    let there = async || number_of_lines(world).await >= i64::from(lines);
+    world.eventually(DEADLINE, "the replay is blocked by the trigger", there).await;
+    replay.kill();
 
-    /// Starts a replay, blocks it after `lines` audit rows and kills it. Returns the resume key that it
-    /// printed.
-    async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) -> String {
-        let next = format!(
-            "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
-             ORDER BY sequence LIMIT 1 OFFSET {lines}"
-        );
-        let next = cell(world, &next).await;
-        let mut keeper = world.pool.acquire().await.unwrap();
-        let close = format!("DO GET_LOCK('{}{next}', 0)", world.name);
-        sqlx::raw_sql(AssertSqlSafe(close)).execute(&mut *keeper).await.unwrap();
-
-        let mut replay = Self::start(world, config, choice, &format!("replay-{lines}"));
-        let there = async || number_of_lines(world).await >= i64::from(lines);
-        world.eventually(DEADLINE, "the replay is blocked by the trigger", there).await;
-        replay.process.kill().unwrap();
-        replay.process.wait().unwrap();
-
-        sqlx::raw_sql("DO RELEASE_ALL_LOCKS()").execute(&mut *keeper).await.unwrap();
-        // This query waits until the server has rolled back the blocked batch.
-        world.run(&format!("SELECT 1 FROM outbox_event WHERE event_id = '{next}' FOR UPDATE")).await;
-        let output = std::fs::read_to_string(&replay.output).unwrap();
-        let key = output.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
-        key.unwrap_or_else(|| panic!("no resume key was printed: {output}"))
-    }
-}
-
-impl Drop for Replay {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+    sqlx::raw_sql("DO RELEASE_ALL_LOCKS()").execute(&mut *keeper).await.unwrap();
+    // This query waits until the server has rolled back the blocked batch.
+    world.run(&format!("SELECT 1 FROM outbox_event WHERE event_id = '{next}' FOR UPDATE")).await;
+    let output = replay.log();
+    let key = output.lines().find_map(|line| Some(line.split_once("--after ")?.1.to_owned()));
+    key.unwrap_or_else(|| panic!("no resume key was printed: {output}"))
 }
 
 /// Creates a trigger that makes each audit insert wait for a named lock. A row lock would time out after two
@@ -116,7 +84,7 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     world.eventually(DEADLINE, "every event is SENT before the replay", all_sent).await;
     assert_plan(&config, ["--since", "1h"], i64::from(CHOSEN));
 
-    let first = Replay::killed_at(STRETCH, &world, &config, ["--since", "1h"]).await;
+    let first = killed_at(STRETCH, &world, &config, ["--since", "1h"]).await;
     let done = number_of_lines(&world).await;
     assert!(done < i64::from(CHOSEN), "the replay finished before it was killed");
     world.eventually(DEADLINE, "the replayed events are SENT", all_sent).await;
@@ -130,7 +98,7 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     let exact = format!("{window}/{place}");
     assert_plan(&config, ["--after", &exact], i64::from(CHOSEN) - done);
 
-    let second = Replay::killed_at(2 * STRETCH, &world, &config, ["--after", &exact]).await;
+    let second = killed_at(2 * STRETCH, &world, &config, ["--after", &exact]).await;
     let lines = number_of_lines(&world).await;
     assert!(
         done < lines && lines < i64::from(CHOSEN),
@@ -152,8 +120,7 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     assert_eq!(repeated_subjects(&world).await, 0, "nothing was replayed twice");
     world.eventually(DEADLINE, "the remaining events are SENT", all_sent).await;
 
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     assert_published(&world).await;
 }
 

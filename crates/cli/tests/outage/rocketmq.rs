@@ -210,8 +210,7 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
         seen
     };
     world.eventually(DEADLINE, "the broker does not wait for its disk", doubt).await;
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     let _relay = Child::start("relay", &trusting, &[]);
     world.eventually_finished(DEADLINE, orders).await;
     assert!(

@@ -69,7 +69,7 @@ async fn attempts_are_counted_across_restarts_and_end_in_a_dead_letter() {
     world.until(PARKED, 0).await;
     consumer.drain().await;
 
-    assert_eq!(world.texts("SELECT reason FROM consign_dead_delivery").await, ["0 accounts, not 1"]);
+    assert_eq!(world.lines("SELECT reason FROM consign_dead_delivery").await, ["0 accounts, not 1"]);
     assert_eq!((world.number(MARKERS).await, world.number(AWARDS).await), (1, 1));
 }
 
@@ -90,7 +90,7 @@ async fn an_early_version_waits_for_its_predecessor_across_a_restart() {
     let end = consumer.drain().await;
 
     assert_eq!(
-        world.texts("SELECT CAST(version AS TEXT) FROM award ORDER BY id").await,
+        world.lines("SELECT CAST(version AS TEXT) FROM award ORDER BY id").await,
         ["1", "2", "3"],
         "{end:?}"
     );
@@ -107,7 +107,7 @@ async fn a_gap_that_never_closes_is_dead_lettered_with_both_versions() {
     consumer.drain().await;
 
     assert_eq!(
-        world.texts("SELECT reason FROM consign_dead_delivery").await,
+        world.lines("SELECT reason FROM consign_dead_delivery").await,
         ["version 2 of order:1 came before version 1"]
     );
     assert_eq!((world.number(AWARDS).await, world.number(MARKERS).await), (0, 0));
@@ -192,7 +192,7 @@ async fn a_handler_that_panics_or_hangs_is_rolled_back_and_other_deliveries_are_
 
         assert_eq!((end.totals.applied, end.totals.dead), (9, 1), "{end:?}");
         assert_eq!(world.number("SELECT points FROM account WHERE user = 7").await, 45);
-        let reasons = world.texts("SELECT reason FROM consign_dead_delivery").await;
+        let reasons = world.lines("SELECT reason FROM consign_dead_delivery").await;
         let expected = if bad == PANICS { "panicked" } else { "took longer" };
         assert!(reasons[0].contains(expected), "{reasons:?}");
     }
@@ -210,7 +210,7 @@ async fn an_undecodable_payload_is_dead_lettered_without_its_content_after_anoth
     within(world.until_queued(0)).await;
     consumer.drain().await;
 
-    let reasons = world.texts("SELECT reason FROM consign_dead_delivery").await;
+    let reasons = world.lines("SELECT reason FROM consign_dead_delivery").await;
     assert!(!reasons[0].contains("secret"), "{reasons:?}");
 }
 

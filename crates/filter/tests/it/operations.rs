@@ -1,4 +1,4 @@
-//! Test operations, filter options and polling helpers.
+//! Operations and filter options for the tests.
 
 use std::time::Duration;
 
@@ -6,12 +6,10 @@ use consign_core::filter::{Hint, RepeatFilter};
 use consign_core::operation::{Compared, Comparison, Operation};
 use consign_core::value::Value;
 use consign_filter::{FilterOptions, RedisFilter};
-use tokio::time::{Instant, sleep};
+use consign_testkit::random::unique;
+pub use consign_testkit::waiting::{PATIENCE, wait_until as eventually};
 
-/// Time limit for `eventually`. It exceeds two pauses of the circuit breaker.
-pub const PATIENCE: Duration = Duration::from_mins(1);
-
-/// Generous, so that a busy test machine does not cause timeouts.
+/// The deadline for a Redis call. It is long so that a busy machine is not mistaken for a slow server.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
 pub fn points(key: &str, amount: &str) -> Operation {
@@ -28,11 +26,10 @@ pub fn operation(consumer: &str, key: &str, amount: &str) -> Operation {
     }
 }
 
+/// Returns options with a unique key prefix.
 pub fn options(url: &str) -> FilterOptions {
-    let mut bits = [0; 8];
-    getrandom::fill(&mut bits).unwrap();
     FilterOptions {
-        prefix: format!("consign-test-{:016x}", u64::from_le_bytes(bits)),
+        prefix: unique("filter"),
         deadline: DEADLINE,
         ..FilterOptions::new(url, Duration::from_mins(10))
     }
@@ -52,13 +49,4 @@ pub async fn remember(filter: &RedisFilter, operations: &[Operation]) {
 pub async fn works(filter: &RedisFilter, operation: &Operation) -> bool {
     remember(filter, std::slice::from_ref(operation)).await;
     hint(filter, operation).await == Hint::Repeat
-}
-
-pub async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    const PAUSE: Duration = Duration::from_millis(50);
-    let deadline = Instant::now() + PATIENCE;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "not within {PATIENCE:?}: {what}");
-        sleep(PAUSE).await;
-    }
 }

@@ -1,28 +1,26 @@
-//! The shared Redis server, and private servers that a test may break.
+//! The shared Redis server, and private servers that a test may stop or break.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
+pub use consign_testkit::servers::environment as variable;
+use consign_testkit::servers::services;
 use redis::AsyncConnectionConfig;
 use redis::aio::MultiplexedConnection;
 use tempfile::TempDir;
 
 use crate::operations::PATIENCE;
 
-pub fn variable(name: &str) -> String {
-    std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: run the tests with cargo xtask test"))
-}
-
-/// Returns the URL of the shared server. A test may change only keys under its own prefix.
+/// Returns the URL of the shared server. A test may only change keys under its own prefix.
 pub fn shared() -> String {
     variable("CONSIGN_TEST_REDIS_URL")
 }
 
+/// Opens a connection that bypasses the filter.
 pub async fn connect(url: &str) -> MultiplexedConnection {
     let client = redis::Client::open(url).unwrap();
-    // The redis crate's default timeouts (0.5 s per reply, 1 s to connect) are too short here.
+    // The client's default timeouts (0.5 s for a response, 1 s to connect) are too short for a busy machine.
     let limit = Some(PATIENCE);
     let settings = AsyncConnectionConfig::new().set_connection_timeout(limit).set_response_timeout(limit);
     let connected = client.get_multiplexed_async_connection_with_config(&settings).await;
@@ -33,7 +31,7 @@ pub async fn keys(connection: &mut MultiplexedConnection, prefix: &str) -> Vec<V
     redis::cmd("KEYS").arg(format!("{prefix}:*")).query_async(connection).await.unwrap()
 }
 
-/// An empty Redis server for one test. It stops when dropped.
+/// An empty Redis server that belongs to one test and is stopped when dropped.
 pub struct PrivateServer {
     folder: TempDir,
     programs: PathBuf,
@@ -41,11 +39,11 @@ pub struct PrivateServer {
 }
 
 impl PrivateServer {
-    /// The offsets of Redis's plain and TLS ports from the base port.
+    /// The offsets of Redis's plain and TLS ports from the port base.
     const OFFSETS: [u16; 2] = [79, 479];
 
     pub fn start() -> Self {
-        // The server's system account can access this directory, which also holds the unpacked binaries.
+        // The server's account can access this directory, and the unpacked programs are already there.
         let services = PathBuf::from(variable("CONSIGN_SERVICES_DIR"));
         let folder = tempfile::Builder::new().prefix("redis-").tempdir_in(&services).unwrap();
         let server = Self { folder, programs: services.join("prog"), ports: Ports::take(&services) };
@@ -61,33 +59,25 @@ impl PrivateServer {
         (Ipv4Addr::LOCALHOST, self.ports.base + Self::OFFSETS[0]).into()
     }
 
-    /// Runs `cargo xtask services ACTION redis` on this server, and panics if that fails.
+    /// Runs `cargo xtask services ACTION redis` for this server.
     pub fn control(&self, action: &str) {
-        if let Err(error) = self.run(action) {
-            panic!("services {action} redis: {error}");
-        }
+        self.run(action).unwrap();
     }
 
-    fn run(&self, action: &str) -> Result<(), String> {
-        let output = Command::new(variable("CONSIGN_XTASK"))
-            .args(["services", action, "redis"])
-            .env("CONSIGN_SERVICES_DIR", self.folder.path() as &Path)
-            .env("CONSIGN_SERVICES_PROGRAMS", &self.programs)
-            .env("CONSIGN_SERVICES_PORT_BASE", self.ports.base.to_string())
-            .stdin(Stdio::null())
-            .output()
-            .map_err(|error| error.to_string())?;
-        if output.status.success() {
-            return Ok(());
-        }
-        Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)))
+    fn run(&self, action: &str) -> std::io::Result<String> {
+        let variables = [
+            ("CONSIGN_SERVICES_DIR", self.folder.path().to_str().unwrap()),
+            ("CONSIGN_SERVICES_PROGRAMS", self.programs.to_str().unwrap()),
+            ("CONSIGN_SERVICES_PORT_BASE", &self.ports.base.to_string()),
+        ];
+        services(&[action, "redis"], &variables)
     }
 }
 
 impl Drop for PrivateServer {
     fn drop(&mut self) {
         if let Err(error) = self.run("down") {
-            eprintln!("services down redis: {error}");
+            eprintln!("{error}");
         }
     }
 }
@@ -99,18 +89,18 @@ struct Ports {
 }
 
 impl Ports {
-    /// Above the shared servers' ports and below the ephemeral port range.
+    /// Lies above the ports of the shared servers and below the ephemeral ports.
     const FIRST_BASE: u16 = 24_000;
     const STEP: u16 = 100;
-    const PLACES: u16 = 80;
+    const RANGES: u16 = 80;
 
-    /// Reserves a free base port. Concurrent test processes coordinate through lock files, because a port
-    /// still looks free until its server has started.
+    /// Reserves a port base. A file lock excludes concurrent test programs, because the ports stay free until the server
+    /// starts.
     fn take(services: &Path) -> Self {
         let locks = services.join("lock");
         std::fs::create_dir_all(&locks).unwrap();
-        for place in 0..Self::PLACES {
-            let base = Self::FIRST_BASE + place * Self::STEP;
+        for range in 0..Self::RANGES {
+            let base = Self::FIRST_BASE + range * Self::STEP;
             let lock = File::create(locks.join(format!("ports-{base}"))).unwrap();
             let is_free = |offset: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, base + offset)).is_ok();
             if lock.try_lock().is_ok() && PrivateServer::OFFSETS.into_iter().all(is_free) {

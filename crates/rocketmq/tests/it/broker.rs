@@ -1,4 +1,4 @@
-//! Tests against the real RocketMQ cluster given in the environment. Without one they fail rather than skip.
+//! Tests against a real Apache RocketMQ cluster. They fail, rather than skip, if the cluster is not configured.
 
 use std::time::Duration;
 
@@ -6,13 +6,16 @@ use consign_rocketmq::admin::{Admin, AdminOptions};
 use consign_rocketmq::{
     Consumer, Filter, Message, Options, Producer, Readiness, Received, Subscription, TopicKind,
 };
+use consign_testkit::servers::{environment, parsed};
+use consign_testkit::waiting::{PATIENCE, wait_for as eventually};
 use tokio::time::{Instant, timeout};
 
+/// The mode of the RocketMQ proxy that a test connects to.
 #[derive(Clone, Copy, Debug)]
 enum Mode {
-    /// Proxy and broker in one process.
+    /// The proxy runs inside the broker process.
     Local,
-    /// A standalone proxy, which tracks groups, clients and half messages differently.
+    /// The proxy is a separate process. It tracks groups, clients and half messages differently.
     Cluster,
 }
 
@@ -20,12 +23,12 @@ tokio::task_local! {
     static MODE: Mode;
 }
 
-/// Defaults to local mode for tests outside [`through_both_proxies`].
+/// Returns the mode that [`through_both_proxies`] set for this test. The default is local.
 fn mode() -> Mode {
     MODE.try_with(|mode| *mode).unwrap_or(Mode::Local)
 }
 
-/// Generates one test per listed function and proxy mode.
+/// Generates a test for each function and each proxy mode.
 macro_rules! through_both_proxies {
     (@$mode:ident in $module:ident: $($behaviour:ident),*) => {
         mod $module {
@@ -51,14 +54,8 @@ mod transactions;
 
 const NAME_SERVERS: &str = "CONSIGN_TEST_ROCKETMQ_NAMESRV";
 
-const PATIENCE: Duration = Duration::from_mins(1);
+/// The time before an unacknowledged message is redelivered.
 const INVISIBLE: Duration = Duration::from_secs(30);
-
-fn environment(variable: &str) -> String {
-    std::env::var(variable).unwrap_or_else(|_| {
-        panic!("{variable} is not set: start the test services and export their addresses")
-    })
-}
 
 fn options() -> Options {
     let variable = match mode() {
@@ -68,26 +65,26 @@ fn options() -> Options {
     options_from(variable)
 }
 
-/// Reads options from a variable, with timeouts long enough for an overloaded server.
+/// Reads the options from an environment variable, with timeouts long enough for a slow server.
 fn options_from(variable: &str) -> Options {
-    let options = environment(variable).parse().unwrap_or_else(|error| panic!("{variable}: {error}"));
     let long = Duration::from_secs(20);
-    Options { connection_timeout: long, request_timeout: long, ..options }
+    Options { connection_timeout: long, request_timeout: long, ..parsed(variable) }
 }
 
 fn soon() -> Instant {
     Instant::now() + PATIENCE
 }
 
-fn admin() -> Admin {
+pub fn admin() -> Admin {
     Admin::new(AdminOptions { deadline: PATIENCE, ..AdminOptions::new(&environment(NAME_SERVERS)).unwrap() })
 }
 
+/// Returns a name that is unique to this process and proxy mode.
 fn unique(purpose: &str) -> String {
     format!("consign_client_{purpose}_{:?}_{}", mode(), std::process::id())
 }
 
-/// Creates a topic and waits until the proxy has a route for it.
+/// Creates a topic and waits until the proxy routes to it.
 async fn topic(purpose: &str, kind: TopicKind) -> String {
     let name = unique(purpose);
     admin().create_topic(&name, kind.clone(), 4).await.unwrap();
@@ -109,16 +106,16 @@ async fn producer(topic: &str) -> Producer {
 
 async fn connected(mut readiness: tokio::sync::watch::Receiver<Readiness>) {
     let waited = timeout(PATIENCE, readiness.wait_for(|readiness| *readiness == Readiness::Connected)).await;
-    waited.expect("a proxy should accept the settings").unwrap();
+    waited.expect("no proxy accepted the client settings in time").unwrap();
 }
 
-/// Starts a consumer that receives every later message. A new group's offset is set only by its first poll.
+/// Starts a consumer that receives every message sent from now on.
 async fn consumer(topic: &str, group: &str, ordered: bool) -> Consumer {
     admin().create_group(group, ordered, 3).await.unwrap();
     let subscription = Subscription { topic: topic.to_owned(), filter: Filter::All };
     let consumer = Consumer::start(&options(), group, vec![subscription]).await.unwrap();
     connected(consumer.readiness()).await;
-    // One poll initializes the offsets of all queues on the broker.
+    // A new group starts at the end of a queue when it first polls that queue. One poll covers all queues.
     let first = eventually("an empty poll", async || {
         consumer.receive(1, INVISIBLE, Duration::from_secs(1)).await.ok()
     });
@@ -126,20 +123,7 @@ async fn consumer(topic: &str, group: &str, ordered: bool) -> Consumer {
     consumer
 }
 
-async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    let asked = async {
-        loop {
-            if let Some(answer) = ask().await {
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    timeout(PATIENCE, asked)
-        .await
-        .unwrap_or_else(|_| panic!("timed out after {PATIENCE:?} waiting for {what}"))
-}
-
+/// Receives until at least `count` messages have arrived.
 async fn receive(consumer: &Consumer, count: usize) -> Vec<Received> {
     let mut received = Vec::new();
     let enough = async {
@@ -147,9 +131,7 @@ async fn receive(consumer: &Consumer, count: usize) -> Vec<Received> {
             received.extend(consumer.receive(16, INVISIBLE, Duration::from_secs(5)).await.unwrap());
         }
     };
-    timeout(PATIENCE, enough)
-        .await
-        .unwrap_or_else(|_| panic!("timed out waiting for messages (expected {count})"));
+    timeout(PATIENCE, enough).await.unwrap_or_else(|_| panic!("timed out waiting for {count} messages"));
     received
 }
 

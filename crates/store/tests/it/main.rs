@@ -42,6 +42,7 @@ mod effects;
 mod foreign_schemas;
 mod idempotent_requests;
 mod mysql;
+mod operation;
 mod operators;
 mod ordered;
 mod oversize;

@@ -30,6 +30,5 @@ mod schema;
 mod security;
 pub mod server;
 mod server_settings;
-pub mod shelf;
 mod time;
 mod transaction;

@@ -12,9 +12,9 @@ use consign_store::mapping::{MarkerMapping, OutboxMapping, Statuses};
 use consign_store::order::OrderSettings;
 use consign_store::retention::{Keeping, OnSent};
 use consign_store::{Database, Inbox, OrderedOutbox, Outbox, PayloadColumn, Schema};
+use consign_testkit::mysql::TestDatabase;
 
 use crate::mysql::server::{Bench, Server};
-use crate::mysql::shelf::Make;
 use crate::site::{Held, Place, Site};
 
 macro_rules! suites {
@@ -71,9 +71,7 @@ impl Tables {
     async fn create(self) -> Site {
         let site = match self.place {
             // The minimal DDL names no collation, so the database's default must compare keys exactly.
-            Place::Server(server) => {
-                Site::Server(Bench::with_collation(server, Some(server.exact_collation())).await)
-            }
+            Place::Server(server) => Site::Server(Bench(TestDatabase::with_exact_collation(server).await)),
             Place::File => Site::empty(self.place).await,
         };
         site.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
@@ -173,11 +171,9 @@ impl Fixture {
     async fn make(tables: Tables) -> Self {
         let site = match tables.place {
             Place::Server(server) => {
-                let make = Make {
-                    server,
-                    tables: format!("{:?} {} {:?}", tables.payload, tables.order, tables.words),
-                };
-                Site::Server(Bench::used(make, async { tables.create().await.into_bench() }).await)
+                let layout = format!("{:?} {} {:?}", tables.payload, tables.order, tables.words);
+                let create = async { tables.create().await.into_bench().0 };
+                Site::Server(Bench(TestDatabase::reused(server, layout, Box::pin(create)).await))
             }
             Place::File => tables.create().await,
         };
@@ -261,7 +257,7 @@ impl StoreFixture for Fixture {
              payload{headers}) VALUES ({id}, {kind}, {aggregate_id}, {attempts}, '{status}', {due}, {}, {payload}{value})",
             self.site.at(0)
         );
-        self.site.attempt(&insert).await
+        self.site.attempt(&insert).await.map(drop)
     }
 
     async fn row(&self, id: &str) -> Option<StoredRow> {

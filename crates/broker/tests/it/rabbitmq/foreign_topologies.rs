@@ -1,21 +1,16 @@
 //! Topologies that other applications declared, on every RabbitMQ version. Applying a fix removes its
 //! finding.
 
-use consign_amqp::{
-    Channel, ExchangeDeclaration, FieldTable, FieldValue, Properties, Publication, QueueDeclaration,
-};
+use consign_amqp::{ExchangeDeclaration, FieldTable, FieldValue, Properties, Publication, QueueDeclaration};
 use consign_broker::rabbitmq::{
     DeadLetterStrategy, Exchange, ExchangeKind, HeadersBinding, Overflow, Queue, QueueKind, Topology,
     TopologyError,
 };
 use consign_core::finding::{Finding, Severity};
 
+use super::fixture::errors;
 use super::fixture::{Server, unique};
 use crate::events::{PATIENCE, eventually};
-
-async fn side(server: Server) -> Channel {
-    server.open().await.open_channel().await.unwrap()
-}
 
 fn of(queue: Queue) -> Topology {
     Topology { exchanges: Vec::new(), queues: vec![queue] }
@@ -27,14 +22,6 @@ async fn check(topology: &Topology, server: Server) -> Vec<Finding> {
 
 fn problem_codes(findings: &[Finding]) -> Vec<&str> {
     findings.iter().filter(|finding| finding.severity > Severity::Fine).map(|finding| finding.code).collect()
-}
-
-fn errors(findings: &[Finding]) -> Vec<&str> {
-    findings
-        .iter()
-        .filter(|finding| finding.severity == Severity::Error)
-        .map(|finding| finding.code)
-        .collect()
 }
 
 fn fix<'a>(findings: &'a [Finding], code: &str) -> &'a str {
@@ -69,7 +56,7 @@ async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() 
         (QueueKind::Stream, "x-max-age", "604800s".into(), "arguments = { \"x-max-age\" = \"604800s\" }"),
     ];
     for server in Server::ALL {
-        let side = side(server).await;
+        let side = server.channel().await;
         for (kind, argument, value, written) in &cases {
             let name = unique("tasks");
             let arguments =
@@ -95,7 +82,7 @@ async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() 
 #[tokio::test]
 async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compared() {
     for server in Server::ALL {
-        let (queue, exchange, side) = (unique("theirs"), unique("theirs"), side(server).await);
+        let (queue, exchange, side) = (unique("theirs"), unique("theirs"), server.channel().await);
         let theirs = Topology {
             exchanges: vec![Exchange {
                 external: true,
@@ -137,7 +124,7 @@ async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
         topology.apply(&connect).await.unwrap();
         let findings = check(&topology, server).await;
 
-        side(server).await.exchange_delete(&name, false).await.unwrap();
+        server.channel().await.exchange_delete(&name, false).await.unwrap();
         assert_eq!(problem_codes(&findings), Vec::<&str>::new(), "{findings:#?}");
     }
 }
@@ -153,7 +140,7 @@ async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
         topology.apply(&connect).await.unwrap();
         let findings = check(&topology, server).await;
 
-        side(server).await.queue_delete(&name, false, false).await.unwrap();
+        server.channel().await.queue_delete(&name, false, false).await.unwrap();
         let limit = findings
             .iter()
             .find(|finding| finding.code == "delivery-limit-loses")
@@ -209,7 +196,7 @@ async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
             taken.push(matches!(verdict, consign_amqp::Verdict::Acked { .. }));
         }
 
-        let side = side(server).await;
+        let side = server.channel().await;
         side.queue_delete(&queue, false, false).await.unwrap();
         for exchange in [&keys, &headers] {
             side.exchange_delete(exchange, false).await.unwrap();
@@ -237,7 +224,7 @@ async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else
         let refused = topology.apply(&server.connect()).await.unwrap_err();
         let after = check(&topology, server).await;
 
-        let side = side(server).await;
+        let side = server.channel().await;
         side.queue_delete(&queue, false, false).await.unwrap();
         side.exchange_delete(&plain, false).await.unwrap();
         assert!(fix(&before, "exchange-type-unknown").contains(PLUGIN), "{before:#?}");
@@ -259,7 +246,7 @@ async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else
 async fn a_default_value_may_be_configured_for_a_queue_declared_without_it() {
     for server in Server::ALL {
         for kind in [QueueKind::Classic, QueueKind::Quorum] {
-            let (name, side) = (unique("limited"), side(server).await);
+            let (name, side) = (unique("limited"), server.channel().await);
             let arguments = FieldTable::new().with("x-queue-type", kind.as_str()).with("x-max-length", 5);
             side.queue_declare(&name, &QueueDeclaration::durable(arguments)).await.unwrap();
             let silent = Queue { max_length: Some(5), ..Queue::durable(name.clone(), kind) };
@@ -396,7 +383,7 @@ async fn findings_predict_which_queue_arguments_each_version_rejects() {
 #[tokio::test]
 async fn a_delivery_limit_of_zero_loses_unacknowledged_messages() {
     for server in Server::BOTH {
-        let (name, side) = (unique("zero"), side(server).await);
+        let (name, side) = (unique("zero"), server.channel().await);
         let queue = Queue { delivery_limit: Some(0), ..Queue::durable(name.clone(), QueueKind::Quorum) };
         of(queue.clone()).apply(&server.connect()).await.unwrap();
         let publisher = server.open().await.open_publisher().await.unwrap();

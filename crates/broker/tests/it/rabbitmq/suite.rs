@@ -6,8 +6,7 @@ use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 
-use super::fixture::{Fixture, Server, accepting};
-use crate::events::eventually;
+use super::fixture::{Fixture, Server};
 
 consign_conformance::broker_suite!(quorum_on_3, RabbitMq, (Server::V3, "quorum"));
 consign_conformance::broker_suite!(classic_on_3, RabbitMq, (Server::V3, "classic"));
@@ -69,24 +68,8 @@ impl BrokerFixture for RabbitMq {
         self.fixture.ready().await
     }
 
-    /// Simulates a graceful restart: in-flight data arrives, then connections close and are rejected for a
-    /// while. The shared server keeps running.
     async fn restart(&self) {
-        let proxy = &self.fixture.proxy;
-        let (mut seen, mut silent) = (0, 0);
-        eventually("network traffic to stop", || {
-            let now = proxy.bytes(Direction::ToServer);
-            silent = if now == seen { silent + 1 } else { 0 };
-            seen = now;
-            let over = silent == 10;
-            async move { over }
-        })
-        .await;
-        proxy.refuse();
-        proxy.cut(Cut::Close);
-        eventually("a refused reconnect", || async { proxy.refused() > 0 }).await;
-        proxy.heal();
-        accepting(&self.destination).await;
+        crate::events::restart(&self.fixture.proxy, &self.destination).await;
     }
 
     async fn freeze(&self) {

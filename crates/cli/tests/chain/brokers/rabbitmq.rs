@@ -1,6 +1,7 @@
 //! Fixes for RabbitMQ connection failures, and for objects that other applications declared.
 
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
+pub use consign_testkit::servers::closed_port;
 
 use super::{Site, V3, V4, V43};
 use crate::harness::environment;
@@ -9,12 +10,7 @@ const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
-/// Returns a port on which nothing listens.
-pub fn closed_port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
-
-/// Both checking and applying the topology must name the fix for each kind of connection failure.
+/// Each end of a connection names what to correct, in a check and where the topology is applied.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
     let site = Site::on(V4);

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{json, points};
 use crate::harness::{Broker, World, url};
-use crate::post::{must, run, store_url, write};
+use crate::post::{must, run, set_up, write};
 
 /// Returns the fix of the finding with this code, at any depth of the JSON output.
 fn fix(command: &[&str], config: &Path, code: &str) -> Option<String> {
@@ -31,9 +31,8 @@ async fn config_findings_disappear_after_their_fix() {
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
     let config = write(&world, "good.toml", &good);
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
-    let store = format!("{}\"\n\n", store_url(&world));
+    set_up(&config);
+    let store = format!("{}\"\n\n", world.store_url());
     // Each case has an edit that breaks the config, the expected fix, and the corrected text.
     for (command, code, right, wrong, said, corrected) in [
         (

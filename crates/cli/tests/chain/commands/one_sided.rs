@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::harness::World;
-use crate::post::{beginning, must, run, store_url};
+use crate::post::{beginning, run, set_up};
 
 use super::json;
 
@@ -18,8 +18,7 @@ const CONSUMING: &str = "[[consumer]]\nname = \"points\"\nsource = \"main\"\nque
 fn prepare(folder: &Path, store: &str, half: &str) -> PathBuf {
     let config = folder.join("consign.toml");
     std::fs::write(&config, [&beginning(store), QUEUE, half].concat()).unwrap();
-    must(&["migrate"], &config);
-    must(&["topology", "apply"], &config);
+    set_up(&config);
     config
 }
 
@@ -47,7 +46,7 @@ async fn the_unused_side_has_no_findings_on_mysql() {
         let world = World::unmigrated().await;
         world.run("DROP TABLE outbox_event, consumed_operation").await;
 
-        let config = prepare(world.folder.path(), &store_url(&world), half);
+        let config = prepare(world.folder.path(), &world.store_url(), half);
 
         assert_eq!(complaints(&config), own, "{half}");
     }

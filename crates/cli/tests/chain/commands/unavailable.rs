@@ -7,7 +7,7 @@ use tokio::net::TcpSocket;
 
 use super::{findings, json, points};
 use crate::harness::{Broker, Child, World, proxied, url};
-use crate::post::{SOON, catch_all, must, run, store_url, write};
+use crate::post::{SOON, catch_all, must, run, write};
 
 /// Returns a port on which nothing listens, and the socket that reserves it.
 fn closed_port() -> (u16, TcpSocket) {
@@ -22,7 +22,7 @@ async fn errors_never_contain_passwords() {
     const PASSWORDS: [&str; 4] = ["s3cr3t", "hunter%2", "hunter2", "t0psecret"];
     let world = World::unmigrated().await;
     let (port, _kept) = closed_port();
-    let store = store_url(&world);
+    let store = world.store_url();
     let broker = url(Broker::RabbitMq);
     let at = |url: &str| url.split_once('@').unwrap().1.to_owned();
     let (store_at, broker_at) = (at(&store), at(&broker));
@@ -40,7 +40,7 @@ async fn errors_never_contain_passwords() {
         (store.clone(), format!("amqp://guest:123/t0psecret@{broker_at}")),
     ];
     for (case, (store, broker)) in urls.iter().enumerate() {
-        let text = points(&world, broker).replace(&store_url(&world), store);
+        let text = points(&world, broker).replace(&world.store_url(), store);
         let config = write(&world, &format!("secret-{case}.toml"), &text);
         for command in [
             &["status", "--json"] as &[&str],
@@ -78,7 +78,7 @@ async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
     let world = World::unmigrated().await;
     let (port, _kept) = closed_port();
     let text = points(&world, &url(Broker::RabbitMq))
-        .replace(&store_url(&world), &format!("mysql://root@127.0.0.1:{port}/points"));
+        .replace(&world.store_url(), &format!("mysql://root@127.0.0.1:{port}/points"));
     let config = write(&world, "away.toml", &text);
 
     for command in [&["status"] as &[&str], &["status", "--json"], &["migrate"]] {
@@ -95,7 +95,7 @@ async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
 
     // A missing database, and then a missing table.
     let absent = points(&world, &url(Broker::RabbitMq))
-        .replace(&store_url(&world), &format!("{}_absent", store_url(&world)));
+        .replace(&world.store_url(), &format!("{}_absent", world.store_url()));
     let output = run(&["status"], &write(&world, "absent.toml", &absent));
     assert_eq!(output.code, 1);
     assert!(output.stderr.contains(&format!("{}_absent", world.name)), "{}", output.stderr);
@@ -191,8 +191,7 @@ async fn a_relay_logs_a_broker_outage_and_counts_no_attempts() {
     }
     let first = relay.log().matches("cannot connect to the broker").count();
     assert_eq!(first, 1, "an outage must be logged only once: {}", relay.log());
-    relay.terminate();
-    assert!(relay.wait(SOON).await.success(), "{}", relay.log());
+    relay.drain(SOON).await;
 
     let relay = Child::start("relay", &there, &[]);
     world.eventually(SOON, "every row is SENT", async || world.count("SENT").await == 5).await;
@@ -205,11 +204,11 @@ async fn a_relay_logs_a_broker_outage_and_counts_no_attempts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_waits_for_a_database_that_starts_late() {
     let world = World::migrated().await;
-    let (store, through) = proxied(&store_url(&world)).await;
+    let (store, through) = proxied(&world.store_url()).await;
     store.refuse();
     let there = catch_all(&world, &url(Broker::RabbitMq), "");
     must(&["topology", "apply"], &write(&world, "there.toml", &there));
-    let early = write(&world, "early.toml", &there.replace(&store_url(&world), &through));
+    let early = write(&world, "early.toml", &there.replace(&world.store_url(), &through));
     world.insert("e-1", "OrderPaid", "{}").await;
 
     let mut relay = Child::start("relay", &early, &[]);
@@ -220,8 +219,7 @@ async fn a_relay_waits_for_a_database_that_starts_late() {
             store.refused() > 6 && waits(relay.log()) && waits(asked_to_end.log())
         })
         .await;
-    asked_to_end.terminate();
-    assert!(asked_to_end.wait(SOON).await.success(), "{}", asked_to_end.log());
+    asked_to_end.drain(SOON).await;
     assert!(relay.is_running(), "{}", relay.log());
     assert_eq!(
         relay.log().matches("waiting for the store").count(),

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::harness::{Broker, Child, World, url};
 use crate::interop::producer;
-use crate::post::{SOON, beginning, cell, must, run, store_url, write};
+use crate::post::{SOON, beginning, cell, must, run, set_up, write};
 
 const TABLES: &str = "
 CREATE TABLE consumed_operation (consumer_name VARCHAR(64) NOT NULL, business_key VARCHAR(128) NOT NULL,
@@ -37,11 +37,10 @@ impl Story {
              bind.op = {{ pointer = \"/op\", type = \"string\", required = false, skip = [\"d\"] }}\n\n\
              [[consumer.statement]]\nsql = \"INSERT INTO balance VALUES (:customer, :amount, 1) \
              ON DUPLICATE KEY UPDATE amount = amount + VALUES(amount), orders = orders + 1\"\n",
-            beginning(&store_url(&world))
+            beginning(&world.store_url())
         );
         let config = write(&world, "strangers.toml", &text);
-        must(&["migrate"], &config);
-        must(&["topology", "apply"], &config);
+        set_up(&config);
         must(&["consume", "--check"], &config);
         Self { world, config }
     }
@@ -113,8 +112,7 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
     assert_eq!(story.world.number("SELECT amount FROM balance").await, 50);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
 }
 
 /// rabbitmq/rabbitmq-amqp-dotnet-client#115, Workable/rabbit-queue#75.
@@ -155,8 +153,7 @@ async fn unreadable_messages_are_dead_lettered_with_a_specific_reason() {
         assert_eq!(cell(&story.world, last).await, looked["reason"].as_str().unwrap());
     }
 
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
 }
 
 /// debezium/debezium-server#13, apache/flink-cdc#1177. The message is a delete event that this consumer
@@ -175,8 +172,7 @@ async fn a_skipped_message_is_not_dead_lettered() {
     story.world.eventually(SOON, "both messages have a marker", markers).await;
     assert_eq!(story.world.number("SELECT SUM(orders) FROM balance").await, 1);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
 }
 
 /// MySQL counts an updated row of an upsert twice, so the count of a multi-row upsert is ambiguous.

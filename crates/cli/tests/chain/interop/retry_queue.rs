@@ -3,7 +3,7 @@
 use consign_amqp::{FieldTable, QueueDeclaration};
 
 use crate::harness::{Broker, Child, World, connect, url};
-use crate::post::{Post, SOON, beginning, must, store_url, write};
+use crate::post::{Post, SOON, beginning, must, write};
 
 /// rabbitmq/rabbitmq-server#1061, celery/celery#9867: messages looped forever or were lost in such a loop.
 #[tokio::test(flavor = "multi_thread")]
@@ -27,7 +27,7 @@ async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
          attempts_max = 10\nbind.order = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
          bind.user = {{ pointer = \"/userId\", type = \"integer\" }}\n\
          [[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + 10 WHERE user_id = :user\"\n",
-        beginning(&store_url(&world)),
+        beginning(&world.store_url()),
         url(Broker::RabbitMq4)
     );
     let config = write(&world, "ring.toml", &config);
@@ -51,7 +51,6 @@ async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
     world
         .eventually(SOON, "the invalid message is dead-lettered", async || world.number(dead).await == 1)
         .await;
-    consumer.terminate();
-    assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
+    consumer.drain(SOON).await;
     assert_eq!((post.ready(&tasks).await, post.ready(&waiting).await), (0, 0));
 }

@@ -1,7 +1,5 @@
 //! `consign reconcile`: finding discrepancies, avoiding false positives, and repairing.
 
-use std::os::unix::process::ExitStatusExt;
-
 use serde_json::{Value, json};
 
 use super::on_both;
@@ -59,9 +57,7 @@ pub fn lines(list: &Value, keys: &[&str]) -> Vec<String> {
 
 async fn killed_at(site: &Site, point: &str, pass: u32) {
     require_failpoints();
-    let point = format!("{point}=abort@{pass}");
-    let mut doomed = Child::start("reconcile", &site.config, &[("CONSIGN_FAILPOINTS", &point)]);
-    assert_eq!(doomed.wait(SOON).await.signal(), Some(6), "{point}: {}", doomed.log());
+    Child::crash("reconcile", &site.config, &format!("{point}=abort@{pass}"), SOON).await;
 }
 
 async fn discrepancies_between_events_and_markers_are_found_and_located(site: Site) {

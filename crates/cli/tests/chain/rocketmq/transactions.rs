@@ -147,8 +147,7 @@ async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
 }
 
 async fn end(site: Site, mut relay: Child) {
-    relay.terminate();
-    assert!(relay.wait(DEADLINE).await.success(), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     assert!(relay.log().contains("stopped answering transaction checks"), "{}", relay.log());
     site.clean().await;
 }
@@ -345,7 +344,8 @@ fn doctor(site: &Site) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn transaction_findings_disappear_after_their_fix() {
     const PAGE: &str = include_str!("../../../../../docs/guides/rocketmq.md");
-    let (_, rest) = PAGE.split_once("-- The consumers have applied the message.\n").expect("the page says what to do");
+    let (_, rest) =
+        PAGE.split_once("-- The consumers have applied the message.\n").expect("the page says what to do");
     let (decide, _) = rest.split_once("```").expect("the statement ends");
     let site = answering().await;
     site.world.run("DROP TABLE consign_transaction").await;
@@ -406,8 +406,7 @@ async fn a_duplicate_transaction_message_is_applied_once() {
     let group = format!("{}-points-award", site.world.name);
     let consumed = async || site.behind(&group, &topic).await == 0;
     site.world.eventually(DEADLINE, "both messages are consumed", consumed).await;
-    consumers.terminate();
-    assert!(consumers.wait(DEADLINE).await.success(), "{}", consumers.log());
+    consumers.drain(DEADLINE).await;
 
     assert_eq!(site.world.number("SELECT points FROM points_account WHERE user_id = 7").await, 100);
     assert_eq!(site.world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);

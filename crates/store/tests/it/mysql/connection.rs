@@ -180,7 +180,7 @@ async fn the_store_reconnects_after_an_outage(server: Server) {
 
 async fn a_wrong_password_is_reported_without_revealing_it(server: Server) {
     let bench = Bench::new(server).await;
-    let user = format!("u{}", &bench.name[8..28]);
+    let user = format!("u{}", &bench.name[8..]);
     bench.run(&format!("CREATE USER '{user}'@'%' IDENTIFIED BY 'right'")).await;
     bench.run(&format!("GRANT ALL ON {}.* TO '{user}'@'%'", bench.name)).await;
     let url = bench.options().url.replacen("root", &user, 1);
