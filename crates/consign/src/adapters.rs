@@ -11,7 +11,7 @@ use consign_broker::rocketmq::{RocketMqDestination, RocketMqReceipt, RocketMqSou
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane, Readiness, Source};
+use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 
 use crate::consumer::SharedSource;
 
@@ -53,7 +53,7 @@ pub enum AnyDestination {
 }
 
 impl Destination for AnyDestination {
-    async fn publish(&self, lane: Lane, publish: Publish) -> Outcome {
+    async fn publish(&self, lane: PublishMode, publish: Publish) -> Outcome {
         on_each!(self, destination => destination.publish(lane, publish).await,
             #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
             [Self::Http(effects)] => effects.publish(lane, publish).await)

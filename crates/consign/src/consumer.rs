@@ -5,11 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::consumer::{AnyReceipt, Batch, Bounds, Lanes, Report, Wait, Worker};
+use consign_core::consumer::{AnyReceipt, Batch, Bounds, Report, Wait, Worker, WorkerQueues};
 pub use consign_core::consumer::{ConflictPolicy, ConsumerSettings, ConsumerTotals, DeadLetters};
 use consign_core::declared::{DeclaredChange, DeclaredConsumer};
 use consign_core::delivery::{Delivery, Message};
-pub use consign_core::filter::{NoFilter, RepeatFilter};
+pub use consign_core::filter::{DuplicateFilter, NoFilter};
 use consign_core::inbox::{Handler, Inbox, ProcessError, Processed, Unit};
 use consign_core::operation::Operation;
 pub use consign_core::ports::Source;
@@ -129,7 +129,7 @@ where
     S: InboxStore + Parking + Clone + 'static,
     C: Interpret<S::Transaction> + 'static,
     D: Destination + 'static,
-    F: RepeatFilter + 'static,
+    F: DuplicateFilter + 'static,
 {
     /// Consumes until `shutdown` is requested, then finishes and acknowledges the deliveries in progress.
     pub async fn run<Q: Source>(self, source: Q, shutdown: Shutdown) -> ConsumerEnd {
@@ -143,7 +143,7 @@ where
         let store = Arc::new(self.inbox.store().clone());
         let parked =
             ParkedSource::new(Arc::clone(&store), self.consumer.name(), Arc::clone(&wake), self.clock);
-        let lanes = Lanes::new(self.settings.workers, bounds);
+        let lanes = WorkerQueues::new(self.settings.workers, bounds);
         let progress = Progress::default();
         self.observer.started(progress.clone());
         let process = Process {
@@ -174,7 +174,7 @@ where
     }
 }
 
-type Held<Q, S, H> = Lanes<AnyReceipt<<Q as Source>::Receipt, S>, H>;
+type Held<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
 /// The result of a worker task: its worker queue, its report and its duration.
 type Finished = (Option<usize>, Report, Duration);
@@ -201,7 +201,7 @@ where
     S: InboxStore + Parking + 'static,
     C: Interpret<S::Transaction> + 'static,
     D: Destination + 'static,
-    F: RepeatFilter + 'static,
+    F: DuplicateFilter + 'static,
 {
     async fn run(
         mut self,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use consign_core::effect::Attempt;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, PublishMode, Readiness};
 use consign_core::time::Draw;
 use consign_store::effect::InDoubtTable;
 use consign_store::{Backend, Outbox};
@@ -54,7 +54,7 @@ impl Effects {
 }
 
 impl Destination for Effects {
-    async fn publish(&self, _: Lane, Publish { event, route, deadline }: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
         let (options, deadline) = (self.provider.options(), self.clock.instant(deadline));
         let Ok(_turn) = timeout(options.limits.deadline / 3, self.provider.turn()).await else {
             return Outcome::Refused {

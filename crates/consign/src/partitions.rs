@@ -102,7 +102,7 @@ mod tests {
 
     use consign_core::lease::Publish;
     use consign_core::outcome::Outcome;
-    use consign_core::ports::Lane;
+    use consign_core::ports::PublishMode;
     use tokio::sync::watch;
 
     use super::*;
@@ -146,7 +146,7 @@ mod tests {
     }
 
     impl Destination for Broker {
-        async fn publish(&self, _lane: Lane, _publish: Publish) -> Outcome {
+        async fn publish(&self, _lane: PublishMode, _publish: Publish) -> Outcome {
             unreachable!("renewing partitions never publishes")
         }
 

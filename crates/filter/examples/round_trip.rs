@@ -6,7 +6,7 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use consign_core::filter::{Hint, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::operation::{Compared, Comparison, Operation};
 use consign_core::value::Value;
 use consign_filter::{FilterOptions, RedisFilter};

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use consign_core::filter::{Hint, RepeatFilter, digest};
+use consign_core::filter::{DuplicateFilter, Hint, digest};
 use consign_core::operation::{Comparison, Operation};
 use consign_core::time::Monotonic;
 use redis::{FromRedisValue, Pipeline};
@@ -15,7 +15,7 @@ use crate::link::{Failure, Link};
 use crate::options::{FilterError, FilterOptions};
 use crate::totals::{FilterTotals, Tally};
 
-/// A [`RepeatFilter`] on Redis. Clones share the connection, the circuit breaker and the totals.
+/// A [`DuplicateFilter`] on Redis. Clones share the connection, the circuit breaker and the totals.
 #[derive(Clone)]
 pub struct RedisFilter {
     shared: Arc<SharedParts>,
@@ -49,7 +49,7 @@ impl RedisFilter {
     }
 }
 
-impl RepeatFilter for RedisFilter {
+impl DuplicateFilter for RedisFilter {
     async fn hints(&self, operations: &[&Operation]) -> Vec<Hint> {
         let shared = &*self.shared;
         let mut commands = Pipeline::with_capacity(1);

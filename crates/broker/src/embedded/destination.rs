@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, PublishMode, Readiness};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
@@ -28,7 +28,7 @@ impl EmbeddedDestination {
 
 impl Destination for EmbeddedDestination {
     /// Both publish modes work the same way, because a rejected message rolls back only its own statement.
-    async fn publish(&self, _lane: Lane, publish: Publish) -> Outcome {
+    async fn publish(&self, _lane: PublishMode, publish: Publish) -> Outcome {
         let deadline = self.origin + publish.deadline.since_origin();
         if deadline <= Instant::now() {
             return refused("the publish deadline has already passed");

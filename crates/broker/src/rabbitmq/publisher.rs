@@ -8,7 +8,7 @@ use std::time::Duration;
 use consign_amqp::{ConnectOptions, Connection, Publication, Publisher};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, PublishMode, Readiness};
 use consign_failpoint as failpoint;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
@@ -156,8 +156,8 @@ fn open(publisher: Option<&Publisher>) -> Option<Publisher> {
 }
 
 impl Destination for RabbitMqDestination {
-    async fn publish(&self, lane: Lane, mut publish: Publish) -> Outcome {
-        if lane == Lane::Quarantine {
+    async fn publish(&self, lane: PublishMode, mut publish: Publish) -> Outcome {
+        if lane == PublishMode::Quarantine {
             // A quarantined event was in flight when a channel closed, so the broker may already have it.
             Arc::make_mut(&mut publish.event).mark_repeat();
         }
@@ -167,8 +167,8 @@ impl Destination for RabbitMqDestination {
             Err(rejected) => return rejected,
         };
         match lane {
-            Lane::Window => self.publish_in_window(publication, deadline).await,
-            Lane::Quarantine => self.quarantine.publish(publication, deadline).await,
+            PublishMode::Window => self.publish_in_window(publication, deadline).await,
+            PublishMode::Quarantine => self.quarantine.publish(publication, deadline).await,
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, PublishMode, Readiness};
 use consign_failpoint as failpoint;
 use consign_rocketmq::{Kind, Message, Options, Producer, StartError};
 use tokio::sync::Semaphore;
@@ -166,7 +166,7 @@ impl RocketMqDestination {
 }
 
 impl Destination for RocketMqDestination {
-    async fn publish(&self, lane: Lane, publish: Publish) -> Outcome {
+    async fn publish(&self, lane: PublishMode, publish: Publish) -> Outcome {
         let deadline = self.origin + publish.deadline.since_origin();
         let message = match self.mapping.message(&publish.event, publish.route.key) {
             Ok(message) => message,
@@ -183,8 +183,8 @@ impl Destination for RocketMqDestination {
                 let group = group.clone();
                 self.publish_in_order(&group, message, deadline).await
             }
-            (Kind::Normal, Lane::Window) => self.batches.publish(message, deadline).await,
-            (Kind::Normal, Lane::Quarantine) | (Kind::Delay { .. }, _) => {
+            (Kind::Normal, PublishMode::Window) => self.batches.publish(message, deadline).await,
+            (Kind::Normal, PublishMode::Quarantine) | (Kind::Delay { .. }, _) => {
                 self.publish_alone(message, deadline).await
             }
         }

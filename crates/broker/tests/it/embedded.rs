@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use consign_broker::embedded::{EmbeddedSource, Look, Queue, QueueCounts, SourceOptions, look_for};
 use consign_core::outcome::{Outcome, Proof};
-use consign_core::ports::{Destination, Lane, Readiness, Source};
+use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 use sqlx::ConnectOptions;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
 use tokio::sync::watch;
@@ -57,7 +57,9 @@ impl Fixture {
 
 async fn publish_to(queue: &Queue, origin: Instant, id: impl Into<String>, key: &str) -> Outcome {
     let destination = queue.destination(origin, "test");
-    destination.publish(Lane::Window, publish(event(id, "{\"amount\":5}"), key, origin, PATIENCE)).await
+    destination
+        .publish(PublishMode::Window, publish(event(id, "{\"amount\":5}"), key, origin, PATIENCE))
+        .await
 }
 
 fn source(queue: &Queue, name: &str, prefetch: u16, lease: Duration) -> EmbeddedSource {
@@ -119,7 +121,7 @@ async fn a_delivery_carries_id_type_headers_and_the_payload_unchanged() {
     let payload: Vec<u8> = (0..=255).collect();
     let destination = fixture.queue.destination(fixture.origin, "test");
     let publish = publish(event("e-1", payload.clone()), "order.paid", fixture.origin, PATIENCE);
-    assert!(confirmed(&destination.publish(Lane::Quarantine, publish).await));
+    assert!(confirmed(&destination.publish(PublishMode::Quarantine, publish).await));
 
     let message = next(&mut source).await.message;
 
@@ -273,7 +275,7 @@ async fn a_publish_that_times_out_on_a_locked_file_fails_and_stores_nothing() {
     run(&mut other_connection, "BEGIN IMMEDIATE").await;
     let late = publish(event("e-1", "{}"), "order.paid", fixture.origin, Duration::from_millis(200));
 
-    let outcome = within("the outcome", destination.publish(Lane::Window, late)).await;
+    let outcome = within("the outcome", destination.publish(PublishMode::Window, late)).await;
     run(&mut other_connection, "ROLLBACK").await;
 
     assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");

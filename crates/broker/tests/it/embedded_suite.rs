@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign_broker::embedded::{EmbeddedDestination, EmbeddedSource, Queue, SourceOptions};
 use consign_conformance::broker::{BrokerCapabilities, BrokerFixture};
 use consign_conformance::proxy::Proxy;
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, PublishMode, Readiness};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 use sqlx::ConnectOptions;
@@ -93,7 +93,7 @@ impl BrokerFixture for EmbeddedFixture {
     async fn restart(&self) {
         self.run_externally("ALTER TABLE consign_queue_message RENAME TO hidden").await;
         let failing = publish(event("restart", "{}"), "bound", self.origin, PATIENCE);
-        let _ = self.destination.publish(Lane::Window, failing).await;
+        let _ = self.destination.publish(PublishMode::Window, failing).await;
         let down = within("the failure", self.destination.readiness_after(&Readiness::Accepting)).await;
         self.run_externally(UNHIDE).await;
         let up = within("the restart", self.destination.readiness_after(&down)).await;

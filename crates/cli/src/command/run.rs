@@ -192,7 +192,7 @@ async fn serve(
             shutdown.clone(),
         ));
         let (watched, outbox, stop) = (Arc::clone(&store), name.clone(), shutdown.clone());
-        keepers.spawn(async move { faults::tell(&outbox, || watched.faults(), stop).await });
+        keepers.spawn(async move { faults::report(&outbox, || watched.faults(), stop).await });
         let (store, destinations) = measured(&dashboard.registry, &name, store, &destinations);
         let runtime = RelayRuntime {
             name: name.clone(),

@@ -1,6 +1,6 @@
 //! Opens the configured duplicate filter.
 
-use consign_core::filter::{Hint, NoFilter, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint, NoFilter};
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
 
@@ -32,7 +32,7 @@ impl AnyFilter {
     }
 }
 
-impl RepeatFilter for AnyFilter {
+impl DuplicateFilter for AnyFilter {
     async fn hints(&self, operations: &[&Operation]) -> Vec<Hint> {
         match self {
             Self::None(filter) => filter.hints(operations).await,

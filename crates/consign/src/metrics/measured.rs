@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use consign_core::lease::{Claim, ClaimRequest, Publish};
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Claimed, Destination, Lane, OutboxStore, Readiness, StoreError};
+use consign_core::ports::{Claimed, Destination, OutboxStore, PublishMode, Readiness, StoreError};
 use consign_core::route::DestinationName;
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
@@ -169,7 +169,7 @@ impl<D> MeasuredDestination<D> {
 }
 
 impl<D: Destination> Destination for MeasuredDestination<D> {
-    async fn publish(&self, lane: Lane, publish: Publish) -> Outcome {
+    async fn publish(&self, lane: PublishMode, publish: Publish) -> Outcome {
         let created = publish.event.created_at_micros;
         let mut in_flight = InFlight::start(self, &publish);
         let outcome = self.destination.publish(lane, publish).await;

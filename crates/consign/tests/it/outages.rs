@@ -10,7 +10,7 @@ use consign_conformance::proxy::Cut;
 use consign_conformance::waiting::eventually;
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane, Readiness, Source};
+use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_testkit::mysql::Server;
 
@@ -89,7 +89,7 @@ async fn a_store_outage_of_any_length_counts_as_one_delivery() {
 struct Refusing;
 
 impl Destination for Refusing {
-    async fn publish(&self, _: Lane, _: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, _: Publish) -> Outcome {
         Outcome::Rejected { reason: "too many headers".into() }
     }
 

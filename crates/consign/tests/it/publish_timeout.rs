@@ -13,7 +13,7 @@ use consign::wakeup::Wakeup;
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::lease::{ClaimRequest, Publish};
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Claimed, Destination, Lane, OutboxStore, Readiness, StoreError};
+use consign_core::ports::{Claimed, Destination, OutboxStore, PublishMode, Readiness, StoreError};
 use consign_core::relay::RelaySettings;
 use consign_core::route::{DestinationName, RouteTable};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
@@ -59,7 +59,7 @@ impl OutboxStore for OneRow {
 struct Unresponsive;
 
 impl Destination for Unresponsive {
-    async fn publish(&self, _: Lane, _: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, _: Publish) -> Outcome {
         std::future::pending().await
     }
 

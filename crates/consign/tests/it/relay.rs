@@ -12,7 +12,7 @@ use consign::shutdown::{ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
 use consign_core::lease::{ClaimRequest, Publish};
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Claimed, Destination, Lane, OutboxStore, Readiness, StoreError};
+use consign_core::ports::{Claimed, Destination, OutboxStore, PublishMode, Readiness, StoreError};
 use consign_core::relay::{RelaySettings, Totals};
 use consign_core::route::{DestinationName, RouteTable};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
@@ -45,7 +45,7 @@ impl OutboxStore for Empty {
 struct Ready;
 
 impl Destination for Ready {
-    async fn publish(&self, _: Lane, _: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, _: Publish) -> Outcome {
         unreachable!("nothing was claimed")
     }
 

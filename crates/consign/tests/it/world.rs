@@ -19,7 +19,7 @@ use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
 use consign_core::ports::Parking;
-use consign_core::ports::{Destination, InboxStore, InboxTransaction, Lane, Source};
+use consign_core::ports::{Destination, InboxStore, InboxTransaction, PublishMode, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping};
@@ -202,8 +202,9 @@ impl World {
         };
         let route = Route { destination: DestinationName::new("points"), key: "OrderPaid".into() };
         let deadline = clock.now().plus(LONG);
-        let outcome =
-            destination.publish(Lane::Window, Publish { event: Arc::new(event), route, deadline }).await;
+        let outcome = destination
+            .publish(PublishMode::Window, Publish { event: Arc::new(event), route, deadline })
+            .await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::filter::{Hint, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
 use consign_testkit::proxy::{Cut, Direction, Flow, Proxy};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::filter::{Hint, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::operation::{Compared, Comparison, Operation};
 use consign_core::value::Value;
 use consign_filter::{FilterOptions, RedisFilter};

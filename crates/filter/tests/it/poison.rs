@@ -1,6 +1,6 @@
 //! Unexpected values in Redis can cause wrong hints, but never errors.
 
-use consign_core::filter::{Hint, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint};
 use consign_filter::{FilterTotals, RedisFilter};
 use redis::Cmd;
 

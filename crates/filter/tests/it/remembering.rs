@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use consign_core::filter::{Hint, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::operation::{Comparison, EarlierComparison, Operation};
 use consign_filter::{FilterOptions, FilterTotals, RedisFilter};
 

@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use consign_core::leader::{Leader, Taking};
 use consign_core::lease::ClaimRequest;
-use consign_core::owner::{Owner, Taking};
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
 use consign_core::time::Monotonic;
@@ -41,7 +41,7 @@ struct Shared {
     relay: String,
     lease: Duration,
     origin: Instant,
-    leader: Mutex<Owner>,
+    leader: Mutex<Leader>,
     table: Mutex<Option<Arc<Table>>>,
     /// Locked for the whole of each claim, so that no claim is running once the leader starts to resign.
     turn: tokio::sync::Mutex<Turn>,
@@ -75,7 +75,7 @@ impl<D: Backend> Outbox<D> {
             relay,
             lease,
             origin: Instant::now(),
-            leader: Owner::new(held_max).into(),
+            leader: Leader::new(held_max).into(),
             table: Mutex::default(),
             turn: Turn::default().into(),
             standing_by: false.into(),
@@ -97,7 +97,7 @@ impl Shared {
         Monotonic::new(self.origin.elapsed())
     }
 
-    fn leader(&self) -> MutexGuard<'_, Owner> {
+    fn leader(&self) -> MutexGuard<'_, Leader> {
         self.leader.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

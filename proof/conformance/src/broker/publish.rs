@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::event::Event;
 use consign_core::outcome::Outcome;
-use consign_core::ports::Lane;
+use consign_core::ports::PublishMode;
 use tokio::task::JoinSet;
 
 use super::traffic::{
@@ -39,9 +39,11 @@ pub async fn a_publish_is_confirmed_and_delivered_once_unchanged<F: BrokerFixtur
 pub async fn both_publish_modes_confirm<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
-    for (id, lane) in
-        [("window", Lane::Window), ("quarantine", Lane::Quarantine), ("again", Lane::Quarantine)]
-    {
+    for (id, lane) in [
+        ("window", PublishMode::Window),
+        ("quarantine", PublishMode::Quarantine),
+        ("again", PublishMode::Quarantine),
+    ] {
         let outcome = publish_on(&fixture, lane, event(id, "{}"), fixture.bound_route(), PUBLISH_WAIT).await;
         assert_confirmed(&outcome);
     }
@@ -53,7 +55,7 @@ pub async fn both_publish_modes_confirm<F: BrokerFixture>(kind: F::Kind) {
 pub async fn a_message_without_a_route_is_unroutable<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
-    for lane in [Lane::Window, Lane::Quarantine] {
+    for lane in [PublishMode::Window, PublishMode::Quarantine] {
         let outcome =
             publish_on(&fixture, lane, event("lost", "{}"), fixture.unbound_route(), PUBLISH_WAIT).await;
 

@@ -12,8 +12,8 @@ use consign_core::lease::Publish;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
-    Advance, CommitError, DeadDelivery, Destination, InboxStore, InboxTransaction, Lane, Mark, Readiness,
-    Source, StoreError,
+    Advance, CommitError, DeadDelivery, Destination, InboxStore, InboxTransaction, Mark, PublishMode,
+    Readiness, Source, StoreError,
 };
 use consign_core::route::Route;
 use consign_core::value::Value;
@@ -55,13 +55,13 @@ pub(crate) async fn publish_by<F: BrokerFixture>(
     route: Route,
     wait: Duration,
 ) -> Outcome {
-    publish_on(fixture, Lane::Window, event, route, wait).await
+    publish_on(fixture, PublishMode::Window, event, route, wait).await
 }
 
 /// Publishes in the given publish mode.
 pub(crate) async fn publish_on<F: BrokerFixture>(
     fixture: &F,
-    lane: Lane,
+    lane: PublishMode,
     event: Event,
     route: Route,
     wait: Duration,

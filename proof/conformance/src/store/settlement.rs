@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_core::lease::{Claim, PublishLimits};
 use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof};
-use consign_core::ports::{Claimed, Lane, Readiness};
+use consign_core::ports::{Claimed, PublishMode, Readiness};
 use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
@@ -59,10 +59,10 @@ fn nack() -> Outcome {
 
 /// Returns true if the relay publishes the claim alone, as a suspected poison message.
 pub fn is_suspected(claim: Claim) -> bool {
-    settled(claim, nack(), RetryPolicy::default()).1 == Some(Lane::Quarantine)
+    settled(claim, nack(), RetryPolicy::default()).1 == Some(PublishMode::Quarantine)
 }
 
-fn settled(claim: Claim, outcome: Outcome, retry: RetryPolicy) -> (Settlement, Option<Lane>) {
+fn settled(claim: Claim, outcome: Outcome, retry: RetryPolicy) -> (Settlement, Option<PublishMode>) {
     run_engine(claim, Readiness::Accepting, outcome, retry)
 }
 
@@ -72,7 +72,7 @@ fn run_engine(
     readiness: Readiness,
     outcome: Outcome,
     retry: RetryPolicy,
-) -> (Settlement, Option<Lane>) {
+) -> (Settlement, Option<PublishMode>) {
     let now = Monotonic::default();
     let name = DestinationName::new("suite");
     let key = Template::parse("suite").expect("a template without placeholders");

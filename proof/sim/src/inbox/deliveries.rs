@@ -7,7 +7,7 @@ use std::time::Duration;
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, PublishMode, Readiness};
 
 use crate::broker::{confirmed, refused, returned, timed_out};
 use crate::options::Fault;
@@ -224,7 +224,7 @@ impl Receipt for SimReceipt {
 pub struct SimDeadLetters(pub Shared);
 
 impl Destination for SimDeadLetters {
-    async fn publish(&self, _: Lane, publish: Publish) -> Outcome {
+    async fn publish(&self, _: PublishMode, publish: Publish) -> Outcome {
         self.0.trip().await;
         let outcome = {
             let mut state = self.0.state();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consign_core::consumer::{News, Surroundings};
-use consign_core::filter::{Hint, RepeatFilter};
+use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::inbox::{ProcessError, Processed};
 use consign_core::operation::Operation;
 use consign_core::ports::ParkReason;
@@ -173,7 +173,7 @@ pub struct SimFilter {
     pub present: bool,
 }
 
-impl RepeatFilter for SimFilter {
+impl DuplicateFilter for SimFilter {
     async fn hints(&self, operations: &[&Operation]) -> Vec<Hint> {
         if !self.present {
             return vec![Hint::Unknown; operations.len()];

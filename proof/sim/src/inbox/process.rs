@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::consumer::{AnyReceipt, Batch, Bounds, DeadLetters, Lanes, Report, Wait, Worker};
+use consign_core::consumer::{AnyReceipt, Batch, Bounds, DeadLetters, Report, Wait, Worker, WorkerQueues};
 use consign_core::declared::DeclaredChange;
 use consign_core::delivery::Delivery;
 use consign_core::inbox::{Inbox, Unit};
@@ -45,7 +45,7 @@ pub(super) struct Task {
 
 pub(super) struct Process {
     worker: Option<Arc<SimWorker>>,
-    lanes: Lanes<AnyReceiptHere, DeclaredChange>,
+    lanes: WorkerQueues<AnyReceiptHere, DeclaredChange>,
     /// Parked deliveries that are leased but not started, each with the end of its lease.
     ready: VecDeque<(ParkedDelivery, Monotonic)>,
     polling: bool,
@@ -72,7 +72,7 @@ impl Process {
     pub(super) fn new(workers: usize, bounds: Bounds) -> Self {
         Self {
             worker: None,
-            lanes: Lanes::new(workers, bounds),
+            lanes: WorkerQueues::new(workers, bounds),
             ready: VecDeque::new(),
             polling: false,
             poll_at: Monotonic::default(),

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use consign_core::leader::{Held, Leader, Taken, Taking};
 use consign_core::lease::ClaimRequest;
-use consign_core::owner::{Held, Owner, Taken, Taking};
 use consign_core::settle::{Settlement, Transition};
 use consign_core::time::Monotonic;
 
@@ -22,7 +22,7 @@ pub enum Claimer {
     /// A relay of a release without exclusive mode, which ignores the leader's lease.
     Old,
     /// A leader, with the token of its lease on the outbox.
-    Owner(u128),
+    Leader(u128),
 }
 
 impl Claimer {
@@ -64,7 +64,7 @@ impl SimStore {
     }
 
     /// Returns true if a relay other than the leader holds an unexpired claim.
-    pub fn has_competing_claims(&self, now: Monotonic, owner: &Owner) -> bool {
+    pub fn has_competing_claims(&self, now: Monotonic, owner: &Leader) -> bool {
         let (now, own) = (self.clock(now), owner.claims());
         let lasting = self.rows.iter().filter(|row| row.status == Status::Sending && now < row.locked_until);
         lasting.filter_map(|row| row.token).any(|token| !own.contains(&token))
@@ -75,7 +75,7 @@ impl SimStore {
         &mut self,
         log: &mut RunLog,
         request: &ClaimRequest,
-        owner: &mut Owner,
+        owner: &mut Leader,
         leader_token: u128,
     ) -> Option<Taken> {
         let (now, token, by) = (self.clock(log.now), request.token().bits(), Claimer::Owner(leader_token));

@@ -1,7 +1,7 @@
 //! Invariants that involve several components. The store checks the invariants of single rows.
 
 use consign_core::lease::Publish;
-use consign_core::ports::Lane;
+use consign_core::ports::PublishMode;
 use consign_core::relay::{DeadHead, Order};
 use consign_core::settle::{Settlement, Transition};
 
@@ -18,7 +18,12 @@ use super::{World, relay};
 impl World {
     /// Checks I7 and the publish limits: the relay holds a valid lease, the window has capacity, and a
     /// suspected poison message is published alone. Returns the lease token.
-    pub(super) fn check_publish(&mut self, relay: usize, lane: Lane, publish: &Publish) -> Option<u128> {
+    pub(super) fn check_publish(
+        &mut self,
+        relay: usize,
+        lane: PublishMode,
+        publish: &Publish,
+    ) -> Option<u128> {
         let now = self.log.now;
         let number = number(&publish.event.id);
         let margin = self.slots[relay].settings.publish.margin;
@@ -58,7 +63,7 @@ impl World {
     }
 
     /// Checks the limits on other publishes that are in flight at the same time.
-    fn check_concurrency(&mut self, relay: usize, lane: Lane, publish: &Publish) {
+    fn check_concurrency(&mut self, relay: usize, lane: PublishMode, publish: &Publish) {
         let slot = &self.slots[relay];
         let settings = &slot.settings;
         let number = number(&publish.event.id);
@@ -71,12 +76,12 @@ impl World {
         // A probe whose channel closed has ended, even if the relay is notified later. Quarantined messages
         // from a closed channel do not wait for a probe.
         let probing = beside().any(|flight| flight.probe && flight.edition == 0);
-        let second = slot.view[destination].open && lane == Lane::Window && probing;
+        let second = slot.view[destination].open && lane == PublishMode::Window && probing;
         require!(self.log, "B9", row, !second, "two concurrent probes of an open circuit");
         let draining = slot.drain_ends.is_some();
         require!(self.log, "B8", row, !draining, "published by a relay that was asked to stop");
         match lane {
-            Lane::Window => {
+            PublishMode::Window => {
                 // The window may be exceeded by one probe if it was full when the circuit opened. A second
                 // probe may join an unanswered one if the destination became available in between.
                 let flights = beside().filter(|flight| flight.lane == lane && !flight.former).count();
@@ -94,8 +99,8 @@ impl World {
                 require!(self.log, "B7", row, allowed, "window exceeded: {bytes} bytes in flight");
                 require!(self.log, "I15", row, !suspect, "a suspected poison message shares a channel");
             }
-            Lane::Quarantine => {
-                let single = beside().all(|flight| flight.lane == Lane::Window);
+            PublishMode::Quarantine => {
+                let single = beside().all(|flight| flight.lane == PublishMode::Window);
                 require!(self.log, "I15", row, single, "two quarantined messages are in flight together");
             }
         }

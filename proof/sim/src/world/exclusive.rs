@@ -1,9 +1,9 @@
-//! Relays in exclusive mode. Mirrors `store/src/outbox/exclusive.rs` and uses the production [`Owner`].
+//! Relays in exclusive mode. Mirrors `store/src/outbox/exclusive.rs` and uses the production [`Leader`].
 
 use std::time::Duration;
 
+use consign_core::leader::{Held, Leader, Taking};
 use consign_core::lease::ClaimRequest;
-use consign_core::owner::{Held, Owner, Taking};
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::Input;
 use consign_core::settle::{SettleBatch, Settled, Settlement};
@@ -28,7 +28,7 @@ enum Kind {
 /// The state that a relay in exclusive mode keeps in addition to its engine.
 #[derive(Debug)]
 pub(super) struct LeaderState {
-    owner: Owner,
+    owner: Leader,
     /// For the claim reply in transit, the leader token and the rows that were taken.
     taken: Option<(u128, Vec<(String, Held)>)>,
     /// Whether the pending settle contains rows that were read without a claim.
@@ -37,7 +37,7 @@ pub(super) struct LeaderState {
 
 impl LeaderState {
     pub fn new(held_max: usize) -> Self {
-        Self { owner: Owner::new(held_max), taken: None, settles_read: false }
+        Self { owner: Leader::new(held_max), taken: None, settles_read: false }
     }
 
     /// Returns the leader token while the lease on the outbox is valid.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ptr::from_ref;
 
 use consign_core::lease::PublishId;
-use consign_core::ports::{Lane, Readiness, StoreError};
+use consign_core::ports::{PublishMode, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings, Report};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::time::Monotonic;
@@ -29,7 +29,7 @@ pub(super) struct Flight {
     pub row: usize,
     pub token: u128,
     pub destination: usize,
-    pub lane: Lane,
+    pub lane: PublishMode,
     pub weight: usize,
     /// Whether this publish overlapped with another one to the same destination.
     pub overlapped: bool,

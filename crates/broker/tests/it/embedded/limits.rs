@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use consign_core::ports::{Destination, Lane, Source};
+use consign_core::ports::{Destination, PublishMode, Source};
 
 use super::{Fixture, LEASE, confirmed, source};
 use crate::events::{PATIENCE, ack, event, next, publish};
@@ -29,7 +29,7 @@ async fn claiming_pauses_at_the_limit_of_unacknowledged_bytes() {
     for number in 0..6 {
         let long = event(format!("e-{number}"), vec![b'x'; MIB]);
         let long = publish(long, "order.paid", fixture.origin, PATIENCE);
-        assert!(confirmed(&destination.publish(Lane::Window, long).await));
+        assert!(confirmed(&destination.publish(PublishMode::Window, long).await));
     }
     let mut source = source(&fixture.queue, "points", 200, LEASE).holding(5 * MIB / 2);
 

@@ -6,7 +6,7 @@ use consign_amqp::{FieldTable, FieldValue, Properties};
 use consign_broker::rabbitmq::RabbitMqSource;
 use consign_conformance::proxy::Cut;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Lane, Source};
+use consign_core::ports::{PublishMode, Source};
 use tokio::time::Instant;
 
 use super::fixture::{Fixture, Server};
@@ -52,7 +52,7 @@ async fn limited(server: Server, limit: Option<i64>) -> (Fixture, Fixture) {
 
 async fn publish_event(fixture: &Fixture, id: &str) {
     let destination = fixture.destination().await;
-    let outcome = fixture.publish(&destination, Lane::Window, event(id, "{}"), "bound").await;
+    let outcome = fixture.publish(&destination, PublishMode::Window, event(id, "{}"), "bound").await;
     assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
 }
 
@@ -202,7 +202,7 @@ async fn acks_just_before_close_survive_the_requeue_of_many_prefetched_messages(
         let destination = fixture.destination().await;
         for number in 0..150 {
             let event = event(format!("e-{number}"), "{}");
-            let _ = fixture.publish(&destination, Lane::Window, event, "bound").await;
+            let _ = fixture.publish(&destination, PublishMode::Window, event, "bound").await;
         }
         let published = fixture.ready().await;
 
@@ -245,7 +245,7 @@ async fn a_deleted_queue_is_consumed_again_once_it_is_recreated() {
         fixture.side.exchange_declare(&fixture.exchange, &exchange).await.unwrap();
         fixture.bind("bound").await;
         let destination = fixture.destination().await;
-        let _ = fixture.publish(&destination, Lane::Window, event("after", "{}"), "bound").await;
+        let _ = fixture.publish(&destination, PublishMode::Window, event("after", "{}"), "bound").await;
 
         assert_eq!(next(&mut source).await.message.id.as_deref(), Some("after"));
     }
@@ -288,7 +288,7 @@ async fn a_stream_is_not_consumed() {
         let publishing = async {
             for number in 0..10 {
                 let _ = fixture
-                    .publish(&destination, Lane::Window, event(number.to_string(), "{}"), "bound")
+                    .publish(&destination, PublishMode::Window, event(number.to_string(), "{}"), "bound")
                     .await;
             }
         };

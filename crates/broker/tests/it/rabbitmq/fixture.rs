@@ -12,7 +12,7 @@ use consign_conformance::proxy::Proxy;
 use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane};
+use consign_core::ports::{Destination, PublishMode};
 pub use consign_testkit::random::unique;
 use consign_testkit::servers::{environment, parsed, proxied};
 use tokio::time::Instant;
@@ -132,7 +132,7 @@ impl Fixture {
     pub async fn publish(
         &self,
         destination: &RabbitMqDestination,
-        lane: Lane,
+        lane: PublishMode,
         event: Event,
         key: &str,
     ) -> Outcome {

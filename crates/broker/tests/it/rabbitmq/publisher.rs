@@ -9,7 +9,7 @@ use consign_broker::rabbitmq::{DestinationOptions, RabbitMqDestination};
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use consign_core::event::Event;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
-use consign_core::ports::{Destination, Lane, Readiness};
+use consign_core::ports::{Destination, PublishMode, Readiness};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -31,7 +31,7 @@ async fn publish_all(
         let destination = Arc::clone(destination);
         let id = event.id.as_str().to_owned();
         let publish = publish(event, key, fixture.origin, PUBLISH_WAIT);
-        flights.spawn(async move { (id, destination.publish(Lane::Window, publish).await) });
+        flights.spawn(async move { (id, destination.publish(PublishMode::Window, publish).await) });
     }
     within("all outcomes", flights.join_all()).await
 }
@@ -63,7 +63,7 @@ async fn an_exchange_without_a_queue_is_unroutable_in_both_publish_modes() {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
 
-        for lane in [Lane::Window, Lane::Quarantine] {
+        for lane in [PublishMode::Window, PublishMode::Quarantine] {
             let outcome = fixture.publish(&destination, lane, event("e-1", "{}"), "unbound").await;
 
             assert!(
@@ -81,7 +81,8 @@ async fn classic_quorum_and_stream_queues_confirm() {
             let fixture = Fixture::new(server, kind).await;
             let destination = fixture.destination().await;
 
-            let outcome = fixture.publish(&destination, Lane::Window, event("e-1", "{}"), "bound").await;
+            let outcome =
+                fixture.publish(&destination, PublishMode::Window, event("e-1", "{}"), "bound").await;
 
             assert!(confirmed(&outcome), "{server:?} {kind}: {outcome:?}");
         }
@@ -96,7 +97,7 @@ async fn two_window_channels_confirm_under_their_own_numbers() {
     let mut numbers = HashSet::new();
 
     for id in ["a", "b"] {
-        match fixture.publish(&destination, Lane::Window, event(id, "{}"), "bound").await {
+        match fixture.publish(&destination, PublishMode::Window, event(id, "{}"), "bound").await {
             Outcome::Confirmed(Proof::PublisherConfirm { channel, .. }) => numbers.insert(channel.number),
             other => panic!("{other:?}"),
         };
@@ -139,7 +140,9 @@ async fn an_oversized_message_is_isolated_and_the_other_messages_are_confirmed()
             // outcomes.
             Outcome::Unknown(UnknownReason::ChannelClosed(_)) | Outcome::Refused { .. } => {
                 suspects += 1;
-                fixture.publish(&destination, Lane::Quarantine, event(id, payload(number)), "bound").await
+                fixture
+                    .publish(&destination, PublishMode::Quarantine, event(id, payload(number)), "bound")
+                    .await
             }
             other => other,
         };
@@ -162,11 +165,11 @@ async fn a_message_over_the_brokers_default_size_is_rejected_unsent() {
     let destination = fixture.destination().await;
     let large = event("large", vec![b'x'; 16 * 1024 * 1024 + 1]);
 
-    let outcome = fixture.publish(&destination, Lane::Window, large, "bound").await;
+    let outcome = fixture.publish(&destination, PublishMode::Window, large, "bound").await;
 
     let Outcome::Rejected { reason } = outcome else { panic!("{outcome:?}") };
     assert!(reason.contains("16777217 bytes") && reason.contains("16777216"), "{reason}");
-    let next = fixture.publish(&destination, Lane::Window, event("next", "{}"), "bound").await;
+    let next = fixture.publish(&destination, PublishMode::Window, event("next", "{}"), "bound").await;
     assert!(confirmed(&next), "the channel must stay open: {next:?}");
 }
 
@@ -181,7 +184,7 @@ async fn a_publish_to_a_full_queue_fails() {
         let fixture = Fixture::with(server, arguments).await;
         let destination = fixture.destination().await;
 
-        let outcome = fixture.publish(&destination, Lane::Window, event("e-1", "{}"), "bound").await;
+        let outcome = fixture.publish(&destination, PublishMode::Window, event("e-1", "{}"), "bound").await;
 
         assert!(
             matches!(&outcome, Outcome::Refused { reason, .. } if reason.contains("nack")),
@@ -204,7 +207,7 @@ async fn a_nack_does_not_mean_that_no_queue_took_the_message() {
         fixture.side.queue_bind(&other.queue, &fixture.exchange, "bound", &FieldTable::new()).await.unwrap();
         let destination = fixture.destination().await;
 
-        let outcome = fixture.publish(&destination, Lane::Window, event("e-1", "{}"), "bound").await;
+        let outcome = fixture.publish(&destination, PublishMode::Window, event("e-1", "{}"), "bound").await;
 
         assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
         eventually("the message in the other queue", || async { other.ready().await == 1 }).await;
@@ -223,8 +226,8 @@ async fn a_missing_exchange_is_reported_in_quarantine_and_affects_no_other_desti
 
         let several = (0..20).map(|number| (event(number.to_string(), "{}"), "bound"));
         let outcomes = publish_all(&fixture, &absent, several).await;
-        let alone = fixture.publish(&absent, Lane::Quarantine, event("alone", "{}"), "bound").await;
-        let beside = fixture.publish(&healthy, Lane::Window, event("beside", "{}"), "bound").await;
+        let alone = fixture.publish(&absent, PublishMode::Quarantine, event("alone", "{}"), "bound").await;
+        let beside = fixture.publish(&healthy, PublishMode::Window, event("beside", "{}"), "bound").await;
 
         assert!(outcomes.iter().all(|(_, outcome)| !confirmed(outcome)));
         assert!(
@@ -245,7 +248,7 @@ async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
         let options = DestinationOptions { exchange: unique("late"), ..fixture.destination_options() };
         let late = options.exchange.clone();
         let destination = fixture.destination_with(options).await;
-        let lost = fixture.publish(&destination, Lane::Window, event("early", "{}"), "bound").await;
+        let lost = fixture.publish(&destination, PublishMode::Window, event("early", "{}"), "bound").await;
 
         let declaration = consign_amqp::ExchangeDeclaration {
             auto_delete: true,
@@ -253,7 +256,7 @@ async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
         };
         fixture.side.exchange_declare(&late, &declaration).await.unwrap();
         fixture.side.queue_bind(&fixture.queue, &late, "bound", &FieldTable::new()).await.unwrap();
-        let taken = fixture.publish(&destination, Lane::Window, event("early", "{}"), "bound").await;
+        let taken = fixture.publish(&destination, PublishMode::Window, event("early", "{}"), "bound").await;
 
         assert!(
             matches!(lost, Outcome::Unroutable { code: 404, .. }),
@@ -269,12 +272,12 @@ async fn a_new_connection_confirms_under_a_new_incarnation() {
     for server in Server::BOTH {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
-        let first = fixture.publish(&destination, Lane::Window, event("a", "{}"), "bound").await;
+        let first = fixture.publish(&destination, PublishMode::Window, event("a", "{}"), "bound").await;
 
         fixture.proxy.cut(Cut::Reset);
         within("the connection loss", destination.readiness_after(&Readiness::Accepting)).await;
         accepting(&destination).await;
-        let second = fixture.publish(&destination, Lane::Window, event("b", "{}"), "bound").await;
+        let second = fixture.publish(&destination, PublishMode::Window, event("b", "{}"), "bound").await;
 
         match (first, second) {
             (
@@ -295,7 +298,7 @@ async fn the_broker_stores_persistent_messages_with_every_property() {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
         assert!(confirmed(
-            &fixture.publish(&destination, Lane::Window, event("e-1", "{\"a\":1}"), "bound").await
+            &fixture.publish(&destination, PublishMode::Window, event("e-1", "{\"a\":1}"), "bound").await
         ));
 
         let stored = fixture.side.get(&fixture.queue).await.unwrap().expect("the message is there");
@@ -321,10 +324,10 @@ async fn properties_beyond_one_frame_are_rejected_and_the_channel_stays_open() {
     let destination = fixture.destination().await;
     let heavy = Event { headers: vec![("note".into(), "x".repeat(200_000))], ..event("heavy", "{}") };
 
-    let outcome = fixture.publish(&destination, Lane::Window, heavy, "bound").await;
+    let outcome = fixture.publish(&destination, PublishMode::Window, heavy, "bound").await;
 
     assert!(matches!(outcome, Outcome::Rejected { .. }), "{outcome:?}");
-    let next = fixture.publish(&destination, Lane::Window, event("next", "{}"), "bound").await;
+    let next = fixture.publish(&destination, PublishMode::Window, event("next", "{}"), "bound").await;
     assert!(matches!(
         next,
         Outcome::Confirmed(Proof::PublisherConfirm { tag, .. }) if tag.0.get() == 1
@@ -344,7 +347,7 @@ async fn wrong_credentials_make_the_destination_unavailable() {
     else {
         panic!("expected the destination to be unavailable")
     };
-    let outcome = fixture.publish(&destination, Lane::Quarantine, event("e-1", "{}"), "bound").await;
+    let outcome = fixture.publish(&destination, PublishMode::Quarantine, event("e-1", "{}"), "bound").await;
 
     assert!(reason.contains("authentication") && !reason.contains("not-the-password"), "{reason}");
     assert!(matches!(&outcome, Outcome::Refused { .. }), "{outcome:?}");
@@ -370,7 +373,7 @@ async fn publish_rate_through_the_port_with_a_window_of_256() {
             let destination = Arc::clone(&destination);
             let publish =
                 publish(event(number.to_string(), vec![b'x'; 256]), "bound", fixture.origin, PUBLISH_WAIT);
-            flights.spawn(async move { confirmed(&destination.publish(Lane::Window, publish).await) });
+            flights.spawn(async move { confirmed(&destination.publish(PublishMode::Window, publish).await) });
         }
         while let Some(joined) = flights.join_next().await {
             assert!(joined.unwrap());
@@ -389,7 +392,7 @@ async fn a_payload_that_is_not_json_has_the_content_type_of_its_row_or_none() {
     for content_type in [None, Some("application/avro")] {
         let mut event = event("e-1", "\0\u{2}avro");
         event.headers.extend(content_type.map(|value| ("content-type".into(), value.into())));
-        assert!(confirmed(&fixture.publish(&destination, Lane::Window, event, "bound").await));
+        assert!(confirmed(&fixture.publish(&destination, PublishMode::Window, event, "bound").await));
 
         let stored = fixture.side.get(&fixture.queue).await.unwrap().expect("the message is there");
 

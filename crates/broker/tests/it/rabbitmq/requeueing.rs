@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_amqp::{Channel, FieldTable, QueueDeclaration};
 use consign_broker::rabbitmq::{Queue, QueueKind, Topology};
-use consign_core::ports::{Lane, Source};
+use consign_core::ports::{PublishMode, Source};
 
 use super::fixture::errors;
 use super::fixture::{Fixture, Server, unique};
@@ -163,7 +163,9 @@ async fn with_backlog(server: Server, arguments: FieldTable) -> Fixture {
     let fixture = Fixture::with(server, arguments).await;
     let destination = fixture.destination().await;
     for number in 0..10 {
-        let _ = fixture.publish(&destination, Lane::Window, event(number.to_string(), "{}"), "bound").await;
+        let _ = fixture
+            .publish(&destination, PublishMode::Window, event(number.to_string(), "{}"), "bound")
+            .await;
     }
     eventually("the backlog", || async { fixture.ready().await == 10 }).await;
     fixture

@@ -15,7 +15,7 @@ use consign_core::inbox::Failed;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
-    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Lane, Mark, Source, StoreError,
+    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, PublishMode, Source, StoreError,
 };
 use consign_core::value::Value;
 
@@ -89,7 +89,7 @@ impl World {
     }
 
     pub async fn publish(&self, event: Event) {
-        let outcome = self.fixture.publish(&self.destination, Lane::Window, event).await;
+        let outcome = self.fixture.publish(&self.destination, PublishMode::Window, event).await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
     }
 }
@@ -160,7 +160,8 @@ async fn a_source_survives_lost_connections_and_its_receipts_stay_valid() {
     world.fixture.proxy.cut(Cut::Reset);
     ack(held).await.expect("the receipt handle is valid");
     eventually("a publish that is confirmed", || async {
-        let outcome = world.fixture.publish(&world.destination, Lane::Window, event("after", "{}")).await;
+        let outcome =
+            world.fixture.publish(&world.destination, PublishMode::Window, event("after", "{}")).await;
         matches!(outcome, Outcome::Confirmed(_))
     })
     .await;

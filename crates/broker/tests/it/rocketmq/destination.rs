@@ -11,14 +11,14 @@ use consign_broker::rocketmq::{
 use consign_conformance::proxy::{Direction, Flow};
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::outcome::{Outcome, Proof};
-use consign_core::ports::Lane;
+use consign_core::ports::PublishMode;
 use tokio::task::JoinSet;
 
 use super::fixture::Fixture;
 use super::unique;
 use crate::events::{event, eventually};
 
-const LANES: [Lane; 2] = [Lane::Window, Lane::Quarantine];
+const LANES: [PublishMode; 2] = [PublishMode::Window, PublishMode::Quarantine];
 
 fn is_confirmed(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Confirmed(Proof::Stored { .. }))
@@ -33,7 +33,8 @@ async fn publish_all(
     let mut flights = JoinSet::new();
     for (number, event) in events.into_iter().enumerate() {
         let (fixture, destination) = (Arc::clone(fixture), Arc::clone(destination));
-        flights.spawn(async move { (number, fixture.publish(&destination, Lane::Window, event).await) });
+        flights
+            .spawn(async move { (number, fixture.publish(&destination, PublishMode::Window, event).await) });
     }
     let mut outcomes = flights.join_all().await;
     outcomes.sort_by_key(|(number, _)| *number);
@@ -147,7 +148,7 @@ async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
                 let aggregate =
                     Aggregate { kind: Some("order".into()), id: Some(name.clone()), version: None };
                 let sent = Event { aggregate, ..event(format!("{name}/{step:02}"), "{}") };
-                let outcome = fixture.publish(&destination, Lane::Window, sent).await;
+                let outcome = fixture.publish(&destination, PublishMode::Window, sent).await;
                 assert!(is_confirmed(&outcome), "{outcome:?}");
             }
         });
@@ -197,7 +198,7 @@ async fn messages_behind_an_unconfirmed_one_in_their_group_are_not_sent() {
         .collect();
     // Two concurrent publishes can start in either order.
     assert!(order == ["rejected", "refused"] || order == ["rejected", "confirmed"], "{outcomes:?}");
-    let later = fixture.publish(&destination, Lane::Window, event("third", "{}")).await;
+    let later = fixture.publish(&destination, PublishMode::Window, event("third", "{}")).await;
     assert!(is_confirmed(&later), "the group must accept later messages: {later:?}");
 }
 
@@ -210,8 +211,8 @@ async fn a_delayed_message_waits_in_the_broker_and_a_delay_beyond_its_limit_is_u
     let far = MessageType::Delay(Duration::from_hours(20 * 365 * 24));
     let future = fixture.destination_with(with(far)).await;
 
-    let at_once = fixture.publish(&past, Lane::Window, event("at once", "{}")).await;
-    let never = fixture.publish(&future, Lane::Window, event("never", "{}")).await;
+    let at_once = fixture.publish(&past, PublishMode::Window, event("at once", "{}")).await;
+    let never = fixture.publish(&future, PublishMode::Window, event("never", "{}")).await;
 
     assert!(is_confirmed(&at_once), "{at_once:?}");
     assert!(
@@ -229,7 +230,7 @@ async fn an_unresponsive_connection_is_replaced() {
     // The next connection also gets no response at first, so it needs the default timeout.
     options.connect.request_timeout = Options::default().request_timeout;
     let destination = fixture.destination_with(options).await;
-    let publish = |id| fixture.publish(&destination, Lane::Window, event(id, "{}"));
+    let publish = |id| fixture.publish(&destination, PublishMode::Window, event(id, "{}"));
     let before = publish("before").await;
     assert!(is_confirmed(&before), "{before:?}");
     let connections = fixture.proxy.connections();
@@ -258,12 +259,12 @@ async fn the_largest_body_and_the_most_properties_are_accepted() {
     let too_long = Event { headers: headers(1, 16_385), ..event("too long", "{}") };
 
     for sent in [event("large", body.clone()), many, long] {
-        let outcome = fixture.publish(&destination, Lane::Window, sent.clone()).await;
+        let outcome = fixture.publish(&destination, PublishMode::Window, sent.clone()).await;
         assert!(is_confirmed(&outcome), "{}: {outcome:?}", sent.id);
     }
     let larger = event("too large", vec![b'x'; 4 * 1024 * 1024 + 1]);
     for sent in [larger, too_many, too_long] {
-        let outcome = fixture.publish(&destination, Lane::Window, sent.clone()).await;
+        let outcome = fixture.publish(&destination, PublishMode::Window, sent.clone()).await;
         assert!(matches!(outcome, Outcome::Rejected { .. }), "{}: {outcome:?}", sent.id);
     }
     let stored = fixture.stored(3).await;
@@ -279,8 +280,8 @@ async fn an_empty_payload_is_rejected_or_stored_as_a_placeholder_byte() {
         .destination_with(DestinationOptions { empty_body: EmptyBody::Placeholder, ..fixture.options() })
         .await;
 
-    let rejected = fixture.publish(&strict, Lane::Window, event("empty", "")).await;
-    let placed = fixture.publish(&placing, Lane::Window, event("empty", "")).await;
+    let rejected = fixture.publish(&strict, PublishMode::Window, event("empty", "")).await;
+    let placed = fixture.publish(&placing, PublishMode::Window, event("empty", "")).await;
 
     assert!(matches!(rejected, Outcome::Rejected { .. }), "{rejected:?}");
     assert!(is_confirmed(&placed), "{placed:?}");
@@ -294,7 +295,7 @@ async fn names_that_rocketmq_would_split_or_trim_stay_whole() {
     let destination = fixture.destination().await;
     let odd = Event { event_type: "Paid|Refunded".into(), ..event(" e 1 ", "{}") };
 
-    let outcome = fixture.publish(&destination, Lane::Window, odd).await;
+    let outcome = fixture.publish(&destination, PublishMode::Window, odd).await;
 
     assert!(is_confirmed(&outcome), "{outcome:?}");
     let stored = &fixture.stored(1).await[0];
@@ -302,6 +303,6 @@ async fn names_that_rocketmq_would_split_or_trim_stay_whole() {
     assert_eq!(stored.keys().next(), Some("%20e%201%20"));
     assert_eq!((stored.tag(), stored.property("consign-event-type")), (None, Some("Paid|Refunded")));
     let blank = Event { id: EventId::stored("  "), ..event("x", "{}") };
-    let outcome = fixture.publish(&destination, Lane::Window, blank).await;
+    let outcome = fixture.publish(&destination, PublishMode::Window, blank).await;
     assert!(matches!(outcome, Outcome::Rejected { .. }), "{outcome:?}");
 }

@@ -8,7 +8,7 @@ use consign_broker::rocketmq::{
 use consign_conformance::proxy::Proxy;
 use consign_core::event::Event;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, Lane};
+use consign_core::ports::{Destination, PublishMode};
 use consign_testkit::servers::proxied;
 use tokio::time::Instant;
 
@@ -108,14 +108,19 @@ impl Fixture {
         destination
     }
 
-    pub async fn publish(&self, destination: &RocketMqDestination, lane: Lane, event: Event) -> Outcome {
+    pub async fn publish(
+        &self,
+        destination: &RocketMqDestination,
+        lane: PublishMode,
+        event: Event,
+    ) -> Outcome {
         self.publish_to(destination, lane, event, &self.topic).await
     }
 
     pub async fn publish_to(
         &self,
         destination: &RocketMqDestination,
-        lane: Lane,
+        lane: PublishMode,
         event: Event,
         topic: &str,
     ) -> Outcome {

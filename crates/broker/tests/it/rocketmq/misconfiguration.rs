@@ -7,7 +7,7 @@ use consign_broker::rocketmq::{
     Filter, RocketMqSource, SourceOptions, Topic, TopicKind, Topology, Transactions,
 };
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Lane, Source};
+use consign_core::ports::{PublishMode, Source};
 use consign_rocketmq::{Message, Producer};
 use tokio::time::Instant;
 
@@ -72,7 +72,7 @@ async fn a_failed_message_reaches_another_group_whose_retry_topic_has_the_same_n
     let mut refusing = join(group.clone(), &long).await;
     let mut other = join(format!("{group}_b"), &short).await;
     let destination = fixture.destination().await;
-    let outcome = fixture.publish_to(&destination, Lane::Window, event("foreign", "{}"), &long).await;
+    let outcome = fixture.publish_to(&destination, PublishMode::Window, event("foreign", "{}"), &long).await;
     assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
 
     retry(next(&mut refusing).await, Duration::from_millis(10)).await.unwrap();

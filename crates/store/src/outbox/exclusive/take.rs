@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use consign_core::leader::{Held, Taken, Taking};
 use consign_core::lease::ClaimRequest;
-use consign_core::owner::{Held, Taken, Taking};
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;

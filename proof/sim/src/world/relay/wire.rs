@@ -2,7 +2,7 @@
 
 use consign_core::lease::{Publish, PublishId};
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::ports::{Lane, Readiness};
+use consign_core::ports::{PublishMode, Readiness};
 use consign_core::relay::Input;
 use consign_core::route::DestinationName;
 
@@ -19,7 +19,7 @@ use super::{Failures, Flight, PublishResult, destination};
 const FAILURES_TO_OPEN: usize = 5;
 
 impl World {
-    pub(super) fn publish(&mut self, relay: usize, id: PublishId, lane: Lane, publish: &Publish) {
+    pub(super) fn publish(&mut self, relay: usize, id: PublishId, lane: PublishMode, publish: &Publish) {
         let row = number(&publish.event.id);
         let destination = destination(&publish.route.destination);
         let Some(token) = self.check_publish(relay, lane, publish) else { return };
@@ -55,7 +55,7 @@ impl World {
     }
 
     /// Schedules the outcome of a publish. A later fault can still override that outcome.
-    fn send(&mut self, relay: usize, id: PublishId, lane: Lane, publish: &Publish) {
+    fn send(&mut self, relay: usize, id: PublishId, lane: PublishMode, publish: &Publish) {
         let now = self.log.now;
         let (row, destination) = (number(&publish.event.id), destination(&publish.route.destination));
         let incarnation = self.slots[relay].incarnation;
@@ -94,7 +94,7 @@ impl World {
                 }
             }
             RowKind::Plain => arrive(self, soon, true),
-            RowKind::Poison if lane == Lane::Window => {
+            RowKind::Poison if lane == PublishMode::Window => {
                 self.schedule_at(soon, Event::ChannelDeath { relay, incarnation, id });
             }
             RowKind::Poison => self.schedule_at(soon, completion(broker::rejected("406 message too large"))),
@@ -206,7 +206,7 @@ impl World {
                 (PublishResult::UnknownShared, "loses its connection")
             }
             Outcome::Unknown(UnknownReason::ConfirmTimedOut) => (PublishResult::Unknown, "times out"),
-            Outcome::Unknown(UnknownReason::ChannelClosed(_)) if flight.lane == Lane::Window => {
+            Outcome::Unknown(UnknownReason::ChannelClosed(_)) if flight.lane == PublishMode::Window => {
                 (PublishResult::Shared, "loses its channel")
             }
             Outcome::Unknown(_) => (PublishResult::Unknown, "loses its channel"),
@@ -253,7 +253,7 @@ impl World {
         let met = &mut self.log.met;
         met.meet_if(flight.probe && result == PublishResult::Confirmed, Met::ProbeAnswered);
         met.meet_if(flight.probe && !answers, Met::ProbeFailed);
-        let innocent = flight.lane == Lane::Quarantine && result == PublishResult::Confirmed;
+        let innocent = flight.lane == PublishMode::Quarantine && result == PublishResult::Confirmed;
         let suspect = self.store.row(flight.row).alone;
         met.meet_if(innocent && !suspect, Met::InnocentCleared);
         self.log.note(Actor::Relay(relay), word, Some(flight.row), 0);
@@ -265,7 +265,7 @@ impl World {
         let killer = slot.flights.get(&id).filter(|flight| slot.is(incarnation) && flight.edition == 0);
         if let Some((destination, row)) = killer.map(|flight| (flight.destination, flight.row)) {
             self.log.note(Actor::Broker(destination), "closes the channel", Some(row), 0);
-            self.end_flights(relay, destination, Some(Lane::Window), &broker::channel_closed());
+            self.end_flights(relay, destination, Some(PublishMode::Window), &broker::channel_closed());
         }
     }
 
@@ -293,7 +293,13 @@ impl World {
         self.schedule(delay, Event::Reconnect { relay, incarnation, destination });
     }
 
-    fn end_flights(&mut self, relay: usize, destination: usize, lane: Option<Lane>, outcome: &Outcome) {
+    fn end_flights(
+        &mut self,
+        relay: usize,
+        destination: usize,
+        lane: Option<PublishMode>,
+        outcome: &Outcome,
+    ) {
         let slot = &mut self.slots[relay];
         let incarnation = slot.incarnation;
         let hit = |flight: &Flight| {
