@@ -61,7 +61,10 @@ pub fn watch(
                 }
                 Err(error) => {
                     migrated.send_modify(|_| ());
-                    tracing::error!(error = %format_args!("{error:#}"), "reload rejected; keeping the old config");
+                    tracing::error!(
+                        error = %format_args!("{error:#}"),
+                        "reload rejected; keeping the old config"
+                    );
                 }
             }
             supervisor::reloaded();

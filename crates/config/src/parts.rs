@@ -50,7 +50,10 @@ impl Broker {
             let destination = match destination {
                 DestinationConfig::RabbitMq(broker) => {
                     for Finding { subject, text, fix, .. } in errors(name, broker) {
-                        tracing::error!(destination = %name, subject, text, fix, "the destination is misconfigured");
+                        tracing::error!(
+                            destination = %name, subject, text, fix,
+                            "the destination is misconfigured"
+                        );
                     }
                     AnyDestination::RabbitMq(Box::new(rabbitmq_destination(
                         name,

@@ -48,7 +48,10 @@ impl Effects {
             && let Err(error) = self.doubts.hear(Arc::clone(&ending)).await
         {
             let (event_id, reference) = (ending.event.id.as_str(), ending.answer.done_as());
-            tracing::warn!(event_id, reference, %error, "cannot record an HTTP response that arrived after the deadline");
+            tracing::warn!(
+                event_id, reference, %error,
+                "cannot record an HTTP response that arrived after the deadline"
+            );
         }
     }
 }

@@ -143,6 +143,13 @@ pub enum Value {
     Histogram([u64; BOUNDS.len() + 1], Duration),
 }
 
+/// Formats a struct of counters for a log line, as `sent: 5, dead: 0`.
+#[doc(hidden)]
+pub fn counters(totals: &impl std::fmt::Debug) -> String {
+    let text = format!("{totals:?}");
+    text.split_once(" { ").map_or(&*text, |(_, fields)| fields.trim_end_matches(" }")).to_owned()
+}
+
 macro_rules! instruments {
     ($($(#[$doc:meta])* $function:ident = $kind:ident;)*) => {
         $($(#[$doc])*

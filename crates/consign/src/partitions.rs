@@ -92,7 +92,10 @@ fn accepts(destination: &impl Destination) -> bool {
 
 async fn release(outbox: &str, store: &impl Partitioned) {
     if let Err(error) = store.release().await {
-        tracing::warn!(outbox, %error, "cannot release partitions; other relays take over when the leases expire");
+        tracing::warn!(
+            outbox, %error,
+            "cannot release partitions; other relays take over when the leases expire"
+        );
     }
 }
 

@@ -229,7 +229,10 @@ where
                 );
             }
             Report::Dead(id, why) => {
-                tracing::error!(outbox, event_id = %id, why = without_body(why), "event was marked DEAD and will not be retried; see `consign dead`");
+                tracing::error!(
+                    outbox, event_id = %id, why = without_body(why),
+                    "event was marked DEAD and will not be retried; see `consign dead`"
+                );
             }
             Report::Accused(id, destination, why) => tracing::error!(
                 outbox,
@@ -274,7 +277,10 @@ where
                 tracing::info!(outbox, %destination, "destination is available");
             }
             Report::Unavailable(destination, why) => {
-                tracing::warn!(outbox, %destination, why, "destination is unavailable; its events wait in the outbox");
+                tracing::warn!(
+                    outbox, %destination, why,
+                    "destination is unavailable; its events wait in the outbox"
+                );
             }
             Report::Fenced(id) => tracing::warn!(
                 outbox,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use consign::metrics::catalog::{DISCREPANCIES, RECONCILE_INTERVAL, RECONCILED};
+use consign::metrics::counters;
 use consign_operations::reconcile::{self, Checked, Options, Reconciler};
 use consign_store::Database;
 use tokio::sync::Notify;
@@ -149,11 +150,13 @@ async fn run(dashboard: &Dashboard, home: &Database, checks: Vec<String>) -> any
     .await;
     for Checked { name: check, outcome } in reconciler.run(home).await? {
         match outcome.map(|outcome| outcome.counts) {
-            Ok(counts) if counts.discrepancies() == 0 => tracing::info!(check, ?counts, "reconciled"),
+            Ok(counts) if counts.discrepancies() == 0 => {
+                tracing::info!(check, counts = counters(&counts), "reconciled")
+            }
             Ok(counts) => {
                 tracing::warn!(
                     check,
-                    ?counts,
+                    counts = counters(&counts),
                     "the check found discrepancies: run consign reconcile to list them"
                 );
             }

@@ -147,7 +147,10 @@ impl<'r> Reconciler<'r> {
             let found = outcome.iter().flat_map(|outcome| &outcome.named).map(Discrepancy::record).collect();
             let counts = outcome.as_ref().map(|outcome| outcome.counts).map_err(Clone::clone);
             if let Err(error) = history.record_run(name, counts, found).await {
-                tracing::warn!(check = name, %error, "cannot record the run, so metrics and the dashboard will not show it");
+                tracing::warn!(
+                    check = name, %error,
+                    "cannot record the run, so metrics and the dashboard will not show it"
+                );
             }
             if let Ok(outcome) = &outcome {
                 folder.write(&finished, outcome)?;

@@ -193,7 +193,10 @@ impl Consumer {
         for Received { handle, .. } in unwanted {
             let deadline = Instant::now() + self.inner.session.shared().options.request_timeout;
             if let Err(kept) = self.release(handle, deadline).await {
-                tracing::debug!(%kept, "cannot release the message; it will be redelivered after its invisible duration");
+                tracing::debug!(
+                    %kept,
+                    "cannot release the message; it will be redelivered after its invisible duration"
+                );
             }
         }
     }

@@ -95,7 +95,10 @@ impl RejectedRows {
         let mut rows = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         rejected.truncate(ROWS_MAX.saturating_sub(rows.len()));
         for (id, error) in rejected.iter().take(NAMED_MAX) {
-            tracing::error!(event_id = %id, change, %error, "the database rejected an update of this event; skipping it for a minute");
+            tracing::error!(
+                event_id = %id, change, %error,
+                "the database rejected an update of this event; skipping it for a minute"
+            );
         }
         if rejected.len() > NAMED_MAX {
             let more = rejected.len() - NAMED_MAX;

@@ -124,7 +124,10 @@ impl EmbeddedSource {
         let found = match answer {
             Ok(Ok(leased)) => self.accept(claim, leased),
             Ok(Err(error)) => {
-                tracing::warn!(queue = %self.options.queue, %error, "cannot claim messages from the embedded queue");
+                tracing::warn!(
+                    queue = %self.options.queue, %error,
+                    "cannot claim messages from the embedded queue"
+                );
                 false
             }
             // The writer task stops only when the runtime shuts down.

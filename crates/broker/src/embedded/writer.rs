@@ -188,7 +188,10 @@ impl Writer {
             }
             Err(failure) => {
                 let (BatchError::RolledBack(reason) | BatchError::CommitUnknown(reason)) = &failure;
-                tracing::error!(path = %self.path.display(), %reason, "the embedded queue's transaction failed");
+                tracing::error!(
+                    path = %self.path.display(), %reason,
+                    "the embedded queue's transaction failed"
+                );
                 self.readiness.send_replace(Readiness::Unavailable(reason.clone()));
                 // Closing the connection rolls back any open transaction. The next command reconnects.
                 self.connection = None;

@@ -76,7 +76,10 @@ impl Response {
     /// Like [`Response::reference`], but logs a warning instead of returning an error.
     pub(super) fn expected_reference(&self, pointer: &str) -> Option<String> {
         let warn = |cause: &String| {
-            tracing::warn!(status = self.status, %cause, "cannot read the provider's reference from the response; recording null");
+            tracing::warn!(
+                status = self.status, %cause,
+                "cannot read the provider's reference from the response; recording null"
+            );
         };
         self.reference(pointer).inspect_err(warn).ok()
     }

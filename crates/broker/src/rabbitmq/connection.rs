@@ -162,7 +162,10 @@ impl Reconnector {
                 Ok(()) = blocked.changed() => {}
             }
         };
-        tracing::warn!(broker = %self.options, incarnation = connection.incarnation(), %reason, "connection ended");
+        tracing::warn!(
+            broker = %self.options, incarnation = connection.incarnation(), %reason,
+            "connection ended"
+        );
         self.announce(Readiness::Unavailable(format!("the connection ended: {reason}")));
         self.connections.send_replace(None);
         if opened_at.elapsed() > HEALTHY_AFTER {
@@ -176,10 +179,16 @@ impl Reconnector {
             let fix = connect_advice(error);
             match error {
                 ConnectError::AuthenticationRefused { .. } | ConnectError::VirtualHostRefused { .. } => {
-                    tracing::error!(broker = %self.options, %reason, fix, "the broker denied access to this user");
+                    tracing::error!(
+                        broker = %self.options, %reason, fix,
+                        "the broker denied access to this user"
+                    );
                 }
                 _ => {
-                    tracing::warn!(broker = %self.options, %reason, fix, "cannot connect to the broker; retrying");
+                    tracing::warn!(
+                        broker = %self.options, %reason, fix,
+                        "cannot connect to the broker; retrying"
+                    );
                 }
             }
             self.last_logged.clone_from(&reason);
@@ -195,7 +204,11 @@ impl Reconnector {
                     (&*known, &now),
                     (Readiness::Accepting, Readiness::Unavailable(_)) | (_, Readiness::Accepting)
                 ) {
-                    tracing::info!(broker = %self.options, readiness = ?now, "readiness changed");
+                    let readiness = match &now {
+                        Readiness::Accepting => "accepting",
+                        Readiness::Unavailable(reason) => reason,
+                    };
+                    tracing::info!(broker = %self.options, readiness, "broker availability changed");
                 }
                 *known = now;
             }

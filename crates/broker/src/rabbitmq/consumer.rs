@@ -349,7 +349,10 @@ impl Receipt for RabbitMqReceipt {
         tokio::spawn(async move {
             sleep_until(due).await;
             if let Err(error) = requeue() {
-                tracing::debug!(%error, "the channel closed before the retry was due, so the broker requeued the delivery");
+                tracing::debug!(
+                    %error,
+                    "the channel closed before the retry was due, so the broker requeued the delivery"
+                );
             }
         });
         Ok(())

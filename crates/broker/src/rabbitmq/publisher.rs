@@ -238,7 +238,10 @@ async fn keep_channel(
             backoff.reset();
             continue;
         }
-        tracing::warn!(incarnation = connection.incarnation(), reason = %why, "a publisher channel was closed");
+        tracing::warn!(
+            incarnation = connection.incarnation(), reason = %why,
+            "a publisher channel was closed"
+        );
         if opened_at.elapsed() > HEALTHY_AFTER {
             backoff.reset();
         } else {

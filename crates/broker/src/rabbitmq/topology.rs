@@ -307,7 +307,10 @@ fn tolerate_limit_mismatch(
         && let Some(finding) = delivery_limit::version_mismatch(queue, server, argument, found)
     {
         let Finding { text, fix, .. } = finding;
-        tracing::error!(queue = %queue.name, text, fix, "the queue's delivery limit on the broker differs from the topology");
+        tracing::error!(
+            queue = %queue.name, text, fix,
+            "the queue's delivery limit on the broker differs from the topology"
+        );
         return Ok(());
     }
     Err(error)

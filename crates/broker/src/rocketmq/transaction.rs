@@ -103,7 +103,10 @@ impl HalfMessages for RocketMqHalves {
                 }
                 // consign did not send this message, so leave the check to its producer.
                 Err(error) => {
-                    tracing::warn!(topic = orphan.topic, %error, "ignoring a transaction check for a message that consign did not send");
+                    tracing::warn!(
+                        topic = orphan.topic, %error,
+                        "ignoring a transaction check for a message that consign did not send"
+                    );
                 }
             }
         }

@@ -14,6 +14,7 @@ use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters};
 use consign::faults;
 use consign::metrics::consumed::MeasuredConsumer;
+use consign::metrics::counters;
 use consign::metrics::measured::measured;
 use consign::once::{self, Once};
 use consign::partitions::{Partitioned, RelayOutbox, keep};
@@ -242,7 +243,7 @@ async fn serve(
     dashboard.health.report(Health::PROCESS, None);
     while let Some(ended) = relays.join_next().await {
         let (outbox, totals) = ended.context("a relay panicked")?;
-        tracing::info!(outbox, ?totals, "relay drained");
+        tracing::info!(outbox, totals = counters(&totals), "relay drained");
     }
     while let Some(ended) = keepers.join_next().await {
         ended.context("a background task of the relay panicked")?;
@@ -250,21 +251,27 @@ async fn serve(
     if let Some(listening) = listening {
         listening.await.context("the wake-up listener panicked")?;
     }
-    let mut exit = Exit::Fine;
-    while let Some(ended) = consumers.join_next().await {
-        let (consumer, ConsumerEnd { totals, halted }) = ended.context("a consumer panicked")?;
-        match halted {
-            None => tracing::info!(consumer, ?totals, "consumer drained"),
-            Some(reason) => {
-                tracing::error!(consumer, ?totals, reason, "consumer stopped by its policy");
-                exit = Exit::Failed;
-            }
-        }
-    }
+    let exit = join_consumers(consumers).await?;
     while let Some(ended) = sharing.join_next().await {
         ended.context("the reader of a shared queue panicked")?;
     }
     filter.report();
+    Ok(exit)
+}
+
+/// Waits for all consumers to end. The exit code is a failure if a conflict policy stopped one.
+async fn join_consumers(mut consumers: JoinSet<(String, ConsumerEnd)>) -> anyhow::Result<Exit> {
+    let mut exit = Exit::Fine;
+    while let Some(ended) = consumers.join_next().await {
+        let (consumer, ConsumerEnd { totals, halted }) = ended.context("a consumer panicked")?;
+        let totals = counters(&totals);
+        if let Some(reason) = halted {
+            tracing::error!(consumer, totals, reason, "consumer stopped because of its conflict policy");
+            exit = Exit::Failed;
+        } else {
+            tracing::info!(consumer, totals, "consumer drained");
+        }
+    }
     Ok(exit)
 }
 

@@ -1,5 +1,6 @@
 //! Opens the configured duplicate filter.
 
+use consign::metrics::counters;
 use consign_core::filter::{DuplicateFilter, Hint, NoFilter};
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
@@ -27,7 +28,7 @@ impl AnyFilter {
     pub fn report(&self) {
         if let Self::Redis(filter) = self {
             let totals = filter.totals();
-            tracing::info!(?totals, "duplicate filter statistics");
+            tracing::info!(totals = counters(&totals), "duplicate filter statistics");
         }
     }
 }

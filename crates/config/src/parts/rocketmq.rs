@@ -124,7 +124,10 @@ async fn check_members(admin: &Admin, place: &str, group: &GroupConfig) -> anyho
             }
         }
         Err(error) => {
-            tracing::warn!(group = group.name, %error, "cannot check whether the consumer group has members with a different subscription");
+            tracing::warn!(
+                group = group.name, %error,
+                "cannot check whether the consumer group has members with a different subscription"
+            );
         }
     }
     Ok(())

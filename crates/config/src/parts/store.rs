@@ -109,8 +109,11 @@ impl Store {
             return Err(error).with_context(|| format!("outbox {outbox:?}"));
         }
         for (outbox, error) in unavailable {
-            tracing::warn!(outbox, %error, "the outbox's database is unavailable; its events will wait while the other outboxes are \
-                 relayed");
+            tracing::warn!(
+                outbox, %error,
+                "the outbox's database is unavailable; its events will wait while the other outboxes are \
+                 relayed"
+            );
         }
         Ok(outboxes)
     }

@@ -174,7 +174,10 @@ impl Surroundings for Process {
                 tracing::info!(consumer, event_type, ?after, "consumer resumed: a message succeeded");
             }
             News::NotParked { operation, error } => {
-                tracing::warn!(consumer, key = operation.key, %error, "cannot park the failed message for a later retry");
+                tracing::warn!(
+                    consumer, key = operation.key, %error,
+                    "cannot park the failed message for a later retry"
+                );
             }
             News::Dead { key, reason } => {
                 tracing::error!(

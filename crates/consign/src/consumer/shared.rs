@@ -213,7 +213,10 @@ where
                         error
                     }
                 };
-                tracing::warn!(queue = name, %error, "cannot park an unhandled message; leaving it unacknowledged");
+                tracing::warn!(
+                    queue = name, %error,
+                    "cannot park an unhandled message; leaving it unacknowledged"
+                );
                 tokio::select! {
                     () = sleep(PAUSE) => {}
                     () = shutdown.requested() => {
@@ -274,7 +277,10 @@ async fn record_dead<R: Receipt>(failed: Failed<R>, store: &impl InboxStore, que
     match failed.record_dead(store, queue, None).await {
         Ok(_) => tracing::error!(queue, reason, "message was dead-lettered; see `consign dead`"),
         Err((failed, error)) => {
-            tracing::error!(queue, reason, %error, "cannot store the dead letter; the message will be retried");
+            tracing::error!(
+                queue, reason, %error,
+                "cannot store the dead letter; the message will be retried"
+            );
             let _ = failed.retry(PAUSE).await;
         }
     }

@@ -10,6 +10,7 @@ use tokio::task::{JoinError, JoinSet};
 
 use crate::consumer::ConsumerEnd;
 use crate::dialect::Supported;
+use crate::metrics::counters;
 use crate::shutdown::ShutdownTrigger;
 use crate::wakeup::Wakeup;
 
@@ -109,16 +110,21 @@ impl Drained {
     fn note(&mut self, ended: Result<Ended, JoinError>) -> Option<Halted> {
         match ended {
             Ok(Ended::Relay(totals)) => {
-                tracing::info!(?totals, "relay drained");
+                tracing::info!(totals = counters(&totals), "relay drained");
                 self.relay = totals;
                 None
             }
             Ok(Ended::Consumer(consumer, end)) => {
                 let halted = end.halted.clone().map(|reason| Halted { consumer: consumer.clone(), reason });
                 match &halted {
-                    None => tracing::info!(consumer, totals = ?end.totals, "consumer drained"),
+                    None => tracing::info!(consumer, totals = counters(&end.totals), "consumer drained"),
                     Some(Halted { reason, .. }) => {
-                        tracing::error!(consumer, totals = ?end.totals, reason, "consumer stopped because of its conflict policy");
+                        tracing::error!(
+                            consumer,
+                            totals = counters(&end.totals),
+                            reason,
+                            "consumer stopped because of its conflict policy"
+                        );
                     }
                 }
                 self.consumers.insert(consumer, end);

@@ -193,7 +193,10 @@ where
     async fn end(&self, key: &TransactionKey, (half, end): Ended<H::Half>) -> Result<(), EndLost> {
         let told = self.shared.broker.end(half, end).await;
         if let Err(error) = &told {
-            tracing::warn!(transaction = %key, %error, "cannot report the transaction's result to the broker; a check-back will resolve it");
+            tracing::warn!(
+                transaction = %key, %error,
+                "cannot report the transaction's result to the broker; a check-back will resolve it"
+            );
         }
         told
     }
@@ -312,7 +315,10 @@ where
                 let _ = self.producer.end(&key, self.local.rolled_back()).await;
             }
             Err(error) => {
-                tracing::warn!(transaction = %key, %error, "ROLLBACK failed; a check-back from the broker will resolve the transaction");
+                tracing::warn!(
+                    transaction = %key, %error,
+                    "ROLLBACK failed; a check-back from the broker will resolve the transaction"
+                );
             }
         }
     }

@@ -165,14 +165,20 @@ where
                 count(&counters.unknowns, 1);
                 match doubt {
                     UnknownReason::Young => {
-                        tracing::debug!(transaction = %key, %doubt, "check-back answered with unknown; the broker will retry");
+                        tracing::debug!(
+                            transaction = %key, %doubt,
+                            "check-back answered with unknown; the broker will retry"
+                        );
                     }
                     UnknownReason::Foreign
                     | UnknownReason::Undated
                     | UnknownReason::Forgotten
                     | UnknownReason::Contested
                     | UnknownReason::Store(_) => {
-                        tracing::warn!(transaction = %key, topic = question.topic, %doubt, "check-back answered with unknown; the broker will retry");
+                        tracing::warn!(
+                            transaction = %key, topic = question.topic, %doubt,
+                            "check-back answered with unknown; the broker will retry"
+                        );
                     }
                 }
                 "unknown"
@@ -222,7 +228,10 @@ where
                 Ok(unconfirmed) => page.push(unconfirmed),
                 Err(error) => {
                     count(&counters.unreadable, 1);
-                    tracing::error!(%error, "cannot read the row of a committed transaction, so its message is not verified");
+                    tracing::error!(
+                        %error,
+                        "cannot read the row of a committed transaction, so its message is not verified"
+                    );
                 }
             }
         }
@@ -239,7 +248,10 @@ where
         count(&counters.confirmed, confirmed);
         if let Some((first, error)) = unanswered.first() {
             let rows = unanswered.len();
-            tracing::warn!(rows, transaction = %first.key, topic = first.topic, %error, "cannot search the broker for committed messages");
+            tracing::warn!(
+                rows, transaction = %first.key, topic = first.topic, %error,
+                "cannot search the broker for committed messages"
+            );
         }
         let repairs = missing.into_iter().map(|missing| self.repair(ledger, missing, counters));
         let repairs = stream::iter(repairs).buffer_unordered(self.settings.checks_at_once.max(1));
@@ -263,15 +275,24 @@ where
         match repair(&self.markers, ledger, &*self.broker, missing, self.settings.send_again).await {
             Ok(Repaired::SentAgain) => {
                 count(&counters.sent_again, 1);
-                tracing::warn!(transaction = %key, topic, attempts, "committed message was missing at the broker and has been resent");
+                tracing::warn!(
+                    transaction = %key, topic, attempts,
+                    "committed message was missing at the broker and has been resent"
+                );
             }
             Ok(Repaired::TooOld) => return Some(key),
             Ok(Repaired::Lost) => {
                 count(&counters.lost, 1);
-                tracing::error!(transaction = %key, topic, attempts, "committed message is lost: it is not in its topic, and no copy was found to resend");
+                tracing::error!(
+                    transaction = %key, topic, attempts,
+                    "committed message is lost: it is not in its topic, and no copy was found to resend"
+                );
             }
             Err(error) => {
-                tracing::warn!(transaction = %key, topic, attempts, %error, "cannot resend a committed message that is missing at the broker");
+                tracing::warn!(
+                    transaction = %key, topic, attempts, %error,
+                    "cannot resend a committed message that is missing at the broker"
+                );
             }
         }
         None

@@ -145,7 +145,10 @@ async fn send_heartbeats(shared: &Shared, link: &Link, known: &Notify) {
             // UNRECOGNIZED_CLIENT_TYPE means that the proxy lost the settings. Other errors may mean the
             // same.
             Err(CallError::Answered { code, message }) => {
-                tracing::debug!(%code, message, "the proxy rejected a heartbeat; resending the client's settings");
+                tracing::debug!(
+                    %code, message,
+                    "the proxy rejected a heartbeat; resending the client's settings"
+                );
                 link.want_settings();
             }
             Err(error) => tracing::debug!(%error, "heartbeat failed"),

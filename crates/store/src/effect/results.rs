@@ -100,7 +100,10 @@ async fn compare(
         .bind(tables.outbox)
         .bind(reference);
     if update.execute(session).await? > 0 {
-        tracing::error!(event_id = %event.id, %destination, reference, "the provider executed the same HTTP call twice: run `consign effects list`");
+        tracing::error!(
+            event_id = %event.id, %destination, reference,
+            "the provider executed the same HTTP call twice: run `consign effects list`"
+        );
     }
     Ok(())
 }

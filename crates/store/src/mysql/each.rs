@@ -172,7 +172,10 @@ impl Open {
         match error.meaning() {
             StoreError::Data(_) => true,
             StoreError::Schema(reason) => {
-                tracing::debug!(%reason, "the server rejected a batched statement; running its operations one by one");
+                tracing::debug!(
+                    %reason,
+                    "the server rejected a batched statement; running its operations one by one"
+                );
                 let _ = self.prepared().sets.keep(statement.sql(), SetPlan::OneByOne);
                 true
             }

@@ -39,7 +39,10 @@ pub(crate) async fn settle(
             match attempt(detail).await {
                 Ok(answers) => {
                     let (event_id, omitted) = (only.id().as_str(), detail.omitted());
-                    tracing::warn!(event_id, omitted, %error, "the database rejected the provider's full response, so only part of it was recorded");
+                    tracing::warn!(
+                        event_id, omitted, %error,
+                        "the database rejected the provider's full response, so only part of it was recorded"
+                    );
                     return Ok(answers);
                 }
                 Err(other) if !is_rejection(&other) => return Err(other),
@@ -278,7 +281,10 @@ async fn record_fenced(
             "the update to {wanted} came too late: the row was deleted or already updated in the same batch"
         ),
     };
-    tracing::warn!(event_id = %order.id, wanted, "the result of a publish was not recorded, because this relay no longer holds the event's lease \
-         (fenced)");
+    tracing::warn!(
+        event_id = %order.id, wanted,
+        "the result of a publish was not recorded, because this relay no longer holds the event's lease \
+         (fenced)"
+    );
     prepared.log.fenced(session, order, &detail).await
 }

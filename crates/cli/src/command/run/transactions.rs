@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
+use consign::metrics::counters;
 use consign::shutdown::Shutdown;
 use consign::transaction::service::{ServiceSettings, ServiceTotals, TransactionService};
 use consign_broker::rocketmq::{RocketMqHalves, RocketMqLedger};
@@ -45,7 +46,10 @@ pub async fn start<M: MarkerStore + 'static>(
             ..ServiceSettings::default()
         },
     };
-    tracing::info!(topics = ?transaction.topics, store = transaction.store.as_str(), "answering transaction checks");
+    tracing::info!(
+        topics = ?transaction.topics, store = transaction.store.as_str(),
+        "answering transaction checks"
+    );
     Ok(Some(Checker { running: tokio::spawn(service.run(shutdown)), halves }))
 }
 
@@ -60,7 +64,7 @@ pub async fn run_alongside<T>(
     let Some(Checker { running, halves }) = checker else { return work.await };
     let (ended, totals) = together(work, running).await?;
     halves.close().await;
-    tracing::info!(?totals, "stopped answering transaction checks");
+    tracing::info!(totals = counters(&totals), "stopped answering transaction checks");
     Ok(ended)
 }
 
