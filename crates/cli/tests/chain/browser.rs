@@ -1,5 +1,4 @@
-//! Tests the dashboard in Chromium, and takes the screenshots for `docs/operations/dashboard.md`. Needs no
-//! server.
+//! Tests the dashboard in Chromium, and takes the screenshots for `docs/operations/dashboard.md`.
 
 mod driver;
 

@@ -23,7 +23,6 @@ fn shifted_clock(world: &World) -> PathBuf {
     library
 }
 
-/// A relay with a shifted clock.
 struct Shifted {
     relay: Child,
     name: &'static str,
@@ -45,7 +44,6 @@ impl Shifted {
         std::fs::write(&self.shift, seconds.to_string()).unwrap();
     }
 
-    /// Returns the number of this relay's attempts with the given outcome.
     async fn ended(&self, world: &World, outcome: &str) -> i64 {
         let query = "SELECT COUNT(*) FROM (SELECT relay, outcome FROM consign_attempt
                      UNION ALL SELECT consign_sent_by, 'confirmed' FROM outbox_event) AS ended WHERE relay LIKE";
@@ -110,8 +108,7 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     let (proxy, through) = world.proxy().await;
     world.prepare(unhurried(&world));
 
-    // The first relay keeps its leases because the proxy withholds confirms. A long heartbeat keeps its
-    // connection open.
+    // The proxy withholds confirms and heartbeats, so the first relay keeps its leases.
     let through = format!("{through}?heartbeat=60");
     let right = Shifted::start(&world, &library, "right", unhurried(&world).broker(through));
     let connected = async || right.relay.log().contains("destination is available");

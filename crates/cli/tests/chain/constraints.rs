@@ -9,7 +9,6 @@ use crate::post::{Post, SOON, catch_all, must, run, write};
 /// A status column from an existing application, without the values DEAD and DISCARDED.
 const APPLICATION: &str = "ENUM('NEW','SENDING','SENT','FAILED') NOT NULL DEFAULT 'NEW'";
 
-/// Returns a world whose status column has this type, and a relay config.
 async fn prepared(status: &str) -> (World, std::path::PathBuf) {
     let world = World::migrated().await;
     world.run(&format!("ALTER TABLE outbox_event MODIFY status {status}")).await;
@@ -44,8 +43,7 @@ async fn an_event_that_cannot_be_marked_dead_is_logged_and_blocks_no_other() {
     assert!(doctor.stdout.contains("'FAILED','DEAD','DISCARDED'"), "{}", doctor.stdout);
 }
 
-/// The test config limits the retry delay to one second. More duplicates than that allows would mean a busy
-/// loop.
+/// With the test config's retry delay of up to one second, more duplicates would mean a busy loop.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_that_cannot_be_marked_sent_is_not_published_at_full_speed() {
     let (world, config) = prepared("ENUM('NEW','SENDING','DEAD','DISCARDED') NOT NULL DEFAULT 'NEW'").await;

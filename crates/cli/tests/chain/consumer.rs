@@ -9,8 +9,7 @@ use crate::post::{Post, SOON, beginning, cell, must, store_url, write};
 
 const DEAD_LETTER: &str = "dead_letter = { destination = \"main\", key = \"dead\" }\n";
 
-/// Returns the points example's config: the consumers `points-award` and `sms`, their queues, and a
-/// dead-letter queue.
+/// Returns a config with the consumers `points-award` and `sms`, their queues, and a dead-letter queue.
 fn story_config(world: &World, store: &str, comparison: &str, dead_letter: &str) -> String {
     let name = &world.name;
     let broker = url(Broker::RabbitMq);
@@ -80,7 +79,6 @@ impl Story {
         self.world.number(&format!("SELECT points FROM points_account WHERE user_id = {user}")).await
     }
 
-    /// Waits until the log contains `word` `count` times.
     async fn wait_for_log(&self, child: &Child, word: &str, count: usize) {
         let what = format!("the log contains {word} {count} times");
         let wait_for_log = || mentions(&child.log(), word);
@@ -88,8 +86,7 @@ impl Story {
         assert_eq!(wait_for_log(), count, "{}", child.log());
     }
 
-    /// Waits until `count` deliveries are parked. They are dead-lettered only after another delivery has been
-    /// applied.
+    /// Waits until `count` deliveries are parked.
     async fn refused(&self, count: usize) {
         let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
         let refused = async || self.world.number(parked).await >= i64::try_from(count).unwrap();

@@ -11,8 +11,7 @@ const ORDERS: i64 = 300;
 const DEAD: &str = "SELECT COUNT(*) FROM consign_dead_delivery";
 const MESSAGES: &str = "SELECT COUNT(*) FROM sms_message";
 const PARKED: &str = "SELECT COUNT(*) FROM consign_parked_delivery";
-/// The age of the oldest parked delivery, in seconds. Without the pause, a delivery would be dead-lettered
-/// after 3 s.
+/// Age of the oldest parked delivery in seconds. Without the pause, it would be dead-lettered after 3 s.
 const WAITED: &str = "SELECT MAX(TIMESTAMPDIFF(SECOND, parked_at, NOW(6))) FROM consign_parked_delivery";
 
 /// A consumer that inserts one row per order. The table has no unique key that could hide a duplicate.
@@ -75,7 +74,6 @@ impl Shop {
         consumers
     }
 
-    /// Asserts that every order is eventually applied once.
     async fn recovers(&self) {
         self.until("all orders are applied", MESSAGES, ORDERS).await;
         self.world
@@ -186,8 +184,7 @@ async fn a_bad_delivery_on_a_quiet_queue_waits_until_another_one_was_applied() {
     assert!(!run(&["doctor"], &shop.config).stdout.contains("delivery-held"));
 }
 
-/// During a deployment both releases read the queue, and the old release does not know the new comparison
-/// version.
+/// Two releases read the queue, and the old one does not know the new comparison version.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_marker_of_a_newer_release_is_left_to_that_release_and_stops_nothing() {
     let shop = Shop::new("orderId", INSERT).await;

@@ -10,7 +10,6 @@ use std::time::Duration;
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, beginning, must, store_url, write};
 
-/// Long enough for a loaded machine.
 const DEADLINE: Duration = Duration::from_mins(5);
 const CONSUMERS: usize = 4;
 const ACCOUNTS: u64 = 500;
@@ -76,7 +75,6 @@ impl Traffic {
         traffic
     }
 
-    /// Adds a new order and returns its message.
     fn another(&mut self) -> (String, String) {
         let number = self.orders;
         self.orders += 1;

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, beginning, cell, must, store_url, write};
 
-/// Returns a config with one consumer. `keys` go into its `[[consumer]]` table, and `tables` follow its
-/// statement.
+/// Returns a config with one consumer. `keys` go into its table, and `tables` follow its statement.
 fn config(world: &World, keys: &str, tables: &str) -> String {
     let (name, broker) = (&world.name, url(Broker::RabbitMq));
     format!(
@@ -46,12 +45,10 @@ impl Story {
         self.post.send(&format!("{}-points", self.world.name), id, "OrderPaid", body).await;
     }
 
-    /// Waits until `count` log lines contain `word`.
     async fn said(&self, child: &Child, word: &str, count: usize) {
         self.wait_for_log_lines(child, &[word], count).await;
     }
 
-    /// Waits until `count` log lines contain all `words`.
     async fn wait_for_log_lines(&self, child: &Child, words: &[&str], count: usize) {
         let said = || child.log().lines().filter(|line| words.iter().all(|word| line.contains(word))).count();
         self.world.eventually(SOON, words[0], async || said() >= count).await;

@@ -1,5 +1,4 @@
-//! Crashes at failpoints and at random moments. No event is lost, duplicates are identical, and each is
-//! applied once.
+//! Crashes at failpoints and at random moments. Every event must be applied exactly once.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -14,7 +13,6 @@ const ORDERS: u32 = 30;
 const DEADLINE: Duration = Duration::from_mins(1);
 const SIGABRT: i32 = 6;
 
-/// Returns a world with pending orders, and its config.
 async fn world_with_orders() -> (World, PathBuf) {
     require_failpoints();
     let world = World::migrated().await;
@@ -66,8 +64,7 @@ async fn relay_crash_before_the_first_byte_causes_no_loss_or_duplicate() {
     assert_eq!(repeats(&copies), 0);
 }
 
-/// rabbitmq/rabbitmq-server#1399. Rows whose result was not recorded stay SENDING, and are published again
-/// under the same event ids.
+/// rabbitmq/rabbitmq-server#1399. A row without a recorded result stays SENDING and is published again.
 #[tokio::test(flavor = "multi_thread")]
 async fn relay_crash_after_a_confirm_republishes_the_same_events() {
     let (world, config) = world_with_orders().await;

@@ -8,8 +8,7 @@ use crate::post::{SOON, catch_all, must, run, write};
 
 const EVENTS: usize = 300;
 
-/// The old relay starts first, so it holds the partitions or is the leader. It also polls more often than the
-/// new relay.
+/// The old relay starts first, so it holds the partitions or is the leader. It also polls more often.
 async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec<(i64, i64)> {
     let world = World::unmigrated().await;
     let new = catch_all(&world, &url(Broker::RabbitMq), "");

@@ -70,8 +70,7 @@ fn ask(toolchain: &str, url: &str, requests: &str) -> String {
     String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap()
 }
 
-/// `cargo xtask test` lists the installed toolchains in `CONSIGN_TEST_LANGUAGES`, and warns about missing
-/// ones.
+/// `cargo xtask test` lists the installed toolchains in `CONSIGN_TEST_LANGUAGES`.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_language_runs_a_request_once_and_replays_what_the_others_answered() {
     let world = World::unmigrated().await;
@@ -102,8 +101,7 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
         ));
     }
     known.push((request("2", &first), "422\n".into()));
-    // The longest caller that is stored unchanged, and a caller that is hashed because it exceeds 64 bytes in
-    // 33 characters.
+    // The longest caller that is stored unchanged, and one that is hashed because it exceeds 64 bytes.
     for caller in ["a".repeat(64), "é".repeat(33)] {
         let Ok(Begun::Run(run)) = once.begin(Call::new(&caller, "k", fingerprint(&first)).unwrap()).await
         else {

@@ -1,5 +1,4 @@
-//! The broker stores a message but its confirm is lost. The event is published again under the same id and
-//! applied once.
+//! The broker stores a message but its confirm is lost. The event is republished and applied once.
 
 use std::time::Duration;
 
@@ -87,8 +86,7 @@ async fn broker_outage_counts_no_attempts() {
     let before = outages();
     proxy.refuse();
     proxy.cut(Cut::Reset);
-    // Wait, because a publish that is alone on a failing connection may have caused the failure, and counts
-    // as an attempt.
+    // Wait, because a publish that is alone on a failing connection counts as an attempt.
     world.eventually(DEADLINE, "the relay logs the outage", async || outages() > before).await;
     for order in ORDERS / 2 + 1..=ORDERS {
         world.purchase(order).await.unwrap();

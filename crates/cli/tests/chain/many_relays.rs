@@ -37,7 +37,6 @@ async fn three_relays_send_twenty_thousand_rows_once_each() {
     drop(relays);
 }
 
-/// Returns the number of fenced results that `status` reports.
 fn fenced(config: &Path) -> i64 {
     let status = succeed(&["status", "--json", "--config", text(config)]);
     let status: Value = serde_json::from_str(&status).unwrap();
@@ -92,8 +91,7 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     assert_eq!(repeats(&copies), 1, "expected one publish by each relay, and none after the freeze");
 }
 
-/// The second relay is still waiting for its confirm, so the row is SENDING again and only the lease token
-/// differs.
+/// The second relay still awaits its confirm, so the row is SENDING again with another lease token.
 #[tokio::test(flavor = "multi_thread")]
 async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     let world = World::migrated().await;
@@ -143,8 +141,7 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     world.assert_sent(1).await;
 }
 
-/// On SIGTERM under load, the relay settles in-flight publishes and releases its other rows for the next
-/// relay.
+/// On SIGTERM, the relay settles its in-flight publishes and releases its other rows.
 #[tokio::test(flavor = "multi_thread")]
 async fn drained_relay_releases_its_rows_and_causes_no_duplicates() {
     const ROWS: u32 = 5_000;

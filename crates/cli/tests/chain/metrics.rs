@@ -10,13 +10,11 @@ use crate::web::Client;
 /// Config that makes the program listen on a free port.
 pub const LISTEN: &str = "\n[dashboard]\nlisten = \"127.0.0.1:0\"\n";
 
-/// Returns the status code and the body of a GET request.
 pub async fn get(address: &str, path: &str) -> (u16, String) {
     let answer = Client::at(address).get(path).await;
     (answer.status(), answer.body)
 }
 
-/// Returns the value of a series, if the series exists.
 pub fn number(metrics: &str, series: &str) -> Option<f64> {
     let line = metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
     line.map(|number| number.parse().expect("a number"))

@@ -1,5 +1,4 @@
-//! Operator commands (conflicts, dead letters, replay, purge, trace and others), run next to a live relay and
-//! consumers.
+//! Operator commands, run next to a live relay and consumers.
 
 mod conflicts;
 mod dashboard;

@@ -149,8 +149,7 @@ fn start(config: &Path, relays: usize) -> Vec<Child> {
     (0..relays).map(|_| Child::start("relay", config, &[])).collect()
 }
 
-/// One poison event among 1,000 healthy aggregates. Hundreds of rows wait behind it at the front of the
-/// outbox.
+/// One poison event blocks hundreds of rows at the front of the outbox, before 1,000 healthy aggregates.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
     const HEALTHY: u32 = 1_000;

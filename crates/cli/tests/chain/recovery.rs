@@ -1,5 +1,4 @@
-//! Recovery from crashes, lost acks, late commits, drains and outages. Most cases come from bug reports of
-//! other systems.
+//! Recovery from crashes, lost acks, late commits, drains and outages, based on other systems' bug reports.
 
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -35,7 +34,6 @@ async fn hold_markers(world: &World, orders: RangeInclusive<u32>) -> Transaction
     tx
 }
 
-/// Waits until a consumer's transaction is blocked on the accounts.
 async fn wait_until_blocked(world: &World) {
     // InnoDB's transaction view is not refreshed while it is polled. On MySQL,
     // `information_schema.processlist` fails with error 3854 if any statement contains binary values.
@@ -58,7 +56,6 @@ async fn markers(world: &World) -> i64 {
     world.number("SELECT COUNT(*) FROM consumed_operation WHERE consumer_name = 'points-award'").await
 }
 
-/// Returns the line that the points consumer logged after draining.
 fn drain_summary(consumer: &Child) -> String {
     let log = consumer.log();
     let line = log.lines().find(|line| line.contains("consumer drained") && line.contains("points-award"));
@@ -86,8 +83,7 @@ async fn consumer_crash_before_the_commit_leaves_no_marker_and_is_retried() {
     world.assert_whole(1).await;
 }
 
-/// ruby-amqp/hutch#364. A failed ack after the commit is not a handler failure, and the redelivery is a
-/// duplicate.
+/// ruby-amqp/hutch#364. A failed ack after the commit is not a handler failure.
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
     let world = World::migrated().await;
@@ -221,8 +217,7 @@ async fn drain_releases_unconfirmed_rows_at_its_deadline() {
     assert_eq!(repeats(&copies), ROWS as usize, "every row was published once more, under its own id");
 }
 
-/// dapr/dapr#7653, ag2ai/faststream#1648. A drain lets running handlers finish and requeues the other
-/// deliveries.
+/// dapr/dapr#7653, ag2ai/faststream#1648. Deliveries that were not started go back to the queue.
 #[tokio::test(flavor = "multi_thread")]
 async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     const ORDERS: u32 = 30;
@@ -255,8 +250,7 @@ async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     world.assert_whole(ORDERS).await;
 }
 
-/// A quorum queue can lose acks that follow a burst of requeues when the channel closes, which causes
-/// duplicates.
+/// When its channel closes, a quorum queue can lose acks that follow a burst of requeues.
 #[tokio::test(flavor = "multi_thread")]
 async fn consumers_that_drain_under_load_cause_no_duplicates() {
     const ORDERS: u32 = 1_000;

@@ -15,8 +15,7 @@ const DEADLINE: Duration = Duration::from_mins(1);
 const CHOSEN: u32 = 400;
 const OTHERS: u32 = 100;
 const RATE: u32 = 80;
-/// Events replayed before each kill: 23 batches of 100 ms each. The resume key is printed after 2 s, so by
-/// batch 21.
+/// Events replayed before each kill: 23 batches of 100 ms. The resume key is printed by batch 21 (2 s).
 const STRETCH: u32 = 23 * (RATE / 10);
 const CHOICE: [&str; 3] = ["replay", "--type", "OrderCreated"];
 
@@ -41,8 +40,7 @@ impl Replay {
         Self { process, output }
     }
 
-    /// Starts a replay, blocks it after `lines` audit rows and kills it. Returns the resume key that it
-    /// printed.
+    /// Starts a replay, blocks it after `lines` audit rows, kills it, and returns its resume key.
     async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) -> String {
         let next = format!(
             "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
@@ -75,8 +73,7 @@ impl Drop for Replay {
     }
 }
 
-/// Creates a trigger that makes each audit insert wait for a named lock. A row lock would time out after two
-/// seconds.
+/// Makes each audit insert wait for a named lock. A row lock would time out after two seconds.
 async fn put_up_gates(world: &World) {
     let gate = format!("CONCAT('{}', NEW.subject)", world.name);
     let pass = format!("DO GET_LOCK({gate}, 60), RELEASE_LOCK({gate})");
@@ -142,8 +139,7 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
         "the second run must resume exactly where the first stopped"
     );
     world.eventually(DEADLINE, "the replayed events are SENT", all_sent).await;
-    // Events that were replayed after the key have been sent again, so they are outside the replay's time
-    // range.
+    // Events replayed after the key were sent again, so they are outside the replay's time range.
     let left = i64::from(CHOSEN) - lines;
     assert_plan(&config, ["--after", &second], left);
     let again = document(&config, &["--after", &second, "--rate", "100000"]);
@@ -157,7 +153,6 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     assert_published(&world).await;
 }
 
-/// Counts the events with more than one audit row.
 async fn repeated_subjects(world: &World) -> i64 {
     world
         .number(

@@ -229,8 +229,7 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
     site.clean().await;
 }
 
-/// The broker stores every event, but its responses are dropped. The relay must resend the events under the
-/// same ids.
+/// The broker stores every event, but its responses are dropped.
 #[tokio::test(flavor = "multi_thread")]
 async fn sends_with_lost_responses_are_retried_and_applied_once() {
     const ORDERS: u32 = 20;

@@ -1,5 +1,4 @@
-//! When events of many aggregates fail in the same way, the relay opens the route's circuit and marks none of
-//! them DEAD.
+//! When events of many aggregates fail alike, the relay opens the route's circuit and marks none DEAD.
 
 use std::path::PathBuf;
 
@@ -54,8 +53,7 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     world
         .eventually(SOON, "the failure has lasted long enough", async || world.number(age).await >= LASTS)
         .await;
-    // The killed relay's rows return when their leases expire. Keep the result, because a second query could
-    // see a new claim.
+    // Wait for the killed relay's leases to expire. Keep the result: a second query could see a new claim.
     let mut stuck_now = Vec::new();
     let back = async || {
         stuck_now = stuck(&config);
@@ -79,8 +77,7 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     assert!(!run(&["doctor"], &config).stdout.contains("way-paused"));
 }
 
-/// A single failure could be caused by the event or by its route, so the finding leaves the decision to an
-/// operator.
+/// Either the event or its route could cause a single failure, so an operator has to decide.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_failing_event_is_reported_until_it_is_discarded() {
     let world = World::migrated().await;

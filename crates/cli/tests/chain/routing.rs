@@ -7,8 +7,7 @@ async fn sent(world: &World, rows: i64) {
     world.eventually(SOON, "rows are SENT", async || world.count("SENT").await == rows).await;
 }
 
-/// amqp-node/amqplib#115, jakubkulhan/bunny#25. RabbitMQ returns an unroutable message and then confirms it
-/// anyway.
+/// amqp-node/amqplib#115, jakubkulhan/bunny#25. RabbitMQ confirms an unroutable message after returning it.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
     let world = World::migrated().await;
@@ -43,8 +42,7 @@ async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
     drop(relay);
 }
 
-/// MassTransit/MassTransit#6216. Each publish to a missing exchange closes the channel, which must not block
-/// other rows.
+/// MassTransit/MassTransit#6216. Each publish to a missing exchange closes the channel.
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_for_a_missing_exchange_do_not_block_other_rows() {
     let world = World::migrated().await;

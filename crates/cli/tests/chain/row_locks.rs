@@ -51,8 +51,7 @@ impl Held {
         Self { relay, proxy, world, rows: 0 }
     }
 
-    /// Inserts rows and waits until they are published but unconfirmed. Returns their ids in descending
-    /// order.
+    /// Inserts rows, waits until they are published but unconfirmed, and returns their ids, highest first.
     async fn publish(&mut self) -> Vec<String> {
         self.proxy.set(Direction::ToClient, Flow::Hold);
         let first = self.rows + 1;
@@ -78,7 +77,6 @@ impl Held {
         self.world.eventually(DEADLINE, "the relay waits for a lock", waiting).await;
     }
 
-    /// Waits until the relay has logged this MySQL error `times` times.
     async fn relay_met(&self, error: u16, times: usize) {
         let met = async || self.met(error) >= times;
         self.world.eventually(DEADLINE, &format!("the relay logs error {error}"), met).await;

@@ -1,5 +1,4 @@
-//! Unusual outbox rows. Payloads, ids, types and headers arrive unchanged, or the row alone is marked DEAD
-//! with a reason.
+//! Unusual outbox rows either arrive unchanged, or are marked DEAD without affecting other rows.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +7,6 @@ use sqlx::Executor;
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, Taken, catch_all, cell, must, run, write};
 
-/// Writes a config and declares its exchange and audit queue.
 fn prepared(world: &World) -> std::path::PathBuf {
     let config = write(world, "rows.toml", &catch_all(world, &url(Broker::RabbitMq), ""));
     must(&["topology", "apply"], &config);

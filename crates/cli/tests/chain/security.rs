@@ -113,8 +113,7 @@ mod hardening {
         assert!(peak < 110, "{peak} MiB for a backlog of {MESSAGES} MiB");
     }
 
-    /// Returns the statements of one SQL block of the security guide, with this world's database and account
-    /// names.
+    /// Returns the statements of one SQL block of the security guide, with this world's names.
     fn grants(page: &str, block: &str, world: &World) -> Vec<String> {
         let (_, rest) = page.split_once(&format!("```sql {block}\n")).expect("the page has the block");
         let (statements, _) = rest.split_once("```").unwrap();
@@ -130,8 +129,7 @@ mod hardening {
         &world.name[6..]
     }
 
-    /// Returns the RabbitMQ permission patterns that the security guide lists for `who`, with this world's
-    /// names.
+    /// Returns the RabbitMQ permissions that the security guide lists for `who`, with this world's names.
     fn patterns(page: &str, who: &str, world: &World) -> [String; 3] {
         let (_, rest) = page.split_once("\n## RabbitMQ\n").unwrap();
         let row = rest
@@ -143,7 +141,6 @@ mod hardening {
             .map(|cell| cell.split('`').nth(1).unwrap().replace("points", &world.name))
     }
 
-    /// Runs `rabbitmqctl` on the broker.
     fn control(broker: Broker, arguments: &[&str]) {
         let node = match broker {
             Broker::RabbitMq => "rabbitmq",
@@ -246,8 +243,7 @@ mod hardening {
         }
     }
 
-    /// spring-projects/spring-amqp#3428, rabbitmq/rabbitmq-server#16272. Service accounts often cannot create
-    /// anything.
+    /// spring-projects/spring-amqp#3428, rabbitmq/rabbitmq-server#16272.
     #[tokio::test(flavor = "multi_thread")]
     async fn accounts_that_may_create_nothing_are_enough_and_doctor_has_no_error() {
         let world = World::migrated_on(Broker::RabbitMq4).await;

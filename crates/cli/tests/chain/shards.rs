@@ -10,7 +10,6 @@ use crate::post::{SOON, catch_all, must, run, write};
 /// A second outbox on MariaDB, next to the world's outbox on MySQL.
 struct Shard {
     pool: MySqlPool,
-    /// The proxy between the program and MariaDB.
     proxy: Proxy,
     /// The world's config, with the second outbox added.
     config: String,

@@ -1,5 +1,4 @@
-//! One queue with several event types. Each event must reach the consumer of its type, whichever process
-//! receives it.
+//! One queue with several event types, each of which must reach its own consumer.
 
 use std::fmt::Write as _;
 
@@ -10,8 +9,7 @@ const TABLES: &str = "
 CREATE TABLE balance (customer_id BIGINT NOT NULL PRIMARY KEY, amount INT NOT NULL);
 INSERT INTO balance VALUES (7, 0);";
 
-/// Returns a config with one queue and these consumers, each given as its name, its SQL operator and its
-/// `events` setting.
+/// Returns a config with one queue and these consumers, each as name, SQL operator and `events` setting.
 fn config(world: &World, inbox: &str, consumers: &[(&str, &str, &str)]) -> String {
     let name = &world.name;
     let mut text = format!(

@@ -20,8 +20,7 @@ async fn two_simultaneous_signals_start_one_drain() {
     world.insert("e-1", "OrderPaid", "{}").await;
     world.eventually(SOON, "the event is SENDING", async || world.count("SENDING").await == 1).await;
 
-    // Freeze the relay so that both signals arrive together. They must differ, because the kernel merges
-    // equal signals.
+    // Freeze the relay so that both signals arrive together. Two equal signals would be merged.
     relay.stop();
     relay.terminate();
     relay.interrupt();

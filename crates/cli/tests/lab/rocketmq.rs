@@ -1,11 +1,9 @@
-//! The lab on MySQL and RocketMQ. Needs `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_ROCKETMQ_URL` and
-//! `CONSIGN_TEST_ROCKETMQ_NAMESRV`.
+//! The lab on MySQL and RocketMQ.
 
 use std::sync::PoisonError;
 
 use super::{WHOLE_RUN, assert_proven, command, text};
 
-/// The scenarios that run on RocketMQ.
 const WINDOWS: [&str; 24] = [
     "commit-then-send",
     "send-then-commit",

@@ -35,7 +35,6 @@ async fn repeat(scene: &Scene, orders: std::ops::RangeInclusive<u32>) {
     connection.close(Duration::from_secs(5)).await;
 }
 
-/// Sends one Redis command and returns the start of the reply.
 fn redis(command: &[&str]) -> String {
     let url = std::env::var("CONSIGN_TEST_REDIS_URL").expect("CONSIGN_TEST_REDIS_URL is set");
     let address = url.trim_start_matches("redis://").trim_end_matches('/');

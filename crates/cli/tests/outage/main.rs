@@ -32,15 +32,13 @@ async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
     let scene = Scene::set().await;
     let world = &scene.place;
     let config = world.prepare(world.config());
-    // The test waits for one publish to time out. The deadline must be long enough that no other publish
-    // does.
+    // The test waits for one publish to time out. The deadline is long so that no other publish does.
     let mut chain = Child::start("run", &config, &[("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "10")]);
     world.insert_many(BEFORE).await;
     world.eventually_finished(DEADLINE, BEFORE).await;
 
     scene.alarm();
-    // The broker reports the alarm only after a publish. This row is alone, so the failure could be
-    // attributed to it.
+    // The broker reports the alarm only after a publish. This single row could be taken for the cause.
     world.purchase(BEFORE + 1).await.unwrap();
     let blocked = async || chain.log().contains("blocked by the broker");
     world.eventually(DEADLINE, "the broker blocks the relay", blocked).await;
@@ -97,8 +95,7 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
 
     world.eventually_finished(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
-    // A lost connection does not count as an attempt, but a publish timeout during the broker's recovery
-    // does.
+    // A lost connection does not count as an attempt, but a timeout during the broker's recovery does.
     let counted = "SELECT COUNT(*) FROM outbox_event e WHERE e.attempts > 1 + (
                    SELECT COUNT(*) FROM consign_attempt a WHERE a.event_id = e.event_id
                    AND a.detail LIKE '%no confirm before the publish deadline%')";

@@ -1,5 +1,4 @@
-//! RocketMQ outages: kills, restarts, freezes, rejected credentials and unflushed writes. Tests count the
-//! stored messages.
+//! RocketMQ outages: kills, restarts, freezes, rejected credentials and unflushed writes.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -17,12 +16,10 @@ use crate::harness::{Child, consign, environment, proxied, text};
 use crate::servers::Scene;
 
 pub const ROCKETMQ: &str = "rocketmq";
-/// On a busy machine a broker needs half a minute to start, and redelivers unacknowledged messages even
-/// later.
+/// On a busy machine a broker needs half a minute to start, and redelivers messages even later.
 const DEADLINE: Duration = Duration::from_mins(3);
 
-/// Sets a short publish deadline. The lease stays long, because rows whose lease expired twice are published
-/// one at a time.
+/// Sets a short deadline but a long lease, because rows whose lease expired twice are sent one at a time.
 fn hurry(config: &mut Table) {
     let mut times: Table = TIMES.parse().unwrap();
     times["relay"]["publish_deadline_seconds"] = 1.into();
@@ -36,7 +33,6 @@ fn patient(config: &mut Table) {
     config["relay"]["publish_deadline_seconds"] = 15.into();
 }
 
-/// Starts a relay and consumers.
 fn start(config: &Path) -> [Child; 2] {
     ["relay", "consume"].map(|command| Child::start(command, config, &[]))
 }
@@ -151,8 +147,7 @@ async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     site.clean().await;
 }
 
-/// Writes the site's config with a changed destination. It skips the startup setup, which fails with wrong
-/// credentials.
+/// Writes a config with a changed destination, and without the setup that wrong credentials would fail.
 fn altered(site: &Site, file: &str, alter: impl FnOnce(&mut Table)) -> PathBuf {
     site.rewritten(file, |table| {
         entry(table, "setup").insert("on_start".into(), false.into());

@@ -15,7 +15,6 @@ use crate::harness::rocketmq::entry;
 use crate::harness::{Child, consign, text};
 use crate::servers::{FURTHER_PROXY, STRICT_ROCKETMQ, Scene, told};
 
-/// Returns the JSON output of `topology check`.
 fn checked(config: &std::path::Path) -> String {
     let output = consign(&["topology", "check", "--json", "--config", text(config)]);
     String::from_utf8(output.stdout).unwrap()

@@ -15,9 +15,7 @@ pub struct Advice {
     wrong: &'static str,
     /// Text that the fix must contain.
     says: &'static str,
-    /// The objects that the fix says to delete.
     delete: &'static [&'static str],
-    /// The topology after the fix.
     right: &'static str,
     /// Warnings that are expected to remain after the fix.
     chosen: &'static [&'static str],
@@ -42,7 +40,6 @@ impl Advice {
         self
     }
 
-    /// Applies the topology `there` first.
     pub const fn beside(mut self, there: &'static str) -> Self {
         self.there = there;
         self

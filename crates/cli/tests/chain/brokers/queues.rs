@@ -1,5 +1,4 @@
-//! Fixes for RabbitMQ queues and exchanges that are missing, differ from the config, lose messages or are
-//! invalid.
+//! Fixes for RabbitMQ queues and exchanges that are missing, different, unsafe or invalid.
 
 use super::advice::{ALL, BEFORE_43, FROM_4, advice, follow_all};
 use super::{V3, V4, V43};

@@ -9,7 +9,6 @@ const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
-/// Returns a port on which nothing listens.
 pub fn closed_port() -> u16 {
     std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
@@ -109,8 +108,7 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
     }
 }
 
-/// Before RabbitMQ 4.0, a delivery limit of -1 drops a message at its first requeue. A downgrade from 4.0
-/// leaves such queues.
+/// Before RabbitMQ 4.0, a delivery limit of -1 drops a message at its first requeue, e.g. after a downgrade.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
     let site = Site::on(V3);

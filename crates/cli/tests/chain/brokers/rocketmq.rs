@@ -11,8 +11,7 @@ use super::{Checked, Site};
 use crate::harness::environment;
 use crate::post::SOON;
 
-/// Findings about the test cluster itself (disk, replicas, automatic creation), which do not depend on the
-/// topology.
+/// Findings about the test cluster itself, which do not depend on the topology.
 const OF_THE_CLUSTER: [&str; 7] = [
     "broker-disk",
     "broker-not-durable",
@@ -47,7 +46,6 @@ impl Site {
         self.check(&text.replace("NAMESRV", &name_server()))
     }
 
-    /// Returns the codes of the findings about this site's topics and groups.
     fn codes(&self, text: &str) -> Vec<String> {
         let found = self.look(text);
         assert_eq!(found.refusal, "");

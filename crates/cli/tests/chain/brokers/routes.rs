@@ -1,5 +1,4 @@
-//! Fixes for RabbitMQ bindings and dead-letter settings, and for queues that do not fit a route or a
-//! consumer.
+//! Fixes for RabbitMQ bindings, dead-letter settings, and queues that do not fit a route or consumer.
 
 use super::V4;
 use super::advice::{ALL, BEFORE_43, advice, follow_all};
@@ -294,8 +293,7 @@ async fn consumers_and_routes_fit_their_queues_after_the_fix() {
             "#,
         )
         .existing(&["NAME-tasks"]),
-        // No test server has the plugin for this exchange type. The check only tests that an external
-        // exchange exists.
+        // The test servers lack this exchange type, but an external exchange only has to exist.
         advice(
             "order-lost-by-key",
             ALL,

@@ -24,8 +24,7 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts a browser that resolves only `consign.test`. That name leads to this machine but does not count
-    /// as loopback.
+    /// Starts a browser that resolves only `consign.test`, a non-loopback name for this machine.
     pub async fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("driver.log");
@@ -88,8 +87,7 @@ impl Browser {
         self.call("/url", json!({ "url": url })).await;
     }
 
-    /// Evaluates a JavaScript expression until its value is truthy, and returns the value. The page may still
-    /// be loading.
+    /// Evaluates a JavaScript expression until its value is truthy, and returns the value.
     pub async fn until(&self, expression: &str) -> Value {
         const LOOK_EVERY: Duration = Duration::from_millis(200);
         let script = json!({ "script": format!("return document.readyState == 'complete' && ({expression})"), "args": [] });

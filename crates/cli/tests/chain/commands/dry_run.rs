@@ -11,14 +11,12 @@ use crate::post::{Ended, must, run, write};
 
 const PAID: &str = r#"{"orderId":42,"userId":7,"amount":10}"#;
 
-/// Returns the findings with this code from all checks.
 fn found(document: &Value, code: &str) -> Vec<Value> {
     let lines = document["checks"].as_array().unwrap().iter();
     let all = lines.flat_map(|line| line["findings"].as_array().unwrap());
     all.filter(|finding| finding["code"] == code).cloned().collect()
 }
 
-/// Returns the check with this subject.
 fn line<'a>(document: &'a Value, subject: &str) -> &'a Value {
     let lines = document["checks"].as_array().unwrap();
     lines.iter().find(|line| line["subject"] == subject).unwrap_or_else(|| panic!("{subject}: {document:#}"))
@@ -119,7 +117,6 @@ async fn check_warns_if_messages_can_exceed_the_database_packet_limit() {
     assert!(finding["text"].as_str().unwrap().contains("1073741824 bytes"), "{finding:#}");
 }
 
-/// Writes the payload to a file and runs `consume --dry-run` on it.
 fn dry_run(world: &World, config: &Path, payload: &str, more: &[&str]) -> Ended {
     let file = world.folder.path().join("message.json");
     std::fs::write(&file, payload).unwrap();

@@ -1,5 +1,4 @@
-//! A config with only routes gets no findings about consumers, and a config with only consumers gets none
-//! about the outbox.
+//! A config with only routes, or only consumers, gets no findings about the unused side.
 
 use std::path::{Path, PathBuf};
 
@@ -39,8 +38,7 @@ fn complaints(config: &Path) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_unused_side_has_no_findings_on_mysql() {
-    // The expected findings concern the test account's privileges and, for a producer, the JSON payload
-    // column.
+    // The expected findings concern the test account's privileges and the JSON payload column.
     for (half, own) in
         [(PRODUCING, &["account-rights", "outbox-payload-json"][..]), (CONSUMING, &["account-rights"])]
     {

@@ -1,5 +1,4 @@
-//! Commands when a server is unavailable or rejects the login: messages, exit codes, retries and redacted
-//! passwords.
+//! Commands when a server is unavailable or rejects the login.
 
 use std::time::Duration;
 
@@ -200,8 +199,7 @@ async fn a_relay_logs_a_broker_outage_and_counts_no_attempts() {
     drop(relay);
 }
 
-/// The database may start more slowly than the relay. If the relay exited, it would stay down without a
-/// supervisor.
+/// If the relay exited while the database is starting, it would stay down without a supervisor.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_waits_for_a_database_that_starts_late() {
     let world = World::migrated().await;

@@ -1,5 +1,4 @@
-//! Messages in the envelopes of service buses and task queues, which nest the payload and add per-delivery
-//! metadata.
+//! Messages in the envelopes of service buses and task queues, which nest the payload.
 
 use std::fmt::Write as _;
 

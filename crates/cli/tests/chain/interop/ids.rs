@@ -58,7 +58,6 @@ fn config(world: &World, file: &str, prefix: &str) -> std::path::PathBuf {
     write(world, file, &(crate::post::catch_all(world, &url(Broker::RabbitMq), "") + "\n" + &outboxes))
 }
 
-/// Runs a command that must succeed and returns its JSON output.
 fn json(arguments: &[&str], config: &std::path::Path) -> Value {
     let ended = run(&[arguments, &["--json"]].concat(), config);
     assert_eq!(ended.code, 0, "{arguments:?}: {}{}", ended.stdout, ended.stderr);

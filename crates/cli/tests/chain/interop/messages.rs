@@ -159,8 +159,7 @@ async fn unreadable_messages_are_dead_lettered_with_a_specific_reason() {
     assert!(consumer.wait(SOON).await.success(), "{}", consumer.log());
 }
 
-/// debezium/debezium-server#13, apache/flink-cdc#1177. The message is a delete event that this consumer
-/// skips.
+/// debezium/debezium-server#13, apache/flink-cdc#1177. The consumer skips delete events.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_skipped_message_is_not_dead_lettered() {
     const DELETED: &[u8] = br#"{"orderId":1,"op":"d","after":null}"#;

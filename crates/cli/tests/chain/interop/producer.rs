@@ -1,5 +1,4 @@
-//! A minimal AMQP producer that sets no message id. It writes raw frames, because consign's client requires
-//! an id.
+//! A raw AMQP producer that sets no message id, which consign's own client requires.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -14,8 +14,7 @@ const GHOST: &str = "DROP TABLE outbox_event;
         created_at DATETIME(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6), KEY due (status, available_at, event_id));
     INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('m-1', 'MemberCreated', '{\"member\":1}')";
 
-/// `TryGhost/Ghost#25286`, `#30691`. The relay, `status` and `doctor` must report rows that no relay will
-/// claim.
+/// `TryGhost/Ghost#25286`, `#30691`.
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
     let world = World::unmigrated().await;

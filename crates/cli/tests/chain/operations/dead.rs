@@ -43,7 +43,6 @@ async fn dead_delivery(site: &Site) -> (Child, String) {
     (everything, id)
 }
 
-/// Inserts an event and marks it DEAD, as a relay would.
 async fn dead_event(site: &Site, id: &str, event_type: &str, reason: &str) {
     site.event(id, event_type, "{\"orderId\":9,\"userId\":7,\"amount\":1}").await;
     site.run(&format!(

@@ -24,12 +24,10 @@ on_both! {
 
 const UNFINISHED: &str = "SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')";
 const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Done'";
-/// A short deadline for tests that wait for a timeout. In other tests, a slow machine would turn it into
-/// in-doubt calls.
+/// Only for tests that wait for a timeout. On a slow machine, it would cause in-doubt calls elsewhere.
 const SHORT_DEADLINE: &str = "deadline_seconds = 5";
 
-/// Starts a provider with three routes: `keyed` supports idempotency keys, `blind` does not, and `asked`
-/// supports lookups.
+/// Starts a provider. Its route `keyed` has idempotency keys, `asked` has lookups, and `blind` has neither.
 async fn provider(site: &Site) -> Stub {
     let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
     let at = stub.address;
@@ -302,8 +300,7 @@ async fn responses_that_the_outbox_rejects_block_no_event() {
     assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%ch\\_%'")).await, 5);
 }
 
-/// A leader writes no claims, so only the in-doubt record shows the next leader that a request may have been
-/// sent.
+/// A leader writes no claims, so only the in-doubt record shows that a request may have been sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_leader_causes_no_double_charge() {
     require_failpoints();

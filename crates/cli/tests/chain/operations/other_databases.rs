@@ -73,8 +73,7 @@ async fn collation_time_zone_and_number_format_of_either_side_change_nothing() {
          INSERT INTO ours VALUES ('é''\"', 1, 0.1), ('é''\"', 1, 0.2), ('a ', 2, 1200), ('Z', 3, -1e15), ('b', 4, 1)",
     )
     .await;
-    // The session is nine hours ahead of the server. In the server's time zone, the old row would look
-    // recent.
+    // The session is nine hours ahead. In the server's time zone, the old row would look recent.
     erp.run(
         "CREATE TABLE theirs (code VARCHAR(9) COLLATE latin1_swedish_ci, line INT(5) ZEROFILL, price DECIMAL(30, 4), at DATETIME,
              PRIMARY KEY (code, line));

@@ -1,5 +1,4 @@
-//! Purging old markers, sent events and attempts. A marker is kept while a duplicate of its event can still
-//! arrive.
+//! Purging old markers, sent events and attempts.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -22,7 +21,6 @@ on_both! {
     an_outbox_without_retention_deletes_sent_rows
 }
 
-/// Inserts markers that are three months old.
 async fn old_markers(site: &Site, count: u32) {
     for first in (0..count).step_by(500) {
         let rows: Vec<String> = (first..count.min(first + 500))
@@ -142,8 +140,7 @@ async fn purge_requires_a_target_and_an_age(site: Site) {
 }
 
 async fn an_interrupted_purge_stops_between_batches_and_reports_progress(site: Site) {
-    // About 100 markers are purged before the signal. The rest keep the purge running even if the test
-    // stalls.
+    // Enough markers to keep the purge running until the signal, even if the test stalls.
     const MARKERS: u32 = 20_000;
     site.run(&format!(
         "{} INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at)
@@ -191,7 +188,6 @@ async fn an_interrupted_purge_stops_between_batches_and_reports_progress(site: S
     assert!(told.contains(&format!("stopped after {}", document["purged"])), "{told}");
 }
 
-/// Inserts events that were sent three months ago.
 async fn old_sent_rows(site: &Site, count: u32) {
     for first in (0..count).step_by(500) {
         let rows: Vec<String> = (first..count.min(first + 500))

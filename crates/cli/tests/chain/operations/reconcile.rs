@@ -36,7 +36,6 @@ left = { table = "consumed_operation", where = "consumer_name = 'points-award'",
 right = { table = "points_account", key = "{user_id}", value = "points" }
 "#;
 
-/// Runs `reconcile`, checks its exit code and returns its JSON output.
 pub fn reconcile(site: &Site, arguments: &str, code: i32) -> Value {
     let ended = site
         .call(&["reconcile", "--json"].into_iter().chain(arguments.split_whitespace()).collect::<Vec<_>>());

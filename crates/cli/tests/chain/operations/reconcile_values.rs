@@ -213,8 +213,7 @@ async fn a_marker_that_differs_only_in_the_last_digits_of_a_float_is_reported(si
     )
     .await;
     site.history(4).await;
-    // Markers 3 and 4 have an earlier comparison version, so only the second pass can confirm their
-    // differences.
+    // Markers 3 and 4 have an earlier comparison version, so only the second pass can check them.
     site.run(&format!(
         "UPDATE consumed_operation SET amount = {near} WHERE event_id IN ('e-2', 'e-3');
          UPDATE consumed_operation SET comparison_version = 2 WHERE event_id IN ('e-1', 'e-2');

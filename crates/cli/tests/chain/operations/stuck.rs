@@ -27,7 +27,6 @@ fn groups(config: &Path, key: &str) -> Vec<String> {
     status[key].as_array().unwrap().iter().map(line).collect()
 }
 
-/// The severities of `doctor`'s findings with this code.
 fn severities(config: &Path, code: &str) -> Vec<String> {
     let doctor = json(&run(&["doctor", "--json"], config));
     let findings = doctor["findings"].as_array().unwrap().iter().filter(|finding| finding["code"] == code);

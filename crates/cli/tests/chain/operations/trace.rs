@@ -1,5 +1,4 @@
-//! `consign trace`: the evidence that an event was written to the outbox, confirmed by the broker and
-//! applied.
+//! `consign trace`: the evidence that an event was written, confirmed by the broker and applied.
 
 use std::path::Path;
 use std::time::Instant;
@@ -25,7 +24,6 @@ on_both! {
 /// Makes the relay log successful attempts too, so that they outlive their outbox rows.
 const LOGGING_ALL: &[(&str, &str)] = &[("CONSIGN__RELAY__ATTEMPT_LOG", "all")];
 
-/// The exit code and JSON output of a trace.
 struct Traced {
     code: i32,
     document: Value,
@@ -49,7 +47,6 @@ impl Traced {
         unknown.iter().map(|gap| gap["reason"].as_str().expect("a word")).collect()
     }
 
-    /// Returns the text of the last fact about `place`.
     fn text(&self, place: &str) -> &str {
         let facts = self.document["facts"].as_array().expect("a list");
         let fact = facts.iter().rfind(|fact| fact["place"].as_str().is_some_and(|it| it.ends_with(place)));

@@ -10,7 +10,6 @@ use crate::harness::rocketmq::Site;
 const READ: u32 = 4;
 const WRITE: u32 = 2;
 
-/// Sets the permission bits of the site's topic.
 async fn permit(site: &Site, permission: u32) {
     for broker in site.admin.masters().await.unwrap() {
         let topic = site.admin.topic(&broker.address, &site.topic()).await.unwrap().unwrap();

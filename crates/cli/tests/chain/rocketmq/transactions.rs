@@ -30,8 +30,7 @@ use crate::post::{must, run};
 
 /// The time that the transaction checker allows a local transaction.
 const LONGEST: Duration = Duration::from_secs(1);
-/// Delay between a commit and the first lookup of its message. The broker writes its index with a short
-/// delay.
+/// Delay between a commit and the first lookup of its message, because the broker's index lags.
 const FIRST_LOOKUP: Duration = Duration::from_secs(2);
 
 type Producer = TransactionProducer<MySqlMarkers, RocketMqHalves>;
@@ -41,7 +40,6 @@ async fn answering() -> Site {
     answering_with(|_| {}).await
 }
 
-/// Like [`answering`], with changes to the config.
 async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
     let site = Site::changed(|table| {
         let transaction = entry(table, "transaction");
@@ -55,8 +53,7 @@ async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
     site
 }
 
-/// Starts a relay and waits until it answers check-backs, because the broker sends them only for a few
-/// seconds.
+/// Starts a relay and waits until it is ready, because the broker sends check-backs only briefly.
 async fn answering_relay(site: &Site) -> Child {
     let relay = Child::start("relay", &site.config, &[]);
     let answers = async || relay.log().contains("answering transaction checks");
@@ -64,8 +61,7 @@ async fn answering_relay(site: &Site) -> Child {
     relay
 }
 
-/// Starts a relay and freezes it. Otherwise it would fence a transaction that takes over [`LONGEST`] to write
-/// its marker.
+/// Starts a relay and freezes it, so that it cannot fence a transaction that takes over [`LONGEST`].
 async fn frozen_relay(site: &Site) -> Child {
     let relay = answering_relay(site).await;
     relay.stop();
@@ -91,7 +87,6 @@ async fn producer(url: &str, copy: MessageCopy) -> Producer {
     producer_at(&environment("CONSIGN_TEST_ROCKETMQ_URL"), url, copy).await
 }
 
-/// Like [`producer`], connected only to this proxy.
 async fn producer_at(proxy: &str, url: &str, copy: MessageCopy) -> Producer {
     let mut connect: consign_broker::rocketmq::Options = proxy.parse().unwrap();
     connect.access_points_only = true;
@@ -114,7 +109,6 @@ async fn begun(producer: &Producer, topic: &str) -> Prepared<MySqlMarkers, Rocke
     tokio::time::timeout(DEADLINE, taken).await.expect("the broker accepts a half message")
 }
 
-/// Makes the business change of a local transaction.
 async fn pay(tx: &mut MySqlTransaction<'_>) {
     sqlx::query("INSERT INTO purchase_order (id, status) VALUES (1, 'PAID')")
         .execute(&mut **tx)
@@ -122,7 +116,6 @@ async fn pay(tx: &mut MySqlTransaction<'_>) {
         .unwrap();
 }
 
-/// Counts the markers with this key that match `condition`.
 async fn marked(world: &World, key: &TransactionKey, condition: &str) -> i64 {
     let count = "SELECT COUNT(*) FROM consign_transaction WHERE transaction_key";
     world.number(&format!("{count} = '{key}' AND {condition}")).await
@@ -130,8 +123,7 @@ async fn marked(world: &World, key: &TransactionKey, condition: &str) -> i64 {
 
 /// Waits until the marker is COMMITTED and its message has been found in the topic.
 async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
-    // A failed lookup is retried after a minute or more. Bring forward any retry that is due within the
-    // deadline.
+    // A failed lookup is retried after a minute or more. Bring forward retries due within the deadline.
     let soon = format!("UTC_TIMESTAMP(6) + INTERVAL {} SECOND", FIRST_LOOKUP.as_secs());
     let hasten = format!(
         "UPDATE consign_transaction SET due_at = {soon} WHERE transaction_key = '{key}' AND attempts > 0
@@ -181,8 +173,7 @@ async fn a_killed_producers_message_is_delivered_only_if_it_committed() {
     end(site, relay).await;
 }
 
-/// Kills a producer at this point and returns its transaction key. The relays are frozen meanwhile, so they
-/// cannot fence it.
+/// Kills a producer at this point and returns its key. The relays are frozen so that they cannot fence it.
 async fn killed_in(window: usize, site: &Site, relays: [&Child; 2]) -> TransactionKey {
     let file = site.world.folder.path().join(format!("key-{window}"));
     relays.into_iter().for_each(Child::stop);
@@ -258,8 +249,7 @@ async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
     end(site, relay).await;
 }
 
-/// The open local transaction has already written its marker, so the check-back must wait for its commit or
-/// rollback.
+/// The check-back must wait for the commit or rollback of the transaction that wrote the marker.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker() {
     let site = answering().await;
@@ -414,8 +404,7 @@ async fn a_duplicate_transaction_message_is_applied_once() {
     end(site, relay).await;
 }
 
-/// The database is unavailable during all of the broker's check-backs. The committed message must still be
-/// delivered.
+/// The committed message must still be delivered afterwards.
 #[tokio::test(flavor = "multi_thread")]
 async fn check_backs_are_not_answered_during_a_database_outage() {
     let site = answering().await;

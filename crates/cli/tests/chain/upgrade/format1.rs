@@ -1,5 +1,4 @@
-//! Upgrades from the data of release 7f92bc3: with and without a migration, and next to a relay of that
-//! release.
+//! Upgrades from release 7f92bc3: with and without a migration, and next to a relay of that release.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +34,6 @@ fn statements(file: &'static str) -> Vec<&'static str> {
 }
 
 impl OldRelay {
-    /// Returns the statement with its parameters replaced by `values`.
     fn statement(&self, place: usize, values: &[&str]) -> String {
         let mut parts = self.statements[place].split('?');
         let first = parts.next().unwrap_or_default().to_owned();
@@ -78,8 +76,7 @@ pub async fn assert_no_loss_or_duplicate(site: Site, old: OldRelay) {
     site.until(SENT, 8).await;
     site.until(MARKERS, 5).await;
 
-    // Each event was published once, by the old release or the current one. The leased event stays with its
-    // relay.
+    // Each event was published once, except the leased event, which stays with its relay.
     let all = ["abandoned", "conflict", "parked", "queued", "returned", "sent", "unreadable", "waiting"];
     assert_eq!(copies(&site).await, all);
     let leased = "SELECT lease_token FROM outbox_event WHERE event_id = 'leased' AND status = 'SENDING'";
@@ -154,8 +151,7 @@ async fn a_relay_of_the_old_version_works_beside_the_new_one(site: Site, old: Ol
     }
     site.until(SENT, 8 + i64::from(EVENTS)).await;
 
-    // The simulated relay publishes nothing. Every event that it did not settle must be published once by the
-    // new relay.
+    // The new relay must publish, exactly once, every event that the simulated relay did not settle.
     let copies: Vec<String> = copies(&site).await;
     let distinct: BTreeSet<&String> = copies.iter().collect();
     assert_eq!(distinct.len(), copies.len(), "{copies:?}");

@@ -41,8 +41,7 @@ async fn events_and_calls_continue(site: Site, old: OldRelay, migrate: bool) {
     site.until("SELECT COUNT(*) FROM provider_call WHERE status IN ('NEW', 'SENDING')", 0).await;
     drain(relay).await;
 
-    // The calls for orders 1 to 4 were: completed, in doubt without an idempotency key, in doubt with a key,
-    // and never sent.
+    // Orders 1 to 4 were: completed, in doubt without an idempotency key, in doubt with one, and unsent.
     assert_eq!([1, 2, 3, 4].map(|order| stub.requests(order).0), [0, 0, 1, 1]);
     assert!(stub.requests(3).1.contains(KEY), "{}", stub.requests(3).1);
     assert_eq!(site.texts("SELECT event_id FROM provider_call WHERE status = 'DEAD'").await, ["call-blind"]);

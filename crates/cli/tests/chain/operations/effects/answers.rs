@@ -13,8 +13,7 @@ use crate::operations::site::{Site, drain};
 use crate::post::SOON;
 use crate::web::Client;
 
-/// Starts a provider that responds to `{"say":"403 blocked"}` with that status and body, or with 500 while
-/// `down` is set.
+/// Starts a provider that responds to `{"say":"403 blocked"}` accordingly, or with 500 while `down` is set.
 async fn provider(down: Arc<AtomicBool>) -> SocketAddr {
     async fn answer(mut stream: TcpStream, down: Arc<AtomicBool>) -> std::io::Result<()> {
         let mut request = Vec::new();
@@ -51,7 +50,6 @@ async fn configure(site: &Site, down: &Arc<AtomicBool>) {
     assert_eq!(site.call(&["migrate"]).code, 0);
 }
 
-/// Inserts the events `PREFIX-1` and so on, each of its own aggregate.
 async fn insert(site: &Site, prefix: &str, count: u32, say: &str) {
     static AGGREGATES: AtomicU32 = AtomicU32::new(1);
     let row = |n| {

@@ -16,8 +16,7 @@ use crate::harness::Child;
 use crate::operations::site::{Site, drain};
 use crate::post::{SOON, run};
 
-/// Starts a mutual TLS proxy for `localhost` in front of the stub, and returns its port. Both sides use one
-/// certificate.
+/// Starts a mutual TLS proxy for `localhost` in front of the stub, and returns its port.
 async fn front(stub: &Stub, folder: &Path) -> u16 {
     let making = "req -x509 -newkey ed25519 -nodes -keyout own.key -out own.pem -subj /CN=test \
                   -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE -config /dev/null";
