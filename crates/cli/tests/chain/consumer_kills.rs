@@ -11,7 +11,6 @@ use std::time::Duration;
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{BY_ORDER, Post, beginning, points_consumer, set_up, write};
 
-/// Long enough for a loaded machine.
 const DEADLINE: Duration = Duration::from_mins(5);
 const CONSUMERS: usize = 4;
 const ACCOUNTS: u64 = 500;
@@ -67,7 +66,6 @@ impl Traffic {
         traffic
     }
 
-    /// Adds a new order and returns its message.
     fn another(&mut self) -> (String, String) {
         let number = self.orders;
         self.orders += 1;

@@ -13,8 +13,7 @@ const DEADLINE: Duration = Duration::from_mins(1);
 const CHOSEN: u32 = 400;
 const OTHERS: u32 = 100;
 const RATE: u32 = 80;
-/// Events replayed before each kill: 23 batches of 100 ms each. The resume key is printed after 2 s, so by
-/// batch 21.
+/// Events replayed before each kill: 23 batches of 100 ms. The resume key is printed by batch 21 (2 s).
 const STRETCH: u32 = 23 * (RATE / 10);
 const CHOICE: [&str; 3] = ["replay", "--type", "OrderCreated"];
 
@@ -43,8 +42,7 @@ async fn killed_at(lines: u32, world: &World, config: &Path, choice: [&str; 2]) 
     key.unwrap_or_else(|| panic!("no resume key was printed: {output}"))
 }
 
-/// Creates a trigger that makes each audit insert wait for a named lock. A row lock would time out after two
-/// seconds.
+/// Makes each audit insert wait for a named lock. A row lock would time out after two seconds.
 async fn put_up_gates(world: &World) {
     let gate = format!("CONCAT('{}', NEW.subject)", world.name);
     let pass = format!("DO GET_LOCK({gate}, 60), RELEASE_LOCK({gate})");
@@ -110,8 +108,7 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
         "the second run must resume exactly where the first stopped"
     );
     world.eventually(DEADLINE, "the replayed events are SENT", all_sent).await;
-    // Events that were replayed after the key have been sent again, so they are outside the replay's time
-    // range.
+    // Events replayed after the key were sent again, so they are outside the replay's time range.
     let left = i64::from(CHOSEN) - lines;
     assert_plan(&config, ["--after", &second], left);
     let again = document(&config, &["--after", &second, "--rate", "100000"]);
@@ -124,7 +121,6 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     assert_published(&world).await;
 }
 
-/// Counts the events with more than one audit row.
 async fn repeated_subjects(world: &World) -> i64 {
     world
         .number(

@@ -3,8 +3,7 @@
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, beginning, catch_all, cell, must, run, set_up, write};
 
-/// amqp-node/amqplib#115, jakubkulhan/bunny#25. RabbitMQ returns an unroutable message and then confirms it
-/// anyway.
+/// amqp-node/amqplib#115, jakubkulhan/bunny#25. RabbitMQ confirms an unroutable message after returning it.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
     let world = World::migrated().await;
@@ -39,8 +38,7 @@ async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
     drop(relay);
 }
 
-/// MassTransit/MassTransit#6216. Each publish to a missing exchange closes the channel, which must not block
-/// other rows.
+/// MassTransit/MassTransit#6216. Each publish to a missing exchange closes the channel.
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_for_a_missing_exchange_do_not_block_other_rows() {
     let world = World::migrated().await;

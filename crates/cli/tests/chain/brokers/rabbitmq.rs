@@ -10,7 +10,7 @@ const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
-/// Each end of a connection names what to correct, in a check and where the topology is applied.
+/// Both checking and applying the topology must name the fix for each kind of connection failure.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
     let site = Site::on(V4);
@@ -105,8 +105,7 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
     }
 }
 
-/// Before RabbitMQ 4.0, a delivery limit of -1 drops a message at its first requeue. A downgrade from 4.0
-/// leaves such queues.
+/// Before RabbitMQ 4.0, a delivery limit of -1 drops a message at its first requeue, e.g. after a downgrade.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
     let site = Site::on(V3);
