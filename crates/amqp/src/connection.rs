@@ -60,7 +60,7 @@ impl Connection {
     /// Connects, negotiates TLS and authenticates within [`ConnectOptions::connection_timeout`]. Must be
     /// called on a tokio runtime.
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
-        let within = options.patience();
+        let within = options.effective_timeout();
         let deadline = Instant::now() + within;
         let stream = with_deadline(deadline, within, "connecting", transport::connect(options)).await?;
         match &options.tls {
@@ -81,7 +81,7 @@ impl Connection {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let within = options.patience();
+        let within = options.effective_timeout();
         let negotiation = handshake::perform(&mut stream, options);
         let agreed = with_deadline(deadline, within, "the amqp handshake", negotiation).await?;
         let incarnation =

@@ -1,4 +1,4 @@
-//! How to reach a broker: the URI, credentials, TLS and the values proposed to the server.
+//! Connection options: the URI, credentials, TLS and the limits proposed to the server.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,48 +10,38 @@ use consign_socket::url::{self, Malformed, encode};
 const QUERY_KEYS: &str = "heartbeat, connection_timeout, frame_max, channel_max, cacertfile, certfile, keyfile, \
                           server_name_indication, connection_name";
 
-/// A connection that took longer would never come. `RabbitMQ`'s own tools write milliseconds in their urls, so that
-/// `connection_timeout=10000`, copied from one of them, would otherwise be hours.
+/// Upper limit for `connection_timeout`, which is in seconds. RabbitMQ's own clients use milliseconds, so a
+/// copied `connection_timeout=10000` would otherwise mean hours.
 pub const CONNECTION_TIMEOUT_MAX: Duration = Duration::from_mins(5);
 
 /// Smallest frame size every peer must accept.
 pub(crate) const FRAME_MIN: u32 = 4096;
 
-/// A text that is not an AMQP URI, or one whose values do not fit. Never contains the password.
+/// An invalid AMQP URI. The error never contains the password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum UriError {
-    /// Another scheme, or none.
-    #[error("an amqp uri starts with amqp:// or amqps://")]
+    #[error("an AMQP URI must start with amqp:// or amqps://, and only amqps:// accepts TLS keys")]
     Scheme,
-    /// The host part is missing or malformed.
     #[error(
-        "the host of the amqp uri is malformed, write amqp://host:port/vhost with ipv6 addresses in brackets"
+        "the AMQP URI has an invalid host: write amqp://host:port/vhost, with IPv6 addresses in brackets"
     )]
     Host,
-    /// The port is not a number from 1 to 65535.
-    #[error("the port of the amqp uri is not a number from 1 to 65535")]
+    #[error("the port of the AMQP URI is not a number from 1 to 65535")]
     Port,
-    /// A `%` that two hexadecimal digits do not follow, or bytes that are not UTF-8.
-    #[error("the {0} of the amqp uri is not percent-encoded utf-8")]
+    #[error("the {0} of the AMQP URI is not percent-encoded UTF-8")]
     Encoding(&'static str),
-    /// More than one path segment, or a raw `@`.
-    #[error("the virtual host of the amqp uri, or its password, contains a raw slash or @, write %2F or %40")]
+    #[error("the virtual host or password of the AMQP URI contains / or @: write %2F or %40")]
     VirtualHost,
-    /// A query key nobody knows. Shown only if it looks like a key: it may be the rest of a password
-    /// with a raw question mark.
-    #[error("query key {0:?} of the amqp uri is unknown, known are {QUERY_KEYS}")]
+    /// Holds the key only if it looks like one, since it may be the rest of a password with an unencoded `?`.
+    #[error("unknown query key {0:?} in the AMQP URI: use one of {QUERY_KEYS}")]
     UnknownKey(String),
-    /// A query value that is not a number in the allowed range.
-    #[error("query value {key}={value} of the amqp uri must be a whole number from {low} to {high}")]
+    #[error("{key}={value} in the AMQP URI must be a whole number from {low} to {high}")]
     Value {
-        /// The query key.
         key: &'static str,
-        /// The value as given, when it is a number: it may be the rest of a password with a raw question mark.
+        /// Hidden unless it is a number, since it may be the rest of a password with an unencoded `?`.
         value: String,
-        /// Smallest allowed value.
         low: u32,
-        /// Largest allowed value.
         high: u32,
     },
 }
@@ -70,7 +60,6 @@ pub enum UriError {
 pub struct ConnectOptions {
     /// Host name or address, without brackets.
     pub host: String,
-    /// TCP port.
     pub port: u16,
     pub user: String,
     pub password: String,
@@ -79,20 +68,19 @@ pub struct ConnectOptions {
     pub tls: Option<TlsOptions>,
     /// Heartbeat interval proposed to the server, in whole seconds; zero proposes none.
     pub heartbeat: Duration,
-    /// Time for the whole of resolving, connecting, TLS and the AMQP handshake; more than
-    /// [`CONNECTION_TIMEOUT_MAX`] is that.
+    /// Time limit for DNS, TCP, TLS and the AMQP handshake together, capped at [`CONNECTION_TIMEOUT_MAX`].
     pub connection_timeout: Duration,
-    /// Largest frame proposed, in bytes. Less than 8192, which `RabbitMQ` refuses from 4.1 on, is 8192.
+    /// Largest frame proposed, in bytes. Raised to at least 8192, which RabbitMQ 4.1 requires.
     pub frame_max: u32,
     /// Largest channel number proposed, at least 1.
     pub channel_max: u16,
     /// The `connection_name` shown in the broker's management tools.
     pub connection_name: Option<String>,
-    /// Incarnation number of the connection; `None` takes the next of a process-wide counter.
+    /// Distinguishes this connection from earlier ones. `None` uses a process-wide counter.
     pub incarnation: Option<u64>,
 }
 
-/// The name of [`ConnectOptions`] where only the address matters.
+/// An alias of [`ConnectOptions`] for code that needs only the address.
 pub type Uri = ConnectOptions;
 
 impl Default for ConnectOptions {
@@ -115,8 +103,7 @@ impl Default for ConnectOptions {
 }
 
 impl ConnectOptions {
-    /// How long opening a connection may take.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn effective_timeout(&self) -> Duration {
         self.connection_timeout.min(CONNECTION_TIMEOUT_MAX)
     }
 
@@ -130,10 +117,7 @@ impl ConnectOptions {
         }
     }
 
-    /// Takes one key of a uri's query, both parts decoded.
-    ///
-    /// # Errors
-    /// The key is unknown, or the value does not fit.
+    /// Applies one decoded query parameter. Fails if the key is unknown or the value is out of range.
     pub fn set(&mut self, key: &str, value: String) -> Result<(), UriError> {
         let seconds = |key, value| Ok(Duration::from_secs(u64::from(number(key, value, 0, 65_535)?)));
         match key {
@@ -215,7 +199,6 @@ fn number(key: &'static str, value: String, low: u32, high: u32) -> Result<u32, 
     match value.parse::<u32>() {
         Ok(number) if (low..=high).contains(&number) => Ok(number),
         _ => {
-            // Anything but a number may be the rest of a password with a raw question mark.
             let is_number = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
             let value = if is_number { value } else { "(no number)".to_owned() };
             Err(UriError::Value { key, value, low, high })
@@ -252,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn ipv6_hosts_stand_in_brackets() {
+    fn ipv6_hosts_are_written_in_brackets() {
         let options = parse("amqp://[::1]:1234/x").unwrap();
         assert_eq!((options.host.as_str(), options.port), ("::1", 1234));
         assert_eq!(options.to_string(), "amqp://guest:***@[::1]:1234/x");
@@ -261,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_uris_are_refused() {
+    fn invalid_uris_are_rejected() {
         assert_eq!(parse("http://mq"), Err(UriError::Scheme));
         assert_eq!(parse("amqp://"), Err(UriError::Host));
         assert_eq!(parse("amqp://mq:0"), Err(UriError::Port));

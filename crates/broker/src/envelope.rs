@@ -1,5 +1,5 @@
-//! What every copy of an event carries beside its payload: text headers only, since streams and other protocols
-//! have no equivalent for nested values.
+//! The headers that are published with every event. They are all text, because streams and other protocols
+//! have no nested header values.
 
 use consign_core::event::{Event, Headers, NAME_BYTES_MAX};
 use consign_core::json::unmarked;
@@ -7,23 +7,23 @@ use serde_json::value::RawValue;
 
 /// The business key, so that a consumer need not parse the payload for it.
 pub const BUSINESS_KEY: &str = "consign-business-key";
-/// The kind of thing the event is about.
+/// The type of the event's aggregate, such as `order`.
 pub const AGGREGATE_TYPE: &str = "consign-aggregate-type";
-/// Which thing the event is about.
+/// The id of the event's aggregate.
 pub const AGGREGATE_ID: &str = "consign-aggregate-id";
-/// The thing's version after the event, in decimal.
+/// The aggregate's version after the event, in decimal.
 pub const AGGREGATE_VERSION: &str = "consign-aggregate-version";
 /// `1` when the payload is an SQL `NULL`; an empty payload has no such header.
 pub const NULL_PAYLOAD: &str = "consign-null";
-/// What the names of CloudEvents attributes begin with.
+/// The prefix of headers that carry CloudEvents attributes.
 pub const CLOUD_EVENTS_PREFIX: &str = "cloudEvents:";
 
 /// The default content type of a destination.
 pub const JSON: &str = "application/json";
 
-/// The content type of an event's payload: that of its header `content-type`, else the destination's `default`.
+/// Returns the event's `content-type` header, or else the destination's `default`.
 ///
-/// `None` if the default is empty, or is [`JSON`] and the payload is not JSON. The check is one pass that builds no tree.
+/// Returns `None` if the default is empty, or if it is [`JSON`] and the payload is not valid JSON.
 pub fn content_type<'a>(event: &'a Event, default: &'a str) -> Option<&'a str> {
     let header = event.headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
     let is_json = |payload: &[u8]| serde_json::from_slice::<&RawValue>(unmarked(payload)).is_ok();
@@ -41,10 +41,11 @@ pub fn is_content_type(text: &str) -> bool {
         && text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
 }
 
-/// The event's own headers followed by consign's and by the CloudEvents attributes of the binary mode.
+/// Returns the event's own headers, followed by consign's headers and the CloudEvents attributes (binary
+/// mode).
 ///
-/// A producer's header under one of consign's names is left out: consumers rely on what consign computed.
-/// CloudEvents demands a non-empty type, so an event without one carries no CloudEvents attributes.
+/// A producer's header with one of consign's names is dropped, because consumers rely on consign's value.
+/// CloudEvents requires a non-empty type, so an event without a type has no CloudEvents attributes.
 pub fn headers(event: &Event, source: &str) -> Headers {
     let computed = computed(event, source);
     let free = |name: &str| computed.iter().all(|(taken, _)| *taken != name);
@@ -123,7 +124,7 @@ mod tests {
         assert_eq!(value(&headers, "cloudEvents:time"), Some("2024-02-29T12:34:56.789012Z"));
     }
 
-    /// DBZ-6760, DBZ-5654: NULL and empty payloads are told apart.
+    /// NULL and empty payloads must stay distinguishable (Debezium issues DBZ-6760 and DBZ-5654).
     #[test]
     fn only_a_null_payload_is_marked_as_null() {
         let null = Event { payload: None, ..event() };

@@ -1,4 +1,4 @@
-//! Connection urls: split, percent-decoded, with `${NAME}` taken from the environment, and never shown with secrets.
+//! Connection URLs in the config, with `${NAME}` replaced by environment variables.
 
 use std::fmt::{self, Write};
 
@@ -6,36 +6,34 @@ use consign_socket::url::{self, Malformed, encode};
 
 use super::secret::Secret;
 
-/// A connection url in its parts, all of them decoded. `Debug` and `Display` show neither password nor query.
+/// The decoded parts of a connection URL. `Debug` and `Display` hide the password and the query.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ConnectionUrl {
     /// The scheme in lower case, for instance `mysql` or `amqps`.
     pub scheme: String,
     pub user: Option<String>,
-    /// The password, from the url or from a password file.
+    /// The password, from the URL or from a password file.
     pub password: Option<Secret>,
     /// Host name or address; IPv6 addresses without brackets.
     pub host: String,
-    /// The TCP port, when the url names one.
     pub port: Option<u16>,
-    /// What follows the host: a database or a virtual host; `None` when nothing does.
+    /// The database or virtual host; `None` if the URL has no path.
     pub path: Option<String>,
-    /// The query's keys and values.
     pub query: Vec<(String, String)>,
 }
 
-/// Why a url cannot be used. Holds no part of the url, since any part may hold the password when the url is malformed.
+/// Why a URL is invalid. It holds no part of the URL, since any part of a malformed URL may be the password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InvalidUrl {
-    /// It has no `scheme://`.
+    /// The URL does not start with `scheme://`.
     Scheme,
     /// The host is missing or malformed.
     Host,
-    /// The port is not one.
+    /// The port is not a number from 1 to 65535.
     Port,
     /// A `%` without two hexadecimal digits, or bytes that are not UTF-8.
     Encoding,
-    /// More than one path segment, or an `@` behind the host.
+    /// More than one path segment, or an `@` after the host.
     Path,
     /// A `${` without a name and a `}`.
     Placeholder,
@@ -48,15 +46,13 @@ impl fmt::Display for InvalidUrl {
         formatter.write_str(match self {
             Self::Scheme => "does not begin with scheme://: write scheme://user@host:port/name",
             Self::Host => {
-                "has no usable host: write scheme://user@host:port/name, with IPv6 addresses in brackets and \
-                 special characters of the password percent-encoded"
+                "has an invalid host: write scheme://user@host:port/name, put IPv6 addresses in brackets, \
+                 and percent-encode special characters in the password"
             }
             Self::Port => "has a port that is not a number from 1 to 65535",
             Self::Encoding => "is not valid percent-encoded UTF-8: write % itself as %25",
-            Self::Path => {
-                "has a slash or an @ behind the host, or in its password: write %2F for / and %40 for @"
-            }
-            Self::Placeholder => "has a ${ that is not ${NAME}",
+            Self::Path => "has a / or an @ in its password or path: write %2F for / and %40 for @",
+            Self::Placeholder => "has an incomplete ${: write an environment variable as ${NAME}",
             Self::Unset(name) => {
                 return write!(
                     formatter,
@@ -68,11 +64,8 @@ impl fmt::Display for InvalidUrl {
 }
 
 impl ConnectionUrl {
-    /// Reads a url. `${NAME}` stands for an environment variable and may appear in any part after the scheme, its
-    /// value taken as it is, without decoding; a text that is nothing but `${NAME}` is a whole url in a variable.
-    ///
-    /// # Errors
-    /// The text is not a url with a host, or uses a variable that `variable` does not know.
+    /// Parses a URL, and looks up each `${NAME}` with `variable`. A value is inserted literally, without
+    /// decoding. If the text is only `${NAME}`, the variable holds the whole URL.
     pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidUrl> {
         if let Some(name) = whole_placeholder(text) {
             let text = variable(name).ok_or_else(|| InvalidUrl::Unset(name.into()))?;
@@ -108,7 +101,7 @@ impl ConnectionUrl {
         })
     }
 
-    /// The whole url with its password, percent-encoded, for the client library that connects.
+    /// Returns the percent-encoded URL including its password, for the client library that connects.
     pub fn expose(&self) -> String {
         let mut text = self.without_query(self.password.as_ref().map(|it| encode(it.expose()).to_string()));
         for (index, (key, value)) in self.query.iter().enumerate() {
@@ -143,8 +136,8 @@ impl fmt::Debug for ConnectionUrl {
     }
 }
 
-/// Whether a password that is worth hiding stands in a url as it was written, and not in a variable. RabbitMQ's `guest` is
-/// everybody's, and comes in by the loopback alone.
+/// Whether the URL contains a literal password rather than a variable. RabbitMQ's `guest` does not count: it
+/// is publicly known and works only on the loopback interface.
 pub fn writes_password(text: &str) -> bool {
     let password = text.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')?.0.split_once(':'));
     password
@@ -200,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_are_put_in_as_they_are_or_stand_for_the_whole_url() {
+    fn a_variable_holds_a_literal_part_or_the_whole_url() {
         let parts = parse("mysql://app:${DB_PASSWORD}@${DB_HOST}/shop").unwrap();
         let whole = parse("${DATABASE_URL}").unwrap();
 
@@ -213,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_url_is_refused_without_repeating_it() {
+    fn an_invalid_url_is_rejected_without_being_quoted() {
         for (text, problem) in [
             ("s3cr3t", InvalidUrl::Scheme),
             ("//app:s3cr3t@db", InvalidUrl::Scheme),
@@ -235,7 +228,7 @@ mod tests {
         }
     }
 
-    /// X10: the user would be the host, `123` the port, and the rest a virtual host that errors and logs show.
+    /// A naive parser takes `app` as the host, `123` as the port, and logs the rest as the virtual host.
     #[test]
     fn a_password_that_begins_like_a_port_is_not_taken_apart() {
         for text in ["amqp://app:123/rest@mq", "amqp://app:123?rest@mq/v", "amqp://app:123/re?st=1@mq"] {

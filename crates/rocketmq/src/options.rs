@@ -1,4 +1,4 @@
-//! How to reach the proxies: addresses, credentials, TLS and times.
+//! Connection options for RocketMQ proxies: addresses, credentials, TLS and timeouts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,41 +12,37 @@ use crate::credentials::Credentials;
 const QUERY_KEYS: &str = "connection_timeout, request_timeout, cacertfile, certfile, keyfile, \
                           server_name_indication";
 
-/// The port of a proxy when the URL names none.
+/// The default port of a proxy.
 const PORT: u16 = 8081;
 
-/// A text that is not a RocketMQ URL, or one whose values do not fit. Never contains the secret key.
+/// An invalid RocketMQ URL. The error never contains the secret key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum UrlError {
-    /// Another scheme, or none.
-    #[error("a rocketmq url starts with rocketmq:// or rocketmqs://, and only the latter takes tls keys")]
-    Scheme,
-    /// A host is missing or malformed.
     #[error(
-        "a host of the rocketmq url is malformed, write rocketmq://host:port,host:port with ipv6 addresses in brackets"
+        "a RocketMQ URL must start with rocketmq:// or rocketmqs://, and only rocketmqs:// accepts TLS keys"
+    )]
+    Scheme,
+    #[error(
+        "the RocketMQ URL has an invalid host: write rocketmq://host:port,host:port, with IPv6 addresses in \
+         brackets"
     )]
     Host,
-    /// A port is not a number from 1 to 65535.
-    #[error("a port of the rocketmq url is not a number from 1 to 65535")]
+    #[error("a port of the RocketMQ URL is not a number from 1 to 65535")]
     Port,
-    /// A `%` that two hexadecimal digits do not follow, or bytes that are not UTF-8.
-    #[error("the {0} of the rocketmq url is not percent-encoded utf-8")]
+    #[error("the {0} of the RocketMQ URL is not percent-encoded UTF-8")]
     Encoding(&'static str),
-    /// Only one of access key and secret key.
-    #[error("the rocketmq url has an access key or a secret key alone, write access:secret@host")]
+    #[error("the RocketMQ URL needs both an access key and a secret key: write access:secret@host")]
     Credentials,
-    #[error("the rocketmq url, or its secret key, contains a raw slash or @, write %2F or %40")]
+    #[error("the RocketMQ URL has a path, or its secret key contains / or @: write %2F or %40")]
     Path,
-    /// A query key nobody knows. Shown only if it looks like a key: it may be the rest of a secret.
-    #[error("query key {0:?} of the rocketmq url is unknown, known are {QUERY_KEYS}")]
+    /// Holds the key only if it looks like one, since it may be the rest of a secret with an unencoded `?`.
+    #[error("unknown query key {0:?} in the RocketMQ URL: use one of {QUERY_KEYS}")]
     UnknownKey(String),
-    /// A query value that is not a number in the allowed range.
-    #[error("query value {key}={value} of the rocketmq url must be a whole number from 1 to 65535")]
+    #[error("{key}={value} in the RocketMQ URL must be a whole number from 1 to 65535")]
     Value {
-        /// The query key.
         key: &'static str,
-        /// The value as given, when it is a number: it may be the rest of a secret with a raw question mark.
+        /// Hidden unless it is a number, since it may be the rest of a secret with an unencoded `?`.
         value: String,
     },
 }
@@ -56,12 +52,10 @@ pub enum UrlError {
 pub struct Address {
     /// Host name or address, without brackets.
     pub host: String,
-    /// TCP port.
     pub port: u16,
 }
 
 impl Address {
-    /// An address from its parts.
     pub fn new(host: impl Into<String>, port: u16) -> Self {
         Self { host: host.into(), port }
     }
@@ -77,9 +71,9 @@ impl fmt::Display for Address {
     }
 }
 
-/// Everything needed to reach a cluster's proxies. `Debug` and `Display` never show the secret key.
+/// Everything needed to connect to a cluster's proxies. `Debug` and `Display` never show the secret key.
 ///
-/// There is no namespace: a proxy of RocketMQ 5 takes one and ignores it, so that two would share their topics.
+/// There is no namespace option: RocketMQ 5 proxies ignore it, so two namespaces would share their topics.
 ///
 /// ```
 /// use consign_rocketmq::Options;
@@ -91,7 +85,7 @@ impl fmt::Display for Address {
 /// ```
 #[derive(Clone, PartialEq, Eq)]
 pub struct Options {
-    /// The access points: proxies, or a load balancer before them. One that answers is enough.
+    /// The access points: proxies, or a load balancer in front of them. One reachable address is enough.
     pub addresses: Vec<Address>,
     /// Access key and secret key; `None` sends no authorization.
     pub credentials: Option<Credentials>,
@@ -99,11 +93,11 @@ pub struct Options {
     pub tls: Option<TlsOptions>,
     /// Time for resolving, connecting, TLS and the HTTP/2 handshake of one connection.
     pub connection_timeout: Duration,
-    /// Deadline of the calls the client makes on its own: routes, heartbeats, the end of a half message, termination.
+    /// Timeout of the client's own calls: routes, heartbeats, ending a half message and termination.
     pub request_timeout: Duration,
-    /// Goes through [`addresses`](Self::addresses) alone and never to the addresses in a route, which a proxy behind a
-    /// tunnel or a port forwarding does not get right. Not for several proxies behind one balancer: the end of a half
-    /// message must reach the proxy that took it.
+    /// Connect only to [`addresses`](Self::addresses), and ignore the addresses in routes, which are wrong
+    /// behind a tunnel or port forwarding. Do not use it with several proxies behind one load balancer: a
+    /// half message must be committed on the proxy that received it.
     pub access_points_only: bool,
 }
 
@@ -137,7 +131,7 @@ impl Options {
         Ok(())
     }
 
-    /// A TLS key on rocketmq:// is a mistake that must not end in a plain connection.
+    /// A TLS key on rocketmq:// must fail, so that the connection is never silently unencrypted.
     fn tls(&mut self) -> Result<&mut TlsOptions, UrlError> {
         self.tls.as_mut().ok_or(UrlError::Scheme)
     }
@@ -207,7 +201,6 @@ fn seconds(key: &'static str, value: String) -> Result<Duration, UrlError> {
     match value.parse::<u16>() {
         Ok(number) if number > 0 => Ok(Duration::from_secs(number.into())),
         _ => {
-            // Anything but a number may be the rest of a secret with a raw question mark.
             let is_number = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
             Err(UrlError::Value { key, value: if is_number { value } else { "(no number)".to_owned() } })
         }

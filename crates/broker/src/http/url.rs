@@ -1,4 +1,4 @@
-//! Where requests go. The config holds scheme, host and port; an event adds text to path and query, and nothing else.
+//! The URL template of an HTTP destination. An event can fill in the path and the query, but never the host.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,29 +13,29 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b
 
 const PLACEHOLDERS: [&str; 4] = ["event_id", "aggregate_id", "business_key", "key"];
 
-/// A url whose path and query may hold `{event_id}`, `{aggregate_id}`, `{business_key}` and `{key}`. It shows neither: webhooks
-/// have their secret there.
+/// A URL whose path and query may contain `{event_id}`, `{aggregate_id}`, `{business_key}` and `{key}`.
+/// `Debug` and `Display` omit the path and the query, where webhook URLs carry their secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Url {
     pub(super) encrypted: bool,
     authority: Authority,
-    /// Text and placeholders in turn.
+    /// Alternating literal text and placeholder names.
     parts: Vec<String>,
 }
 
 impl FromStr for Url {
-    /// What is wrong with it, as something that is said of the url.
+    /// The problem, worded to follow the name of the config key.
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (encrypted, rest) = match text.split_once("://") {
             Some(("https", rest)) => (true, rest),
             Some(("http", rest)) => (false, rest),
-            _ => return Err("does not begin with https:// or http://: write one of them".into()),
+            _ => return Err("must start with https:// or http://".into()),
         };
         let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         if authority.contains('@') {
-            return Err("holds a user: put credentials into auth or auth_file".into());
+            return Err("contains a user name: put credentials into auth or auth_file".into());
         }
         let is_whole =
             |it: &Authority| !it.host().is_empty() && (it.port_u16().is_some() || it.host() == authority);
@@ -43,7 +43,7 @@ impl FromStr for Url {
             .parse()
             .ok()
             .filter(is_whole)
-            .ok_or("has no usable host and port: write them out, without placeholders")?;
+            .ok_or("has an invalid host or port: write them out, without placeholders")?;
         let target = if target.starts_with('/') { target.to_owned() } else { format!("/{target}") };
         let mut pieces = target.split('{');
         let mut parts = vec![pieces.next().unwrap_or_default().to_owned()];
@@ -56,7 +56,7 @@ impl FromStr for Url {
         }
         let plain = parts.concat();
         if plain.contains(['#', '}']) || !plain.is_ascii() || plain.parse::<Uri>().is_err() {
-            return Err("has a character that no url has: write it as %XX".into());
+            return Err("contains a character that is not allowed in a URL: percent-encode it as %XX".into());
         }
         Ok(Self { encrypted, authority, parts })
     }
@@ -67,7 +67,7 @@ impl Url {
         self.encrypted
     }
 
-    /// Whether it differs from event to event.
+    /// Whether the URL depends on the event.
     pub fn has_placeholder(&self) -> bool {
         self.parts.len() > 1
     }
@@ -78,10 +78,10 @@ impl Url {
     }
 
     pub(super) fn host_header(&self) -> HeaderValue {
-        HeaderValue::from_str(self.authority.as_str()).expect("an authority is printable")
+        HeaderValue::from_str(self.authority.as_str()).expect("an authority is a valid header value")
     }
 
-    /// Path and query for an event.
+    /// Returns the path and query with the event's values filled in.
     pub(super) fn target(&self, event: &Event, key: &str) -> Result<Uri, String> {
         let mut target = self.parts[0].clone();
         for pair in self.parts[1..].chunks(2) {
@@ -91,14 +91,20 @@ impl Url {
                 "business_key" => event.business_key.as_deref().unwrap_or_default(),
                 _ => key,
             };
-            // Each of them would name another resource.
+            // These values would make the URL point to a different resource.
             if matches!(value, "" | "." | "..") {
-                return Err(format!("{} is {value:?}, and the url needs it: give the event one", pair[0]));
+                return Err(format!(
+                    "the event's {} is {value:?}, which cannot be used in the URL: give the event a \
+                     different value",
+                    pair[0]
+                ));
             }
             target.extend(utf8_percent_encode(value, RESERVED));
             target.push_str(&pair[1]);
         }
-        target.parse().map_err(|_| "the url is too long with the event's values: shorten them".into())
+        target
+            .parse()
+            .map_err(|_| "the URL is too long with the event's values filled in: shorten them".into())
     }
 }
 

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_that_nobody_knows_any_more_is_absent() {
+    fn an_unknown_gauge_is_omitted() {
         let registry = Registry::default();
         let waiting = registry.gauge(WAITING, &[("place", "a")]);
         assert_eq!(registry.snapshot().to_string(), "");

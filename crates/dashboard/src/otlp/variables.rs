@@ -1,4 +1,4 @@
-//! The environment variables of OpenTelemetry's OTLP exporter. A variable for one signal takes precedence over the general one.
+//! The OTLP exporter's environment variables. A variable for one signal overrides the general one.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ pub enum Signal {
 impl Signal {
     pub const ALL: [Self; 2] = [Self::Traces, Self::Metrics];
 
-    /// As in the names of variables.
+    /// The signal's name as it appears in variable names.
     const fn name(self) -> &'static str {
         match self {
             Self::Traces => "TRACES",
@@ -28,11 +28,11 @@ impl Signal {
     }
 }
 
-/// Where the requests of one signal go.
+/// The collector endpoint of one signal.
 pub struct Target {
     pub url: Uri,
     pub headers: HeaderMap,
-    /// A PEM file of the authorities to trust.
+    /// A PEM file of trusted certificate authorities.
     pub certificate: Option<PathBuf>,
 }
 
@@ -44,7 +44,7 @@ impl Variables {
         self.0.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// The list `name=value,…` of a variable.
+    /// Parses a variable of the form `name=value,…`.
     pub fn pairs(&self, name: &str) -> anyhow::Result<Vec<(String, String)>> {
         let pair = |text: &str| {
             let (key, value) =
@@ -58,7 +58,7 @@ impl Variables {
     pub fn is_exported(&self, signal: Signal) -> bool {
         !self.is("OTEL_SDK_DISABLED", "true")
             && !self.is(&format!("OTEL_{}_EXPORTER", signal.name()), "none")
-            && self.get(&self.deciding(signal, "ENDPOINT")).is_some()
+            && self.get(&self.effective_name(signal, "ENDPOINT")).is_some()
     }
 
     /// Whether any exporter variable is specific to traces or to metrics.
@@ -67,13 +67,13 @@ impl Variables {
         self.0.variables.keys().any(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)))
     }
 
-    /// `None` when the signal is not exported. Errors do not repeat values, which may hold a password.
+    /// Returns `None` if the signal is not exported. Errors never quote values, which may hold a password.
     pub fn target(&self, signal: Signal) -> anyhow::Result<Option<Target>> {
         if !self.is_exported(signal) {
             return Ok(None);
         }
-        let [protocol, endpoint, headers, certificate] =
-            ["PROTOCOL", "ENDPOINT", "HEADERS", "CERTIFICATE"].map(|option| self.deciding(signal, option));
+        let [protocol, endpoint, headers, certificate] = ["PROTOCOL", "ENDPOINT", "HEADERS", "CERTIFICATE"]
+            .map(|option| self.effective_name(signal, option));
         let signal = signal.name().to_ascii_lowercase();
         if self.is(&protocol, "grpc") {
             tracing::warn!(
@@ -81,7 +81,7 @@ impl Variables {
             );
             return Ok(None);
         }
-        // The general endpoint is a base URL; that of a signal is used as it is.
+        // The general endpoint is a base URL. A signal's own endpoint is used unchanged.
         let url = self.get(&endpoint).unwrap_or_default();
         let url = match url.split('?').next().filter(|_| endpoint.strip_prefix(PREFIX) == Some("ENDPOINT")) {
             Some(base) => &format!("{}/v1/{signal}", base.trim_end_matches('/')),
@@ -90,7 +90,8 @@ impl Variables {
         let is_usable = |uri: &Uri| matches!(uri.scheme_str(), Some("http" | "https")) && !url.contains('@');
         let url = url.parse().ok().filter(is_usable).with_context(|| {
             format!(
-                "{endpoint} cannot be used: write it as http://collector:4318, and secrets into {headers}"
+                "{endpoint} is invalid: write it as http://collector:4318, and put credentials into \
+                 {headers}"
             )
         })?;
         let header = |(name, value): (String, String)| {
@@ -106,7 +107,7 @@ impl Variables {
     }
 
     /// The name of the variable that sets an option for a signal.
-    fn deciding(&self, signal: Signal, option: &str) -> String {
+    fn effective_name(&self, signal: Signal, option: &str) -> String {
         let own = format!("{PREFIX}{}_{option}", signal.name());
         if self.get(&own).is_some() { own } else { format!("{PREFIX}{option}") }
     }

@@ -1,4 +1,4 @@
-//! An address is read or refused, and neither message nor options show the secret.
+//! Fuzzes the URL parser, and checks that neither errors nor options show the secret key.
 
 use seeded_fuzz::run;
 

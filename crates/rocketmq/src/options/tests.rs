@@ -37,7 +37,7 @@ fn secret_is_never_shown() {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn invalid_urls_are_rejected_with_the_right_error() {
     for (url, error) in [
         ("amqp://mq", UrlError::Scheme),
         ("rocketmq://", UrlError::Host),
