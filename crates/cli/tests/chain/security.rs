@@ -128,7 +128,7 @@ mod strangers {
 
     /// Accounts have at most 32 characters.
     fn account(world: &World) -> &str {
-        &world.name[6..]
+        &world.name[8..]
     }
 
     /// The patterns that the page gives somebody on RabbitMQ, for this world's names.
