@@ -126,7 +126,7 @@ mod hardening {
 
     /// Returns a short prefix for account names, which MySQL limits to 32 characters.
     fn account(world: &World) -> &str {
-        &world.name[6..]
+        &world.name[8..]
     }
 
     /// Returns the RabbitMQ permissions that the security guide lists for `who`, with this world's names.
