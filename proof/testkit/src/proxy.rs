@@ -1,11 +1,6 @@
-//! A TCP proxy that breaks connections on command: what networks and brokers do on their worst day.
+//! A TCP proxy that injects network faults on command: delays, stalls, lost bytes and broken connections.
 //!
-//! ```text
-//! client ──► Proxy (127.0.0.1:port) ──► upstream
-//!              └ faults: latency, hold or black hole per direction, cut after N bytes, refuse, cut now
-//! ```
-//!
-//! A black hole keeps both sockets open and reads on, so that neither side notices anything but silence.
+//! [`Flow::Swallow`] keeps both sockets open and keeps reading, so that each side sees only silence.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -20,12 +15,9 @@ use tokio::sync::watch;
 
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// A direction through the proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
-    /// What the client sends.
     ToServer,
-    /// What the server answers.
     ToClient,
 }
 
@@ -41,31 +33,30 @@ pub enum Cut {
 /// What happens to bytes in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Flow {
-    /// They pass at once.
+    /// Forward immediately.
     #[default]
     Pass,
-    /// They pass after this delay.
+    /// Forward after this delay.
     Delay(Duration),
-    /// They pass in small slices, so many bytes in a second.
+    /// Forward in small slices, at this many bytes per second.
     Slow(u64),
-    /// They wait until the flow is another one, and pass then.
+    /// Buffer until the flow is changed.
     Hold,
-    /// They are read and thrown away: the sender believes that they arrived.
+    /// Read and discard, so that the sender sees no error.
     Swallow,
-    /// They pass until this many more bytes of one connection went by; then the connection is cut.
+    /// Forward this many more bytes of each connection, then cut it.
     CutAfter(u64),
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Faults {
-    /// Where new connections are led.
     upstream: SocketAddr,
     to_server: Flow,
     to_client: Flow,
     refuse: bool,
-    /// Counts the changes of flows, so that a connection knows when its byte budget starts anew.
+    /// Incremented when a flow changes, so that connections restart their byte budget.
     generation: u64,
-    /// Counts the cuts; every connection older than the latest one ends.
+    /// Incremented by each cut, which ends all connections that were opened earlier.
     cuts: u64,
     cut_resets: bool,
 }
@@ -113,7 +104,7 @@ impl Counts {
     }
 }
 
-/// A running proxy; it ends, with all its connections, when it is dropped.
+/// A running proxy. Dropping it closes all its connections.
 #[derive(Debug)]
 pub struct Proxy {
     address: SocketAddr,
@@ -123,17 +114,11 @@ pub struct Proxy {
 
 impl Proxy {
     /// Listens on a free loopback port and forwards to `upstream`.
-    ///
-    /// # Errors
-    /// No port could be bound.
     pub async fn start(upstream: SocketAddr) -> io::Result<Self> {
         Self::start_on(Ipv4Addr::LOCALHOST, upstream).await
     }
 
-    /// The same on another address of this machine.
-    ///
-    /// # Errors
-    /// No port could be bound there.
+    /// Like [`Proxy::start`], on another local address.
     pub async fn start_on(address: Ipv4Addr, upstream: SocketAddr) -> io::Result<Self> {
         let listener = TcpListener::bind((address, 0)).await?;
         let address = listener.local_addr()?;
@@ -143,7 +128,7 @@ impl Proxy {
         Ok(Self { address, faults, counts })
     }
 
-    /// Where clients connect.
+    /// The address that clients connect to.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -159,7 +144,7 @@ impl Proxy {
         });
     }
 
-    /// Ends every fault: bytes pass both ways and connections are taken. Swallowed bytes stay lost.
+    /// Removes all faults. Swallowed bytes stay lost.
     pub fn heal(&self) {
         self.faults.send_modify(|faults| {
             faults.to_server = Flow::Pass;
@@ -169,12 +154,12 @@ impl Proxy {
         });
     }
 
-    /// Leads new connections to another server, as a load balancer does. Open ones stay where they are.
+    /// Sends new connections to another server, as a load balancer does. Open connections are not affected.
     pub fn lead_to(&self, upstream: SocketAddr) {
         self.faults.send_modify(|faults| faults.upstream = upstream);
     }
 
-    /// Takes a connection and resets it at once, until [`Proxy::heal`]. Open connections live on.
+    /// Resets every new connection until [`Proxy::heal`] is called. Open connections are not affected.
     pub fn refuse(&self) {
         self.faults.send_modify(|faults| faults.refuse = true);
     }
@@ -187,17 +172,17 @@ impl Proxy {
         });
     }
 
-    /// How many connections were forwarded.
+    /// Number of connections that were forwarded.
     pub fn connections(&self) -> u64 {
         self.counts.connections.load(Ordering::SeqCst)
     }
 
-    /// How many connections were refused.
+    /// Number of connections that were refused.
     pub fn refused(&self) -> u64 {
         self.counts.refused.load(Ordering::SeqCst)
     }
 
-    /// How many bytes were read in `direction`, swallowed ones included.
+    /// Number of bytes read in `direction`, including swallowed bytes.
     pub fn bytes(&self, direction: Direction) -> u64 {
         self.counts.bytes(direction).load(Ordering::SeqCst)
     }
@@ -242,7 +227,7 @@ async fn forward(client: TcpStream, server: TcpStream, faults: watch::Receiver<F
     let mut up = Pump::new(from_client, to_server, Direction::ToServer, faults.clone(), counts);
     let mut down = Pump::new(from_server, to_client, Direction::ToClient, faults.clone(), counts);
     let how = tokio::select! {
-        // Nothing passes behind a cut, also when this task has its turn only after more bytes came.
+        // Check for a cut first, so that no byte is forwarded after it, even if this task runs late.
         biased;
         how = wait_for_cut(faults) => how,
         how = both_finished(&mut up, &mut down) => how,
@@ -250,7 +235,7 @@ async fn forward(client: TcpStream, server: TcpStream, faults: watch::Receiver<F
     for pump in [up, down] {
         end(pump.from.as_ref(), how);
         if how == Cut::Reset {
-            // A write half that is dropped says goodbye by FIN, before the reset.
+            // Dropping the write half would send a FIN before the reset.
             pump.to.forget();
         }
     }
@@ -276,14 +261,14 @@ async fn wait_for_cut(mut faults: watch::Receiver<Faults>) -> Cut {
     let seen = faults.borrow().cuts;
     match faults.wait_for(|now| now.cuts != seen).await {
         Ok(now) => now.cut(),
-        // The proxy is gone.
+        // The proxy was dropped.
         Err(_) => Cut::Close,
     }
 }
 
 fn end(stream: &TcpStream, how: Cut) {
     if how == Cut::Reset {
-        // Linger zero sends RST on close; should the option fail, the connection still ends.
+        // A linger time of zero sends RST on close. If setting it fails, the connection still closes.
         let _ = stream.set_zero_linger();
     }
 }
@@ -310,7 +295,7 @@ impl<'a> Pump<'a> {
         Self { from, to, direction, faults, counts, generation: 0, passed: 0 }
     }
 
-    /// Moves bytes until their end (`None`) or until the connection is to be cut.
+    /// Forwards bytes. Returns `None` at the end of the stream, or the cut that a fault requires.
     async fn run(&mut self) -> Option<Cut> {
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {
@@ -355,12 +340,12 @@ impl<'a> Pump<'a> {
                 return Some(Cut::Reset);
             }
         }
-        // Half-close: the other direction may still have something to say.
+        // Close only this direction: the other may still carry data.
         let _ = self.to.shutdown().await;
         None
     }
 
-    /// Slices of odd lengths, so that they fall anywhere into the frames of the protocol.
+    /// Uses slices of odd length, so that they end at arbitrary positions within the protocol's frames.
     async fn trickle(&mut self, bytes: &[u8], bytes_per_second: u64) -> io::Result<()> {
         const SLICE_BYTES: usize = 509;
         for slice in bytes.chunks(SLICE_BYTES) {

@@ -1,4 +1,4 @@
-//! The proxy, between a client and a server that sends back what it gets.
+//! Tests the proxy between a client and an echo server.
 
 use std::io;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 
 const PATIENCE: Duration = Duration::from_mins(1);
-/// Long enough for bytes on loopback, short enough for a test.
+/// How long to wait before concluding that no bytes arrive.
 const SILENCE: Duration = Duration::from_millis(150);
 
 /// An echo server behind a proxy.
@@ -39,12 +39,12 @@ async fn round_trip(socket: &mut TcpStream, bytes: &[u8]) {
     assert_eq!(back, bytes);
 }
 
-async fn hears_nothing(socket: &mut TcpStream) -> bool {
+async fn receives_nothing(socket: &mut TcpStream) -> bool {
     let mut byte = [0];
     timeout(SILENCE, socket.read(&mut byte)).await.is_err()
 }
 
-/// What reading comes to when the connection has ended.
+/// Reads until the connection ends.
 async fn end_of(socket: &mut TcpStream) -> io::Result<usize> {
     let mut rest = Vec::new();
     within(PATIENCE, socket.read_to_end(&mut rest)).await
@@ -75,7 +75,7 @@ async fn a_half_closed_connection_still_answers() {
 }
 
 #[tokio::test]
-async fn swallowed_answers_never_come_though_the_server_heard() {
+async fn swallowed_responses_never_reach_the_client() {
     let proxy = echo().await;
     let mut socket = connect(&proxy).await;
     round_trip(&mut socket, b"before").await;
@@ -83,7 +83,7 @@ async fn swallowed_answers_never_come_though_the_server_heard() {
     proxy.set(Direction::ToClient, Flow::Swallow);
     socket.write_all(b"unheard").await.unwrap();
 
-    assert!(hears_nothing(&mut socket).await);
+    assert!(receives_nothing(&mut socket).await);
     eventually(PATIENCE, || async { proxy.bytes(Direction::ToClient) == 13 }).await;
     proxy.heal();
     round_trip(&mut socket, b"after").await;
@@ -98,7 +98,7 @@ async fn swallowed_requests_never_reach_the_server() {
     socket.write_all(b"lost").await.unwrap();
     eventually(PATIENCE, || async { proxy.bytes(Direction::ToServer) >= 4 }).await;
 
-    assert!(hears_nothing(&mut socket).await);
+    assert!(receives_nothing(&mut socket).await);
     assert_eq!((proxy.bytes(Direction::ToServer), proxy.bytes(Direction::ToClient)), (4, 0));
 }
 
@@ -124,13 +124,13 @@ async fn slow_bytes_come_whole_and_at_their_rate() {
 
     round_trip(&mut socket, &vec![7; BYTES.try_into().unwrap()]).await;
 
-    // A tenth of a second for a tenth of the rate, less the pause behind the last slice.
+    // 4,000 bytes at 40,000 bytes per second take 100 ms, minus the pause after the last slice.
     assert!(started.elapsed() >= Duration::from_millis(80));
 }
 
-/// A retry slipped through a connection that was cut already, and a test of brokers counted one message too many.
+/// Otherwise a retry could slip through a cut connection, and a broker test would count a duplicate.
 #[tokio::test]
-async fn nothing_passes_behind_a_cut_though_the_proxy_is_healed_at_once() {
+async fn no_bytes_pass_after_a_cut_even_if_the_proxy_is_healed_immediately() {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     for round in 0..32 {
         let proxy = Proxy::start(listener.local_addr().unwrap()).await.unwrap();
@@ -181,14 +181,14 @@ async fn a_byte_budget_cuts_the_connection_at_that_byte() {
 }
 
 #[tokio::test]
-async fn refused_connections_end_at_once_and_open_ones_live_on() {
+async fn refusing_resets_new_connections_and_keeps_open_ones() {
     let proxy = echo().await;
     let mut open = connect(&proxy).await;
     round_trip(&mut open, b"before").await;
 
     proxy.refuse();
 
-    // The handshake is the kernel's: the refusal shows at the first read.
+    // The kernel completes the handshake, so the refusal appears only at the first read.
     let refused = match TcpStream::connect(proxy.address()).await {
         Ok(mut socket) => end_of(&mut socket).await.is_err(),
         Err(_) => true,
@@ -201,7 +201,7 @@ async fn refused_connections_end_at_once_and_open_ones_live_on() {
 }
 
 #[tokio::test]
-async fn a_dropped_proxy_takes_its_connections_along() {
+async fn dropping_the_proxy_closes_its_connections() {
     let proxy = echo().await;
     let address = proxy.address();
     let mut socket = connect(&proxy).await;

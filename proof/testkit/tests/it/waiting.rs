@@ -1,4 +1,4 @@
-//! Waiting.
+//! Tests the waiting functions.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -6,12 +6,12 @@ use std::time::Duration;
 use consign_testkit::waiting::{drop_after, eventually, within};
 
 #[tokio::test]
-async fn a_condition_is_looked_at_until_it_holds() {
-    let looks = AtomicU32::new(0);
+async fn a_condition_is_polled_until_it_holds() {
+    let polls = AtomicU32::new(0);
 
-    eventually(Duration::from_mins(1), || async { looks.fetch_add(1, Ordering::SeqCst) == 3 }).await;
+    eventually(Duration::from_mins(1), || async { polls.fetch_add(1, Ordering::SeqCst) == 3 }).await;
 
-    assert_eq!(looks.load(Ordering::SeqCst), 4);
+    assert_eq!(polls.load(Ordering::SeqCst), 4);
 }
 
 #[tokio::test]
