@@ -6,19 +6,20 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, bail, ensure};
 use consign::NewEvent;
 use consign_config::{Config, Environment, parts, setup};
-use consign_operations::output::{self, Exit, Progress, Table};
-use consign_store::mapping::{Identifier, OutboxMapping};
+use consign_operations::output::Progress;
 use consign_store::record::DeadFilter;
 use consign_store::{Database, Outbox, PayloadColumn, Schema};
 use consign_stub::Stub;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{sleep, timeout};
 
+use crate::database::mapping;
 use crate::relay_process::RelayProcess;
 use crate::rounded;
+use crate::runner::{Report, interruptible};
 
 const TABLE: &str = "consign_bench_effects";
 const KILLS: u64 = 100;
@@ -49,9 +50,6 @@ pub struct Arguments {
     /// Kill the relay a hundred times meanwhile; then all of it again at a provider that knows no keys.
     #[arg(long)]
     kill: bool,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
 struct Bench<'b> {
@@ -70,7 +68,7 @@ struct Round {
     dead: usize,
 }
 
-pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Result<Exit> {
+pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Result<Report> {
     let folder = tempfile::tempdir()?;
     let own =
         Config::read("bench", "[store]\nurl = \"sqlite:bench.db\"", folder.path(), &Environment::default())?;
@@ -80,55 +78,38 @@ pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Resu
         setup::set_up(&own).await?;
     }
     let config = server.unwrap_or(&own);
-    let outbox = Outbox::new(
-        parts::open_store(config).await?.home,
-        OutboxMapping::new(Identifier::table(TABLE)?),
-        "bench",
-    );
+    let outbox = Outbox::new(parts::open_store(config).await?.home, mapping(TABLE)?, "bench");
     let bench = Bench { config, outbox, folder: folder.path(), effects: arguments.effects };
-    let measured = tokio::select! {
-        document = bench.measure(arguments.kill) => document,
-        _ = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
-    };
+    let measured = interruptible(bench.measure(arguments.kill)).await;
     bench.clear().await?;
-    let mut document = measured?;
-    document["store"] = if server.is_some() { "mysql" } else { "sqlite" }.into();
-    if arguments.json {
-        output::print_json(&document)?;
-    } else {
-        let mut table = Table::new(["figure", "value"]);
-        for (name, value) in document.as_object().into_iter().flatten() {
-            table.row([name, &value.to_string()]);
-        }
-        output::print(&table)?;
-    }
-    let wrong =
-        ["charged_twice", "blind_repeats", "lost"].iter().any(|name| document[name].as_u64() > Some(0));
-    Ok(if wrong { Exit::Failed } else { Exit::Fine })
+    Ok(measured?.figure("store", if server.is_some() { "mysql" } else { "sqlite" }))
+}
+
+/// Returns true if a call was lost or charged twice.
+pub fn has_failed(report: &Report) -> bool {
+    ["charged_twice", "blind_repeats", "lost"].iter().any(|key| report.document[key].as_u64() > Some(0))
 }
 
 impl Bench<'_> {
-    async fn measure(&self, kill: bool) -> anyhow::Result<Value> {
+    async fn measure(&self, kill: bool) -> anyhow::Result<Report> {
         let keyed = self.round(HONOURS_KEYS, kill).await?;
-        let mut document = json!({
-            "effects": self.effects, "connections": CONNECTIONS, "charged_twice": keyed.twice,
-            "lost": keyed.lost + keyed.dead, "relay_kills": keyed.kills,
-        });
-        if kill {
+        let (mut lost, mut kills) = (keyed.lost + keyed.dead, keyed.kills);
+        let report = Report::default().figure("effects", self.effects).figure("connections", CONNECTIONS);
+        let report = if kill {
             let keyless = self.round(KNOWS_NO_KEYS, kill).await?;
-            document["blind_repeats"] = keyless.twice.into();
-            document["left_to_people"] = keyless.dead.into();
-            document["lost"] = (keyed.lost + keyed.dead + keyless.lost).into();
-            document["relay_kills"] = (keyed.kills + keyless.kills).into();
+            lost += keyless.lost;
+            kills += keyless.kills;
+            report.figure("blind_repeats", keyless.twice).figure("left_to_people", keyless.dead)
         } else {
-            // In a task, as handlers are: the main thread would have to be woken for every answer.
+            // Run in a task, as request handlers do. On the main thread, every reply would need a wake-up.
             let outbox = self.outbox.clone();
             let cost = tokio::spawn(async move { requests::cost(&outbox).await }).await??;
-            document["effects_per_second"] = rounded(keyed.per_second).into();
-            document["business_transaction_ms"] = rounded(cost.plain_ms).into();
-            document["idempotent_request_ratio"] = rounded(cost.ratio).into();
-        }
-        Ok(document)
+            report
+                .figure("effects_per_second", rounded(keyed.per_second))
+                .figure("business_transaction_ms", rounded(cost.plain_ms))
+                .figure("idempotent_request_ratio", rounded(cost.ratio))
+        };
+        Ok(report.figure("charged_twice", keyed.twice).figure("lost", lost).figure("relay_kills", kills))
     }
 
     async fn round(&self, (path, terms): (&str, &str), kill: bool) -> anyhow::Result<Round> {

@@ -4,10 +4,8 @@ mod measure;
 mod timeline;
 
 use consign_config::Config;
-use consign_operations::output::{self, Table};
-use serde_json::json;
 
-use measure::Figures;
+pub use measure::run;
 
 /// What `consign bench latency` is asked to do.
 #[derive(Debug, clap::Args)]
@@ -38,9 +36,6 @@ pub struct Arguments {
     /// Leave events to be found by polling.
     #[arg(long)]
     no_wakeup: bool,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
 impl Arguments {
@@ -51,38 +46,4 @@ impl Arguments {
 
 fn share(text: &str) -> Result<f64, &'static str> {
     text.parse().ok().filter(|share| (0.01..=1.0).contains(share)).ok_or("use 0.01 to 1")
-}
-
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
-    let figures = measure::latency(config, arguments).await?;
-    let Figures { rate, latency, commit, late, events, lost } = &figures;
-    let document = json!({
-        "rate": rate, "exclusive": arguments.is_exclusive(config),
-        "seconds": arguments.seconds, "events": events, "lost": lost,
-        "wakeup": !arguments.no_wakeup, "connections": arguments.connections,
-        "p50_ms": latency.milliseconds(0.5), "p99_ms": latency.milliseconds(0.99),
-        "p999_ms": latency.milliseconds(0.999), "max_ms": latency.milliseconds(1.0),
-        "commit_p50_ms": commit.milliseconds(0.5), "commit_p99_ms": commit.milliseconds(0.99),
-        "producers_late_p99_ms": late.milliseconds(0.99),
-    });
-    if arguments.json {
-        return Ok(output::print_json(&document)?);
-    }
-    let mut table = Table::new(["figure", "value"]);
-    for key in [
-        "exclusive",
-        "rate",
-        "events",
-        "lost",
-        "p50_ms",
-        "p99_ms",
-        "p999_ms",
-        "max_ms",
-        "commit_p50_ms",
-        "commit_p99_ms",
-        "producers_late_p99_ms",
-    ] {
-        table.row([key, &document[key].to_string()]);
-    }
-    Ok(output::print(&table)?)
 }

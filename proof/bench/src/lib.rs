@@ -1,14 +1,16 @@
 //! `consign bench`: throughput on the configured parts, as ratios measured side by side in one run.
 
 mod consume;
+mod database;
 mod effects;
 mod latency;
 mod operations;
 mod order;
+mod queue;
 mod relay;
 mod relay_process;
+mod runner;
 mod scale;
-mod site;
 mod spans;
 mod topic;
 mod transaction;
@@ -21,6 +23,9 @@ use consign_operations::output::Exit;
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
+    /// Print the results as JSON.
+    #[arg(long, global = true)]
+    json: bool,
     #[command(subcommand)]
     what: What,
 }
@@ -47,7 +52,15 @@ enum What {
     Effects(effects::Arguments),
 }
 
+/// Runs a benchmark and prints its report.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+    let report = measure(&arguments).await?;
+    report.print(arguments.json)?;
+    let failed = matches!(arguments.what, What::Effects(_)) && effects::has_failed(&report);
+    Ok(if failed { Exit::Failed } else { Exit::Fine })
+}
+
+async fn measure(arguments: &Arguments) -> anyhow::Result<runner::Report> {
     let file = &arguments.config.config;
     if let What::Effects(effects) = &arguments.what
         && file.as_os_str() == "consign.toml"
@@ -59,18 +72,17 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     if config.setup.on_start {
         setup::set_up(&config).await?;
     }
-    match arguments.what {
-        What::Relay(arguments) => relay::run(&config, &arguments).await?,
-        What::Shards(arguments) => Box::pin(relay::shards::run(&config, &arguments)).await?,
-        What::Latency(arguments) => latency::run(&config, &arguments).await?,
-        What::Consume(arguments) => consume::run(&config, &arguments).await?,
-        What::Order(arguments) => order::run(&config, &arguments).await?,
-        What::Transaction(arguments) => Box::pin(transaction::run(&config, &arguments)).await?,
-        What::Operations(arguments) => Box::pin(operations::run(&config, &arguments)).await?,
-        What::Effects(arguments) => return Box::pin(effects::run(Some(&config), &arguments)).await,
-        What::Scale(arguments) => Box::pin(scale::run(&config, &arguments)).await?,
+    match &arguments.what {
+        What::Relay(arguments) => Box::pin(relay::run(&config, arguments)).await,
+        What::Shards(arguments) => Box::pin(relay::shards::run(&config, arguments)).await,
+        What::Latency(arguments) => Box::pin(latency::run(&config, arguments)).await,
+        What::Consume(arguments) => Box::pin(consume::run(&config, arguments)).await,
+        What::Order(arguments) => Box::pin(order::run(&config, arguments)).await,
+        What::Transaction(arguments) => Box::pin(transaction::run(&config, arguments)).await,
+        What::Operations(arguments) => Box::pin(operations::run(&config, arguments)).await,
+        What::Effects(arguments) => Box::pin(effects::run(Some(&config), arguments)).await,
+        What::Scale(arguments) => Box::pin(scale::run(&config, arguments)).await,
     }
-    Ok(Exit::Fine)
 }
 
 fn rounded(number: f64) -> f64 {

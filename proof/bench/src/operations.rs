@@ -5,17 +5,18 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use consign_config::Config;
-use consign_operations::output::{self, Table};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Child;
 use tokio::time::{Instant, sleep};
 
+use crate::database::Database;
+use crate::queue::Queue;
 use crate::relay_process::{Task, program};
+use crate::runner::{Report, interruptible};
 use crate::scale::scratch::{CHUNK, Fill, SENT, Scratch};
-use crate::site::Site;
 use crate::{median, median_ratio, rounded};
 
 /// The exchange, the queue, the consumer and its markers.
@@ -54,44 +55,32 @@ pub struct Arguments {
     /// NEW rows; they must last the relay for a minute.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100_000..=100_000_000))]
     backlog: u32,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
 struct Bench<'c> {
     config: &'c Config,
-    site: Site,
+    database: Database,
+    queue: Queue,
     /// Where the process under measurement answers.
     address: String,
-    figures: Map<String, Value>,
+    report: Report,
 }
 
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
     let address = TcpListener::bind("127.0.0.1:0").await?.local_addr()?.to_string();
     let mut bench = Bench {
         config,
-        site: Site::open(config, 2, "bench operations").await?,
+        queue: Queue::of(config, NAME, "bench operations")?,
+        database: Database::open(config, 2, "bench operations").await?,
         address,
-        figures: Map::new(),
+        report: Report::default(),
     };
     let scratch = Scratch::create(config).await?;
     bench.remove().await?;
-    let measured = tokio::select! {
-        measured = bench.measure(&scratch, arguments) => measured,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
-    };
+    let measured = interruptible(bench.measure(&scratch, arguments)).await;
     scratch.remove().await?;
     bench.remove().await?;
-    measured?;
-    if arguments.json {
-        return Ok(output::print_json(&bench.figures)?);
-    }
-    let mut table = Table::new(["figure", "value"]);
-    for (figure, value) in &bench.figures {
-        table.row([figure, &value.to_string()]);
-    }
-    Ok(output::print(&table)?)
+    measured.map(|()| bench.report)
 }
 
 impl Bench<'_> {
@@ -105,7 +94,7 @@ impl Bench<'_> {
     async fn fill(&self, scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<()> {
         let (migration, _folder) = self.start("migrate", &[])?;
         ensure!(migration.wait_with_output().await?.status.success(), "the tables cannot be made");
-        self.site.create_queue(NAME).await?;
+        self.queue.create().await?;
         for (prefix, status, rows) in
             [("dead", "DEAD", 10_000), ("sent", "SENT", arguments.sent), ("waits", "NEW", arguments.backlog)]
         {
@@ -119,17 +108,17 @@ impl Bench<'_> {
                  WHERE event_id >= 'sent-{first:09}' AND event_id < 'sent-{:09}'",
                 first + CHUNK
             );
-            self.site.sql(insert).await?;
+            self.database.sql(insert).await?;
         }
         scratch.analyze(&format!("{SENT}, {NAME}")).await
     }
 
     async fn remove(&self) -> anyhow::Result<()> {
-        self.site.sql(format!("DROP TABLE IF EXISTS {NAME}")).await?;
-        if self.site.has_table("consign_reconcile").await? {
-            self.site.sql(format!("DELETE FROM consign_reconcile WHERE check_name = '{NAME}'")).await?;
+        self.database.sql(format!("DROP TABLE IF EXISTS {NAME}")).await?;
+        if self.database.has_table("consign_reconcile").await? {
+            self.database.sql(format!("DELETE FROM consign_reconcile WHERE check_name = '{NAME}'")).await?;
         }
-        self.site.delete_queue(NAME).await
+        self.queue.delete().await
     }
 
     async fn pages(&mut self) -> anyhow::Result<()> {
@@ -220,8 +209,8 @@ impl Bench<'_> {
             "##,
             self.address
         );
-        let task = Task { table: SENT, name: NAME, key: "{event_type}", relay: "" };
-        let (mut command, folder) = program(command, self.config, &self.site, task, &sections)?;
+        let task = Task { table: SENT, key: "{event_type}", relay: "" };
+        let (mut command, folder) = program(command, self.config, &self.queue, task, &sections)?;
         Ok((command.args(arguments).stdout(Stdio::piped()).spawn()?, folder))
     }
 
@@ -246,7 +235,7 @@ impl Bench<'_> {
 
     fn tell(&mut self, figure: &str, value: f64) {
         eprintln!("bench: {figure} {value:.2}");
-        self.figures.insert(figure.into(), rounded(value).into());
+        self.report = std::mem::take(&mut self.report).figure(figure, rounded(value));
     }
 }
 

@@ -5,11 +5,10 @@ mod measure;
 mod scratch;
 
 use consign_config::Config;
-use consign_operations::output::{self, Table};
-use serde_json::json;
 
-use super::{median, median_ratio, rounded};
+use super::{median, rounded};
 
+use crate::runner::{Report, interruptible};
 use measure::{Figures, LEASE, PARTITION_LEASE};
 use scratch::Scratch;
 
@@ -32,57 +31,29 @@ pub struct Arguments {
     /// Kill relays with SIGKILL in the middle of a last round.
     #[arg(long)]
     kill: bool,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
     let scratch = Scratch::create(config).await?;
-    let figures = tokio::select! {
-        figures = measure::order(config, &scratch, arguments) => figures,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
-    };
+    let figures = interruptible(measure::order(config, &scratch, arguments)).await;
     scratch.remove().await?;
-    print(arguments, &figures?)
+    Ok(report(arguments, &figures?))
 }
 
-fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
-    let document = json!({
-        "aggregates": arguments.aggregates, "events": figures.events,
-        "violations": figures.violations, "lost": figures.lost, "repeats": figures.repeats,
-        "relay_kills": figures.relay_kills,
-        "takeover_p50_ms": rounded(median(&figures.takeover_ms)),
-        "takeover_max_ms": rounded(figures.takeover_ms.iter().copied().fold(f64::NAN, f64::max)),
-        "takeovers": figures.takeover_ms.len(),
-        "partition_lease_ms": PARTITION_LEASE.as_millis(), "lease_ms": LEASE.as_millis(),
-        "ordered_per_second": rounded(median(&figures.ordered_per_second)),
-        "competing_per_second": rounded(median(&figures.competing_per_second)),
-        "ratio_to_competing":
-            rounded(median_ratio(&figures.ordered_per_second, &figures.competing_per_second)),
-        "rounds": { "ordered_per_second": figures.ordered_per_second,
-                    "competing_per_second": figures.competing_per_second },
-    });
-    if arguments.json {
-        output::print_json(&document)?;
-        return Ok(());
-    }
-    let mut table = Table::new(["figure", "value"]);
-    for key in [
-        "violations",
-        "lost",
-        "repeats",
-        "relay_kills",
-        "takeover_p50_ms",
-        "takeover_max_ms",
-        "partition_lease_ms",
-        "lease_ms",
-        "ordered_per_second",
-        "competing_per_second",
-        "ratio_to_competing",
-    ] {
-        table.row([key, &document[key].to_string()]);
-    }
-    output::print(&table)?;
-    Ok(())
+fn report(arguments: &Arguments, figures: &Figures) -> Report {
+    Report::default()
+        .detail("aggregates", arguments.aggregates)
+        .detail("events", figures.events)
+        .detail("takeovers", figures.takeover_ms.len())
+        .figure("violations", figures.violations)
+        .figure("lost", figures.lost)
+        .figure("repeats", figures.repeats)
+        .figure("relay_kills", figures.relay_kills)
+        .figure("takeover_p50_ms", rounded(median(&figures.takeover_ms)))
+        .figure("takeover_max_ms", rounded(figures.takeover_ms.iter().copied().fold(f64::NAN, f64::max)))
+        .figure("partition_lease_ms", PARTITION_LEASE.as_secs() * 1000)
+        .figure("lease_ms", LEASE.as_secs() * 1000)
+        .rate("ordered_per_second", &figures.ordered_per_second)
+        .rate("competing_per_second", &figures.competing_per_second)
+        .ratio("ratio_to_competing", &figures.ordered_per_second, &figures.competing_per_second)
 }

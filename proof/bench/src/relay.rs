@@ -7,11 +7,12 @@ mod scratch;
 pub mod shards;
 
 use consign_config::Config;
-use consign_operations::output::{self, Table};
+use consign_operations::output::Table;
 use serde_json::json;
 
 use super::{median, median_ratio, rounded};
 
+use crate::runner::{Report, interruptible};
 use drain::{MODES, cost};
 use measure::Figures;
 use scratch::Scratch;
@@ -37,78 +38,48 @@ pub struct Arguments {
     /// SENT rows in the table whose claims are compared with those of a table without any.
     #[arg(long, default_value_t = 1_000_000)]
     sent_rows: u32,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
     let scratch = Scratch::create(config, arguments.payload_bytes).await?;
-    let figures = tokio::select! {
-        figures = measure::relay(config, &scratch, arguments.rows, arguments.sent_rows) => figures,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
-    };
+    let figures = interruptible(measure::relay(config, &scratch, arguments.rows, arguments.sent_rows)).await;
     scratch.remove().await?;
-    print(arguments, &figures?)
+    Ok(report(arguments, &figures?))
 }
 
-fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
+fn report(arguments: &Arguments, figures: &Figures) -> Report {
     let [competing, exclusive, deleting] = figures
         .drains
         .each_ref()
         .map(|drains| drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>());
     let memory = figures.drains.iter().flatten().map(|drain| drain.peak_rss_mib).fold(0.0, f64::max);
-    let drain = median(&competing);
-    let limit = median(&figures.store_limit_per_second);
-    let single = median(&figures.one_by_one_per_second);
-    let mut document = json!({
-        "exclusive_per_second": rounded(median(&exclusive)), "exclusive_delete_per_second": rounded(median(&deleting)),
-        "rows": arguments.rows, "payload_bytes": arguments.payload_bytes,
-        "drain_per_second": rounded(drain), "store_limit_per_second": rounded(limit),
-        "one_by_one_per_second": rounded(single),
-        "pipelined_per_second": rounded(median(&figures.pipelined_per_second)),
-        "ratio_to_store_limit": rounded(median_ratio(&competing, &figures.store_limit_per_second)),
-        "ratio_to_pipelined": rounded(median_ratio(&competing, &figures.pipelined_per_second)),
-        "ratio_to_one_by_one": rounded(drain / single),
-        "claim_ratio_with_1m_sent": rounded(figures.claim_ratio), "sent_rows": arguments.sent_rows,
-        "relay_peak_rss_mib": rounded(memory),
-        "attempt_log_cost":
-            rounded(1.0 - median_ratio(&figures.logged_per_second, &figures.unlogged_per_second)),
-        "rounds": { "drain_per_second": competing, "exclusive_per_second": exclusive, "exclusive_delete_per_second": deleting,
-                    "store_limit_per_second": figures.store_limit_per_second,
-                    "pipelined_per_second": figures.pipelined_per_second, "one_by_one_per_second": figures.one_by_one_per_second,
-                    "logged_per_second": figures.logged_per_second, "unlogged_per_second": figures.unlogged_per_second },
-    });
+    let (logged, unlogged) = (&figures.logged_per_second, &figures.unlogged_per_second);
+    let mut report = Report::default()
+        .detail("rows", arguments.rows)
+        .detail("payload_bytes", arguments.payload_bytes)
+        .detail("sent_rows", arguments.sent_rows)
+        .detail("rounds", json!({ "logged_per_second": logged, "unlogged_per_second": unlogged }))
+        .rate("drain_per_second", &competing)
+        .rate("exclusive_per_second", &exclusive)
+        .rate("exclusive_delete_per_second", &deleting)
+        .rate("store_limit_per_second", &figures.store_limit_per_second)
+        .rate("one_by_one_per_second", &figures.one_by_one_per_second)
+        .ratio("ratio_to_store_limit", &competing, &figures.store_limit_per_second)
+        .rate("pipelined_per_second", &figures.pipelined_per_second)
+        .ratio("ratio_to_pipelined", &competing, &figures.pipelined_per_second)
+        .figure("ratio_to_one_by_one", rounded(median(&competing) / median(&figures.one_by_one_per_second)))
+        .figure("claim_ratio_with_1m_sent", rounded(figures.claim_ratio))
+        .figure("attempt_log_cost", rounded(1.0 - median_ratio(logged, unlogged)))
+        .figure("relay_peak_rss_mib", rounded(memory));
     let mut costs = Table::new(std::iter::once("per event").chain(MODES.map(|(name, ..)| name)));
     for &name in figures.drains[0].iter().take(1).flat_map(|drain| drain.per_event.keys()) {
         let each = figures.drains.each_ref().map(|drains| cost(drains, name));
-        document[format!("{name}_per_event")] = each[0].into();
+        report.document[format!("{name}_per_event")] = each[0].into();
         for ((mode, ..), cost) in MODES.into_iter().zip(each) {
-            document["per_event"][mode][name] = cost.into();
+            report.document["per_event"][mode][name] = cost.into();
         }
         costs.row(std::iter::once(name.to_owned()).chain(each.map(|cost| cost.to_string())));
     }
-    if arguments.json {
-        output::print_json(&document)?;
-        return Ok(());
-    }
-    let mut table = Table::new(["figure", "value"]);
-    for key in [
-        "drain_per_second",
-        "exclusive_per_second",
-        "exclusive_delete_per_second",
-        "store_limit_per_second",
-        "one_by_one_per_second",
-        "ratio_to_store_limit",
-        "pipelined_per_second",
-        "ratio_to_pipelined",
-        "ratio_to_one_by_one",
-        "claim_ratio_with_1m_sent",
-        "attempt_log_cost",
-        "relay_peak_rss_mib",
-    ] {
-        table.row([key, &document[key].to_string()]);
-    }
-    output::print(format!("{table}\n{costs}"))?;
-    Ok(())
+    report.extra_table = Some(costs);
+    report
 }

@@ -4,18 +4,17 @@ use std::fmt::Write;
 use std::process::Stdio;
 
 use anyhow::{Context, bail, ensure};
-use consign_config::{Config, Database};
+use consign_config::{Config, Database, TlsFiles};
 use tokio::process::{Child, Command};
 
-use super::site::Site;
+use crate::queue::Queue;
 
 /// What the relay works on.
 #[derive(Clone, Copy, Debug)]
 pub struct Task<'a> {
     /// The outbox table.
     pub table: &'a str,
-    /// The exchange, and the name of outbox and destination.
-    pub name: &'a str,
+
     /// The template of the route key.
     pub key: &'a str,
     /// Lines of `[relay]` beyond the configured numbers.
@@ -31,8 +30,8 @@ pub struct RelayProcess {
 
 impl RelayProcess {
     /// Starts the process.
-    pub fn start(config: &Config, site: &Site, task: Task<'_>) -> anyhow::Result<Self> {
-        let (command, folder) = program("relay", config, site, task, "")?;
+    pub fn start(config: &Config, queue: &Queue, task: Task<'_>) -> anyhow::Result<Self> {
+        let (command, folder) = program("relay", config, queue, task, "")?;
         Self::spawn(command, folder)
     }
 
@@ -85,12 +84,15 @@ impl RelayProcess {
 pub fn program(
     name: &str,
     config: &Config,
-    site: &Site,
+    queue: &Queue,
     task: Task<'_>,
     sections: &str,
 ) -> anyhow::Result<(Command, tempfile::TempDir)> {
-    let (mut command, folder) = on_store(name, config, &(relay_config(config, site, task) + sections))?;
-    command.env("CONSIGN_BENCH_BROKER_URL", site.broker.url.expose());
+    let Task { table, key, relay } = task;
+    let outbox = format!("[[outbox]]\nname = \"{}\"\ntable = \"{table}\"\n[relay]\n{relay}\n", queue.name);
+    let sections = outbox + &numbers(config) + &queue.sections(key) + sections;
+    let (mut command, folder) = on_store(name, config, &sections)?;
+    command.env("CONSIGN_BENCH_BROKER_URL", queue.broker.url.expose());
     Ok((command, folder))
 }
 
@@ -122,17 +124,9 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
     Ok((command, folder))
 }
 
-fn relay_config(config: &Config, site: &Site, task: Task<'_>) -> String {
-    let Task { table, name, key, relay: lines } = task;
-    let mut text = format!("[[outbox]]\nname = \"{name}\"\ntable = \"{table}\"\n[relay]\n{lines}\n");
-    text += &numbers(config);
-    let _ = write!(
-        text,
-        "[destination.{name}]\ntype = \"rabbitmq\"\nurl = \"${{CONSIGN_BENCH_BROKER_URL}}\"\nchannels = {}\n\
-         exchange = {{ name = \"{name}\", type = \"topic\", durable = true }}\n",
-        site.broker.channels
-    );
-    let tls = &site.broker.tls;
+/// Returns a `[destination]` with these `settings`, and a `[[route]]` that sends all events to it.
+pub fn destination_sections(name: &str, tls: &TlsFiles, settings: &str, key: &str) -> String {
+    let mut text = format!("[destination.{name}]\nurl = \"${{CONSIGN_BENCH_BROKER_URL}}\"\n{settings}\n");
     let files = [
         ("tls_ca_file", &tls.ca),
         ("tls_client_cert_file", &tls.client_cert),

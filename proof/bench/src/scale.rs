@@ -5,12 +5,8 @@ mod purge;
 pub mod scratch;
 
 use consign_config::Config;
-use consign_operations::output::{self, Table};
-use serde_json::json;
 
-use super::rounded;
-
-use measure::Figures;
+use crate::runner::{Report, interruptible};
 use scratch::Scratch;
 
 /// What `consign bench scale` is asked to do.
@@ -29,47 +25,12 @@ pub struct Arguments {
     /// Rows before all others in the third table that another transaction holds locked; as many are delayed.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     locked: u32,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
     let scratch = Scratch::create(config).await?;
-    let figures = tokio::select! {
-        figures = measure::scale(&scratch, arguments.sent, arguments.backlog, arguments.locked) => figures,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
-    };
+    let report =
+        interruptible(measure::scale(&scratch, arguments.sent, arguments.backlog, arguments.locked)).await;
     scratch.remove().await?;
-    print(arguments, &figures?)
-}
-
-fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
-    let document = json!({
-        "sent": arguments.sent, "backlog": arguments.backlog, "locked": arguments.locked, "purged": figures.purged,
-        "claim_ms_empty": rounded(figures.claim_seconds_empty * 1000.0),
-        "claim_ratio_sent": rounded(figures.claim_ratio_sent),
-        "claim_ratio_backlog": rounded(figures.claim_ratio_backlog),
-        "claim_ratio_locked": rounded(figures.claim_ratio_locked),
-        "purge_slowdown": rounded(figures.purge_slowdown),
-        "purged_per_second": rounded(figures.purged_per_second),
-    });
-    if arguments.json {
-        output::print_json(&document)?;
-        return Ok(());
-    }
-    let mut table = Table::new(["figure", "value"]);
-    for key in [
-        "claim_ms_empty",
-        "claim_ratio_sent",
-        "claim_ratio_backlog",
-        "claim_ratio_locked",
-        "purge_slowdown",
-        "purged",
-        "purged_per_second",
-    ] {
-        table.row([key, &document[key].to_string()]);
-    }
-    output::print(&table)?;
-    Ok(())
+    report
 }

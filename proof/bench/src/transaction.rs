@@ -7,11 +7,8 @@ mod shop;
 mod topic_reader;
 
 use consign_config::Config;
-use consign_operations::output::{self, Table};
-use serde_json::json;
 
-use super::{median, median_ratio, rounded};
-
+use crate::runner::{Report, interruptible};
 use measure::Figures;
 use scratch::Scratch;
 
@@ -39,56 +36,31 @@ pub struct Arguments {
     /// Connections to the database that they share.
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=500))]
     connections: u32,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
     let scratch = Scratch::create(config).await?;
-    let figures = tokio::select! {
-        figures = measure::transactions(&scratch, arguments) => figures,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
-    };
+    let figures = interruptible(measure::transactions(&scratch, arguments)).await;
     scratch.remove().await?;
-    print(arguments, &figures?)
+    Ok(report(arguments, &figures?))
 }
 
-fn print(arguments: &Arguments, figures: &Figures) -> anyhow::Result<()> {
+fn report(arguments: &Arguments, figures: &Figures) -> Report {
     let Figures { local, producer, findings, .. } = figures;
-    let document = json!({
-        "transactions": figures.transactions, "concurrency": arguments.concurrency,
-        "connections": arguments.connections,
-        "local_per_second": rounded(median(&local.per_second)),
-        "producer_per_second": rounded(median(&producer.per_second)),
-        "ratio_to_local": rounded(median_ratio(&producer.per_second, &local.per_second)),
-        "local_p50_ms": local.spans.milliseconds(0.5), "local_p99_ms": local.spans.milliseconds(0.99),
-        "producer_p50_ms": producer.spans.milliseconds(0.5), "producer_p99_ms": producer.spans.milliseconds(0.99),
-        "committed": findings.committed, "delivered": findings.delivered, "lost": findings.lost,
-        "repeats": findings.repeats, "unfounded": findings.unfounded,
-        "rounds": { "local_per_second": local.per_second, "producer_per_second": producer.per_second },
-    });
-    if arguments.json {
-        return Ok(output::print_json(&document)?);
-    }
-    let mut table = Table::new(["figure", "value"]);
-    for key in [
-        "transactions",
-        "concurrency",
-        "local_per_second",
-        "producer_per_second",
-        "ratio_to_local",
-        "local_p50_ms",
-        "local_p99_ms",
-        "producer_p50_ms",
-        "producer_p99_ms",
-        "committed",
-        "delivered",
-        "lost",
-        "repeats",
-        "unfounded",
-    ] {
-        table.row([key, &document[key].to_string()]);
-    }
-    Ok(output::print(&table)?)
+    Report::default()
+        .detail("connections", arguments.connections)
+        .figure("transactions", figures.transactions)
+        .figure("concurrency", arguments.concurrency)
+        .rate("local_per_second", &local.per_second)
+        .rate("producer_per_second", &producer.per_second)
+        .ratio("ratio_to_local", &producer.per_second, &local.per_second)
+        .figure("local_p50_ms", local.spans.milliseconds(0.5))
+        .figure("local_p99_ms", local.spans.milliseconds(0.99))
+        .figure("producer_p50_ms", producer.spans.milliseconds(0.5))
+        .figure("producer_p99_ms", producer.spans.milliseconds(0.99))
+        .figure("committed", findings.committed)
+        .figure("delivered", findings.delivered)
+        .figure("lost", findings.lost)
+        .figure("repeats", findings.repeats)
+        .figure("unfounded", findings.unfounded)
 }

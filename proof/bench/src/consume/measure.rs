@@ -1,7 +1,6 @@
 //! The measurements: the same kind of traffic, consumed in one way after another.
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -14,7 +13,6 @@ use consign::consumer::{
 };
 use consign::inbox::{BuildConsumer, column};
 use consign::shutdown::shutdown;
-use consign_broker::rabbitmq::{DestinationOptions, RabbitMqDestination, RabbitMqSource, SourceOptions};
 use consign_config::Config;
 use consign_config::parts::AnyFilter;
 use consign_core::declared::{
@@ -26,21 +24,20 @@ use consign_core::filter::NoFilter;
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, InboxTransaction, Lane, Readiness};
+use consign_core::ports::{Destination, InboxTransaction, Lane};
 use consign_core::route::{DestinationName, Route};
 use consign_core::value::ValueType;
 use consign_store::mysql;
 use futures_util::{StreamExt, stream};
 use tokio::sync::Notify;
 
-use super::Plan;
-use super::scratch::{ACCOUNT_COUNT, AWARD, Effects, NAME, Scratch};
+use super::Arguments;
+use super::scratch::{ACCOUNT_COUNT, AWARD, NAME, Scratch};
+use crate::queue::wait_until_ready;
 
 const ROUNDS: u32 = 3;
 /// Points of one award.
 const AMOUNT: i64 = 5;
-/// Connecting to the broker takes at most this long.
-const CONNECT_DEADLINE: Duration = Duration::from_mins(1);
 /// Nothing in the bench takes longer.
 const DEADLINE: Duration = Duration::from_mins(10);
 
@@ -59,7 +56,7 @@ pub struct Figures {
     /// Operations that were sent.
     pub expected: u64,
     /// What the tables held at the end of each run, added up.
-    pub found: Effects,
+    pub found: u64,
     /// Operations without a marker or an award.
     pub lost: u64,
     /// Awards beyond one per operation.
@@ -74,34 +71,40 @@ struct Way {
     prefetch: u16,
 }
 
-pub async fn consume(config: &Config, scratch: &Scratch, plan: Plan) -> anyhow::Result<Figures> {
+pub async fn consume(config: &Config, scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<Figures> {
     let mut figures = Figures::default();
     let plain = Arc::new(AnyFilter::None(NoFilter));
     let filter = config.filter.as_ref().map(|_| AnyFilter::open(config).map(Arc::new)).transpose()?;
-    let batched = Way { workers: plan.workers, batch: plan.batch, prefetch: plan.prefetch() };
-    let single = Way { workers: 1, batch: 1, prefetch: plan.prefetch() };
-    let per_round = plan.messages / ROUNDS;
+    let (workers, batch) = (usize::from(arguments.workers), usize::from(arguments.batch));
+    // Enough for every open transaction and for the batch that follows it.
+    let prefetch = u16::try_from(2 * batch * workers).unwrap_or(u16::MAX);
+    let batched = Way { workers, batch, prefetch };
+    let single = Way { workers: 1, batch: 1, prefetch };
+    let per_round = arguments.messages / ROUNDS;
     // Enough to measure, few enough to wait for.
     let (few, some) = ((per_round / 10).max(500), (per_round / 4).max(500));
     for round in 1..=ROUNDS {
         eprintln!("bench: round {round} of {ROUNDS}: {few} deliveries, a transaction each");
-        let speed = run(scratch, &declared()?, &plain, single, (few, 0.0), &mut figures).await?;
+        let speed = run(scratch, &declared("bench")?, &plain, single, (few, 0.0), &mut figures).await?;
         figures.single.push(speed);
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches");
-        let speed = run(scratch, &declared()?, &plain, batched, (per_round, 0.0), &mut figures).await?;
+        let speed =
+            run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
         figures.batched.push(speed);
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with repeats");
         let speed =
-            run(scratch, &declared()?, &plain, batched, (per_round, plan.repeats), &mut figures).await?;
+            run(scratch, &declared("bench")?, &plain, batched, (per_round, arguments.repeats), &mut figures)
+                .await?;
         figures.repeats.push(speed);
         if let Some(filter) = &filter {
             eprintln!(
                 "bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with repeats and the filter"
             );
             // The tables start anew in every run, and the filter with them: it knows nothing of this consumer.
-            let consumer = declared_as(&format!("bench-{}-{round}", std::process::id()))?;
+            let consumer = declared(&format!("bench-{}-{round}", std::process::id()))?;
             let speed =
-                run(scratch, &consumer, filter, batched, (per_round, plan.repeats), &mut figures).await?;
+                run(scratch, &consumer, filter, batched, (per_round, arguments.repeats), &mut figures)
+                    .await?;
             figures.filtered.push(speed);
         }
         eprintln!("bench: round {round} of {ROUNDS}: {some} deliveries in batches of a Rust handler");
@@ -130,8 +133,7 @@ where
     let elapsed = drain(scratch, consumer, filter, way, u64::from(deliveries)).await?;
     let found = scratch.effects(AMOUNT).await?;
     figures.expected += operations;
-    figures.found.markers += found.markers;
-    figures.found.awards += found.awards;
+    figures.found += found.awards;
     figures.lost += operations.saturating_sub(found.markers.min(found.awards));
     figures.doubled += found.awards.saturating_sub(operations);
     Ok(f64::from(deliveries) / elapsed.as_secs_f64())
@@ -141,14 +143,8 @@ where
 async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Result<u64> {
     const IN_FLIGHT: usize = 256;
     let clock = ProcessClock::start();
-    let options = DestinationOptions::new(scratch.connect().clone(), NAME);
-    let destination = RabbitMqDestination::new(options, clock.origin());
-    let mut readiness = Readiness::Unavailable(String::new());
-    while readiness != Readiness::Accepting {
-        readiness = tokio::time::timeout(CONNECT_DEADLINE, destination.readiness_after(&readiness))
-            .await
-            .context("the broker was not reached")?;
-    }
+    let destination = scratch.queue.destination(clock);
+    wait_until_ready(&destination).await?;
     let mut distinct = 0_u32;
     let mut owed = 0.0;
     let orders: Vec<u32> = (0..deliveries)
@@ -165,17 +161,14 @@ async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Re
         .collect();
     let outcomes = stream::iter(orders).map(|order| {
         let deadline = clock.now().plus(Duration::from_mins(1));
-        destination.publish(Lane::Window, Publish { event: Arc::new(paid(order)), route: route(), deadline })
+        let route = Route { destination: DestinationName::new(NAME), key: "OrderPaid".into() };
+        destination.publish(Lane::Window, Publish { event: Arc::new(paid(order)), route, deadline })
     });
     let mut outcomes = outcomes.buffer_unordered(IN_FLIGHT);
     while let Some(outcome) = outcomes.next().await {
         ensure!(matches!(outcome, Outcome::Confirmed(_)), "a publish of the bench came to {outcome:?}");
     }
     Ok(u64::from(distinct))
-}
-
-fn route() -> Route {
-    Route { destination: DestinationName::new(NAME), key: "OrderPaid".into() }
 }
 
 fn paid(order: u32) -> Event {
@@ -233,12 +226,7 @@ where
         settings: settings(way),
         clock: ProcessClock::start(),
     };
-    let prefetch = NonZeroU16::new(way.prefetch).context("a prefetch of at least 1")?;
-    let source = RabbitMqSource::new(SourceOptions {
-        connect: scratch.connect().clone(),
-        queue: NAME.into(),
-        prefetch,
-    });
+    let source = scratch.queue.source(way.prefetch)?;
     let (trigger, asked) = shutdown();
     let started = Instant::now();
     let running = tokio::spawn(runtime.run(source, asked));
@@ -268,12 +256,8 @@ fn settings(way: Way) -> ConsumerSettings {
     }
 }
 
-/// The points story's consumer, as a config declares it.
-fn declared() -> anyhow::Result<Arc<DeclaredConsumer>> {
-    declared_as("bench")
-}
-
-fn declared_as(name: &str) -> anyhow::Result<Arc<DeclaredConsumer>> {
+/// Returns the consumer that awards points, built as if a config file declared it.
+fn declared(name: &str) -> anyhow::Result<Arc<DeclaredConsumer>> {
     let binding = |pointer: &str| Binding {
         source: BindingSource::Pointer(pointer.into()),
         value_type: ValueType::Integer,

@@ -1,15 +1,13 @@
 //! The bench's own tables, exchange and queue, beside the configured ones.
 
 use anyhow::ensure;
-use consign_broker::rabbitmq::{Binding, ConnectOptions, Exchange, ExchangeKind, Queue, QueueKind, Topology};
 use consign_config::Config;
-use consign_config::parts;
 use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping};
-use consign_store::mysql::{Database, Inbox, Schema};
-use sqlx::MySqlPool;
 
-use crate::site;
+use crate::database::Database;
+use crate::queue::Queue;
+use consign_store::mysql::{Inbox, Schema};
 
 /// The exchange and the queue.
 pub const NAME: &str = "consign_bench_consume";
@@ -24,7 +22,7 @@ pub const AWARD: &str = "UPDATE bench_points_account SET points = points + :amou
 /// What the bench made, to be removed again.
 pub struct Scratch {
     database: Database,
-    connect: ConnectOptions,
+    pub queue: Queue,
 }
 
 /// What the tables hold after a run.
@@ -38,12 +36,12 @@ pub struct Effects {
 impl Scratch {
     /// Creates everything; leftovers of an interrupted bench are replaced.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
-        let broker = site::rabbitmq(config, "bench consume")?;
-        let database = site::open_database(config, config.store.connections, "bench consume").await?;
-        let scratch = Self { database, connect: parts::connect_options(&broker.url, &broker.tls)? };
+        let queue = Queue::of(config, NAME, "bench consume")?;
+        let database = Database::open(config, config.store.connections, "bench consume").await?;
+        let scratch = Self { database, queue };
         scratch.remove().await?;
         scratch.create_tables().await?;
-        topology().apply(&scratch.connect).await?;
+        scratch.queue.create().await?;
         Ok(scratch)
     }
 
@@ -53,45 +51,34 @@ impl Scratch {
             Identifier::column(name).map(|name| ComparisonColumn { name, kind: ValueType::Integer })
         });
         let comparison = comparison.into_iter().collect::<Result<Vec<_>, _>>()?;
-        Schema::new(self.database.clone())
+        Schema::new(self.database.store.clone())
             .with_markers(mapping()?)
             .with_comparison(comparison)
             .apply()
             .await?;
-        self.sql(&format!("CREATE TABLE {ACCOUNTS} (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)"))
+        self.database
+            .sql(format!("CREATE TABLE {ACCOUNTS} (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)"))
             .await?;
         for first in (0..ACCOUNT_COUNT).step_by(CHUNK as usize) {
             let rows: Vec<String> = (first..first + CHUNK).map(|user| format!("({user}, 0)")).collect();
-            self.sql(&format!("INSERT INTO {ACCOUNTS} VALUES {}", rows.join(", "))).await?;
+            self.database.sql(format!("INSERT INTO {ACCOUNTS} VALUES {}", rows.join(", "))).await?;
         }
         Ok(())
     }
 
     pub async fn remove(&self) -> anyhow::Result<()> {
-        for table in [MARKERS, ACCOUNTS] {
-            self.sql(&format!("DROP TABLE IF EXISTS {table}")).await?;
-        }
-        let connection = consign_amqp::Connection::open(&self.connect).await?;
-        let channel = connection.open_channel().await?;
-        channel.queue_delete(NAME, false, false).await?;
-        channel.exchange_delete(NAME, false).await?;
-        connection.close(std::time::Duration::from_secs(5)).await;
-        Ok(())
+        self.database.drop_tables(&[MARKERS, ACCOUNTS]).await?;
+        self.queue.delete().await
     }
 
     /// Forgets what was applied, so that the next run starts as this one did.
     pub async fn reset(&self) -> anyhow::Result<()> {
-        self.sql(&format!("TRUNCATE TABLE {MARKERS}")).await?;
-        self.sql(&format!("UPDATE {ACCOUNTS} SET points = 0")).await
-    }
-
-    /// How to reach the broker.
-    pub const fn connect(&self) -> &ConnectOptions {
-        &self.connect
+        self.database.sql(format!("TRUNCATE TABLE {MARKERS}")).await?;
+        self.database.sql(format!("UPDATE {ACCOUNTS} SET points = 0")).await
     }
 
     pub fn inbox(&self) -> anyhow::Result<Inbox> {
-        Ok(Inbox::new(self.database.clone(), mapping()?))
+        Ok(Inbox::new(self.database.store.clone(), mapping()?))
     }
 
     /// What was applied, as the database has it. Every award is `amount` points.
@@ -100,28 +87,12 @@ impl Scratch {
             "SELECT (SELECT COUNT(*) FROM {MARKERS}), (SELECT CAST(SUM(points) AS SIGNED) FROM {ACCOUNTS})"
         );
         let (markers, points): (i64, i64) =
-            sqlx::query_as(sqlx::AssertSqlSafe(sql)).fetch_one(self.pool()).await?;
+            sqlx::query_as(sqlx::AssertSqlSafe(sql)).fetch_one(self.database.pool()).await?;
         ensure!(points % amount == 0, "{points} points are no whole number of awards");
         Ok(Effects { markers: u64::try_from(markers)?, awards: u64::try_from(points / amount)? })
-    }
-
-    fn pool(&self) -> &MySqlPool {
-        self.database.pool()
-    }
-
-    /// Runs a statement of the bench's own; nothing in it is input.
-    async fn sql(&self, sql: &str) -> anyhow::Result<()> {
-        sqlx::raw_sql(sqlx::AssertSqlSafe(sql.to_owned())).execute(self.pool()).await?;
-        Ok(())
     }
 }
 
 fn mapping() -> anyhow::Result<MarkerMapping> {
     Ok(MarkerMapping::new(Identifier::table(MARKERS)?))
-}
-
-fn topology() -> Topology {
-    let mut queue = Queue::durable(NAME, QueueKind::Quorum);
-    queue.bindings = vec![Binding { exchange: NAME.into(), key: "#".into() }];
-    Topology { exchanges: vec![Exchange::durable(NAME, ExchangeKind::Topic)], queues: vec![queue] }
 }

@@ -1,27 +1,22 @@
 //! The measurement: producers on a schedule, a relay process, and a consumer that notes arrivals.
 
-use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use consign::wakeup::{Address, Notifier};
-use consign_broker::rabbitmq::{RabbitMqSource, SourceOptions};
 use consign_config::Config;
 use consign_core::event::NewEvent;
-use consign_core::inbox::Failed;
-use consign_core::outcome::Proof;
-use consign_core::ports::Source;
-use consign_store::mapping::{Identifier, OutboxMapping};
-use consign_store::mysql::{Outbox, PayloadColumn, Schema};
+use consign_store::mysql::Outbox;
 use sqlx::{Connection, MySqlConnection};
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
+use crate::database::Database;
+use crate::queue::Queue;
 use crate::relay_process::{RelayProcess, Task};
-use crate::site::Site;
-use crate::spans::Spans;
+use crate::runner::{Report, interruptible};
 
 use super::Arguments;
 use super::timeline::Timeline;
@@ -37,59 +32,37 @@ const QUIET: Duration = Duration::from_secs(15);
 /// How long the relay may take to deliver its first event.
 const START_DEADLINE: Duration = Duration::from_mins(1);
 
-#[derive(Debug)]
-pub struct Figures {
-    /// Events a second.
-    pub rate: u32,
-    /// From COMMIT's return to the delivery.
-    pub latency: Spans,
-    /// From the begin of a transaction to COMMIT's return.
-    pub commit: Spans,
-    /// How late transactions were begun.
-    pub late: Spans,
-    /// Events that count.
-    pub events: u32,
-    /// Events that were never delivered, those of the warm-up included.
-    pub lost: u64,
-}
-
-/// Creates what is needed, measures, and removes it again.
-pub async fn latency(config: &Config, arguments: &Arguments) -> anyhow::Result<Figures> {
-    let site = Site::open(config, arguments.connections + 2, "bench latency").await?;
-    remove(&site).await?;
-    create(&site).await?;
-    let figures = tokio::select! {
-        figures = measure(config, &site, arguments) => figures,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
+    let queue = Queue::of(config, NAME, "bench latency")?;
+    let database = Database::open(config, arguments.connections + 2, "bench latency").await?;
+    let remove = async || {
+        database.drop_tables(&[NAME, ORDERS]).await?;
+        queue.delete().await
     };
-    remove(&site).await?;
-    figures
-}
-
-async fn create(site: &Site) -> anyhow::Result<()> {
-    let schema = Schema::new(site.database().clone());
-    schema.with_outbox(mapping()?, PayloadColumn::Json).apply().await?;
-    site.sql(format!("CREATE TABLE {ORDERS} (id BIGINT PRIMARY KEY, status VARCHAR(16) NOT NULL)")).await?;
-    site.create_queue(NAME).await
-}
-
-async fn remove(site: &Site) -> anyhow::Result<()> {
-    site.sql(format!("DROP TABLE IF EXISTS {NAME}, {ORDERS}")).await?;
-    site.delete_queue(NAME).await
-}
-
-fn mapping() -> anyhow::Result<OutboxMapping> {
-    Ok(OutboxMapping::new(Identifier::table(NAME)?))
+    remove().await?;
+    database.create_outboxes(&[NAME]).await?;
+    database
+        .sql(format!("CREATE TABLE {ORDERS} (id BIGINT PRIMARY KEY, status VARCHAR(16) NOT NULL)"))
+        .await?;
+    queue.create().await?;
+    let report = interruptible(measure(config, &database, &queue, arguments)).await;
+    remove().await?;
+    report
 }
 
 /// The producers' side.
 struct Producers {
-    site: Site,
+    database: Database,
     outbox: Outbox,
     notifier: Option<Notifier>,
 }
 
-async fn measure(config: &Config, site: &Site, arguments: &Arguments) -> anyhow::Result<Figures> {
+async fn measure(
+    config: &Config,
+    database: &Database,
+    queue: &Queue,
+    arguments: &Arguments,
+) -> anyhow::Result<Report> {
     let folder = tempfile::tempdir()?;
     let address = Address::unix(folder.path().join("wakeup.sock"))?;
     let (line, notifier) = if arguments.no_wakeup {
@@ -99,38 +72,43 @@ async fn measure(config: &Config, site: &Site, arguments: &Arguments) -> anyhow:
         (format!("wakeup = {text}"), Some(Notifier::new(address)?))
     };
     let line = if arguments.is_exclusive(config) { line + "\nmode = \"exclusive\"" } else { line };
-    let task = Task { table: NAME, name: NAME, key: "{event_type}", relay: &line };
+    let task = Task { table: NAME, key: "{event_type}", relay: &line };
 
-    let producers = Arc::new(Producers {
-        site: Site::open(config, arguments.connections + 2, "bench latency").await?,
-        outbox: Outbox::new(site.database().clone(), mapping()?, "bench"),
-        notifier,
-    });
+    let producers =
+        Arc::new(Producers { database: database.clone(), outbox: database.outbox(NAME)?, notifier });
     let rate = match arguments.load {
         Some(load) => rate_at(load, &producers, arguments.connections).await?,
         None => arguments.rate,
     };
-    let mut relay = RelayProcess::start(config, site, task)?;
-    start_up(&mut relay, site, &producers).await?;
+    let mut relay = RelayProcess::start(config, queue, task)?;
+    start_up(&mut relay, queue, &producers).await?;
     let warm_up = rate * WARM_UP;
     let events = rate.checked_mul(arguments.seconds).context("too many events")?;
     let all = warm_up.checked_add(events).context("too many events")?;
     eprintln!("bench: {events} events, {rate} a second, after {WARM_UP} s of warming up");
     let timeline = Arc::new(Timeline::start(all, rate));
-    let consuming = tokio::spawn(consume(options(site), Arc::clone(&timeline)));
+    let consuming = consume(queue, Arc::clone(&timeline));
     produce(&producers, &timeline, arguments.connections, all).await?;
     await_deliveries(&mut relay, &timeline).await?;
     ensure!(!consuming.is_finished(), "the consumer ended by itself");
     consuming.abort();
     relay.stop().await?;
-    Ok(Figures {
-        rate,
-        latency: timeline.latencies(warm_up),
-        commit: timeline.commits(warm_up),
-        late: timeline.lateness(warm_up),
-        events,
-        lost: timeline.missing(),
-    })
+    let (latency, commit) = (timeline.latencies(warm_up), timeline.commits(warm_up));
+    Ok(Report::default()
+        .detail("seconds", arguments.seconds)
+        .detail("wakeup", !arguments.no_wakeup)
+        .detail("connections", arguments.connections)
+        .figure("exclusive", arguments.is_exclusive(config))
+        .figure("rate", rate)
+        .figure("events", events)
+        .figure("lost", timeline.missing())
+        .figure("p50_ms", latency.milliseconds(0.5))
+        .figure("p99_ms", latency.milliseconds(0.99))
+        .figure("p999_ms", latency.milliseconds(0.999))
+        .figure("max_ms", latency.milliseconds(1.0))
+        .figure("commit_p50_ms", commit.milliseconds(0.5))
+        .figure("commit_p99_ms", commit.milliseconds(0.99))
+        .figure("producers_late_p99_ms", timeline.lateness(warm_up).milliseconds(0.99)))
 }
 
 /// This share of the rate that the producers reach by themselves.
@@ -139,20 +117,15 @@ async fn rate_at(load: f64, producers: &Arc<Producers>, connections: u32) -> any
     let began = Instant::now();
     produce(producers, &Arc::new(Timeline::start(EVENTS, u32::MAX)), connections, EVENTS).await?;
     let each = began.elapsed().div_f64(load) / EVENTS;
-    producers.site.sql(format!("TRUNCATE TABLE {NAME}; TRUNCATE TABLE {ORDERS}")).await?;
+    producers.database.sql(format!("TRUNCATE TABLE {NAME}; TRUNCATE TABLE {ORDERS}")).await?;
     Ok(u32::try_from(Duration::from_secs(1).as_nanos() / each.as_nanos())?.max(1))
 }
 
-fn options(site: &Site) -> SourceOptions {
-    let prefetch = NonZeroU16::new(2000).expect("not zero");
-    SourceOptions { connect: site.connect.clone(), queue: NAME.into(), prefetch }
-}
-
 /// Waits until one event has gone the whole way.
-async fn start_up(relay: &mut RelayProcess, site: &Site, producers: &Producers) -> anyhow::Result<()> {
+async fn start_up(relay: &mut RelayProcess, queue: &Queue, producers: &Producers) -> anyhow::Result<()> {
     let timeline = Arc::new(Timeline::start(1, 1));
-    let consuming = tokio::spawn(consume(options(site), Arc::clone(&timeline)));
-    let mut connection = producers.site.pool().acquire().await?;
+    let consuming = consume(queue, Arc::clone(&timeline));
+    let mut connection = producers.database.pool().acquire().await?;
     producers.produce(&mut connection, &timeline, 0, u32::MAX).await?;
     drop(connection);
     let end = Instant::now() + START_DEADLINE;
@@ -178,7 +151,7 @@ async fn produce(
         let (producers, timeline, next) = (Arc::clone(producers), Arc::clone(timeline), Arc::clone(&next));
         workers.spawn(async move {
             // A service's pool hands connections out as they are; the store's own sends a ROLLBACK after every use.
-            let mut connection = producers.site.pool().acquire().await?;
+            let mut connection = producers.database.pool().acquire().await?;
             loop {
                 let event = next.fetch_add(1, Ordering::SeqCst);
                 if event >= events {
@@ -237,15 +210,8 @@ struct Payload {
     event: u32,
 }
 
-async fn consume(options: SourceOptions, timeline: Arc<Timeline>) -> anyhow::Result<()> {
-    let mut source = RabbitMqSource::new(options);
-    while let Some(delivery) = source.next().await {
-        let payload: Payload =
-            serde_json::from_slice(&delivery.message.body).context("a message is not the bench's own")?;
+fn consume(queue: &Queue, timeline: Arc<Timeline>) -> JoinHandle<anyhow::Result<()>> {
+    tokio::spawn(queue.clone().read(2000, move |payload: Payload| {
         timeline.delivered(payload.event);
-        // The bench has no inbox: what it saw is noted, and that is all its effect.
-        let seen = Failed::refused(delivery, "seen");
-        seen.dead_lettered(&Proof::Appended { partition: 0, offset: 0 }).await.ok();
-    }
-    Ok(())
+    }))
 }

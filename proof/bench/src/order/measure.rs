@@ -1,16 +1,11 @@
 //! The rounds: competing and ordered in turn, then ordered relays that are killed.
 
 use std::collections::VecDeque;
-use std::num::NonZeroU16;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
-use consign_broker::rabbitmq::{RabbitMqSource, SourceOptions};
 use consign_config::Config;
-use consign_core::inbox::Failed;
-use consign_core::outcome::Proof;
-use consign_core::ports::Source;
 use consign_core::relay::{DeadHead, RelaySettings};
 use tokio::task::JoinHandle;
 
@@ -157,14 +152,14 @@ fn start(config: &Config, scratch: &Scratch, relay: &str) -> anyhow::Result<Rela
         let ordered = RelaySettings::ordered(DeadHead::default());
         config.relay.settings.held_rows = config.relay.settings.held_rows.max(ordered.held_rows);
     }
-    let task = Task { table: TABLE, name: NAME, key: "order.{aggregate_id}", relay };
-    RelayProcess::start(&config, &scratch.site, task)
+    let task = Task { table: TABLE, key: "order.{aggregate_id}", relay };
+    RelayProcess::start(&config, &scratch.queue, task)
 }
 
 /// Waits until every event is SENT.
 async fn drained(scratch: &Scratch, relay: &mut RelayProcess) -> anyhow::Result<Duration> {
     let started = Instant::now();
-    while !scratch.drained().await? {
+    while !scratch.database.is_drained(TABLE).await? {
         ensure!(started.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
         relay.check()?;
         tokio::time::sleep(LOOK_EVERY).await;
@@ -187,9 +182,11 @@ struct Payload {
 impl Consumer {
     fn start(scratch: &Scratch) -> Self {
         let audit = Arc::new(Mutex::new(Audit::default()));
-        let prefetch = NonZeroU16::new(1000).expect("not zero");
-        let options = SourceOptions { connect: scratch.site.connect.clone(), queue: NAME.into(), prefetch };
-        let reading = tokio::spawn(read(options, Arc::clone(&audit)));
+        let shared = Arc::clone(&audit);
+        let reading =
+            tokio::spawn(scratch.queue.clone().read(1000, move |Payload { aggregate, version }| {
+                shared.lock().unwrap_or_else(PoisonError::into_inner).delivered(aggregate, version);
+            }));
         Self { audit, reading }
     }
 
@@ -214,17 +211,4 @@ impl Consumer {
         let audit = std::mem::take(&mut *lock());
         Ok(audit)
     }
-}
-
-async fn read(options: SourceOptions, audit: Arc<Mutex<Audit>>) -> anyhow::Result<()> {
-    let mut source = RabbitMqSource::new(options);
-    while let Some(delivery) = source.next().await {
-        let payload: Payload =
-            serde_json::from_slice(&delivery.message.body).context("a message is not the bench's own")?;
-        audit.lock().unwrap_or_else(PoisonError::into_inner).delivered(payload.aggregate, payload.version);
-        // The bench has no inbox: what it saw is counted, and that is all its effect.
-        let seen = Failed::refused(delivery, "seen");
-        seen.dead_lettered(&Proof::Appended { partition: 0, offset: 0 }).await.ok();
-    }
-    Ok(())
 }

@@ -1,10 +1,10 @@
 //! The bench's own table, exchange and queue, beside the configured ones.
 
 use consign_config::Config;
-use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::mysql::{PayloadColumn, Schema};
 
-use crate::site::Site;
+use crate::database::{Database, mapping};
+use crate::queue::Queue;
 
 /// The exchange and the queue.
 pub const NAME: &str = "consign_bench_order";
@@ -24,46 +24,43 @@ pub struct Kill {
 
 /// What the bench made, to be removed again.
 pub struct Scratch {
-    /// The servers it is on.
-    pub site: Site,
+    pub database: Database,
+    pub queue: Queue,
 }
 
 impl Scratch {
     /// Creates table, exchange and queue; leftovers of an interrupted bench are replaced.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
-        let site = Site::open(config, config.store.connections, "bench order").await?;
-        let scratch = Self { site };
+        let queue = Queue::of(config, NAME, "bench order")?;
+        let database = Database::open(config, config.store.connections, "bench order").await?;
+        let scratch = Self { database, queue };
         scratch.remove().await?;
-        let mapping = OutboxMapping::new(Identifier::table(TABLE)?);
-        Schema::new(scratch.site.database().clone())
-            .with_outbox(mapping, PayloadColumn::Json)
-            .with_order()
-            .apply()
-            .await?;
+        let schema = Schema::new(scratch.database.store.clone());
+        schema.with_outbox(mapping(TABLE)?, PayloadColumn::Json).with_order().apply().await?;
         Ok(scratch)
     }
 
     pub async fn remove(&self) -> anyhow::Result<()> {
-        self.site.sql(format!("DROP TABLE IF EXISTS {TABLE}")).await?;
+        self.database.sql(format!("DROP TABLE IF EXISTS {TABLE}")).await?;
         for own in ["consign_partition", "consign_relay"] {
-            if self.site.has_table(own).await? {
-                self.site.sql(format!("DELETE FROM {own} WHERE outbox = '{TABLE}'")).await?;
+            if self.database.has_table(own).await? {
+                self.database.sql(format!("DELETE FROM {own} WHERE outbox = '{TABLE}'")).await?;
             }
         }
-        self.site.delete_queue(NAME).await
+        self.queue.delete().await
     }
 
     /// Empties the queue, and replaces the table's rows by `events` NEW ones of `aggregates` aggregates, whose versions count from 1 each.
     pub async fn fill(&self, aggregates: u32, events: u32) -> anyhow::Result<()> {
         const CHUNK: u32 = 50_000;
         // Copies left by the round before are none of the next one's events.
-        self.site.delete_queue(NAME).await?;
-        self.site.create_queue(NAME).await?;
-        self.site.sql(format!("TRUNCATE TABLE {TABLE}")).await?;
+        self.queue.delete().await?;
+        self.queue.create().await?;
+        self.database.sql(format!("TRUNCATE TABLE {TABLE}")).await?;
         let cycle = u64::from(aggregates) * u64::from(RUN);
         for first in (0..events).step_by(CHUNK as usize) {
             let count = CHUNK.min(events - first);
-            self.site.sql(format!(
+            self.database.sql(format!(
                 "INSERT INTO {TABLE} (event_id, aggregate_type, aggregate_id, aggregate_version, event_type, payload,
                                       status, available_at, created_at)
                  WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
@@ -83,24 +80,16 @@ impl Scratch {
         Ok(())
     }
 
-    /// True when no row waits or is under way.
-    pub async fn drained(&self) -> anyhow::Result<bool> {
-        let sql = "SELECT EXISTS (SELECT 1 FROM consign_bench_order WHERE status = 'NEW')
-                       OR EXISTS (SELECT 1 FROM consign_bench_order WHERE status = 'SENDING')";
-        let pending: i64 = sqlx::query_scalar(sql).fetch_one(self.site.pool()).await?;
-        Ok(pending == 0)
-    }
-
     /// How many rows are SENT.
     pub async fn sent(&self) -> anyhow::Result<u64> {
-        let sql = "SELECT COUNT(*) FROM consign_bench_order WHERE status = 'SENT'";
-        let sent: i64 = sqlx::query_scalar(sql).fetch_one(self.site.pool()).await?;
+        let sent =
+            self.database.number(format!("SELECT COUNT(*) FROM {TABLE} WHERE status = 'SENT'")).await?;
         Ok(u64::try_from(sent)?)
     }
 
     /// The database's time.
     pub async fn now(&self) -> anyhow::Result<String> {
-        Ok(sqlx::query_scalar("SELECT CAST(NOW(6) AS CHAR)").fetch_one(self.site.pool()).await?)
+        Ok(sqlx::query_scalar("SELECT CAST(NOW(6) AS CHAR)").fetch_one(self.database.pool()).await?)
     }
 
     /// For each aggregate whose last event before the kill was sent by the killed relay, and that had more to send: how
@@ -118,6 +107,6 @@ impl Scratch {
                    WHERE NOT last.later AND last.place = 1 AND last.relay = ? AND later.later AND later.relay <> ?
                    GROUP BY last.aggregate_id";
         let query = sqlx::query_scalar(sql).bind(&kill.at).bind(&kill.at).bind(&kill.relay).bind(&kill.at);
-        Ok(query.bind(&kill.relay).bind(&kill.relay).fetch_all(self.site.pool()).await?)
+        Ok(query.bind(&kill.relay).bind(&kill.relay).fetch_all(self.database.pool()).await?)
     }
 }

@@ -38,10 +38,10 @@ pub struct Drain {
 /// Drains `rows` from each of the shards, with so many `relays` on each. Counters of a server are those of the first one.
 pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> anyhow::Result<Drain> {
     let first = shards.first().context("there is no database to drain")?;
-    first.broker().renew().await?;
+    first.broker.renew().await?;
     let mut backlogs = Vec::new();
     for scratch in shards {
-        scratch.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
+        scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
         backlogs.push(scratch.fill(OUTBOX, rows).await?);
     }
     let before = counters(first).await?;
@@ -63,7 +63,8 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
     try_join_all(relays.into_iter().map(RelayProcess::stop)).await?;
     let mut events = 0.0;
     for scratch in shards {
-        let unsent = scratch.unsent().await?;
+        let unsent =
+            scratch.database.number(format!("SELECT COUNT(*) FROM {OUTBOX} WHERE status <> 'SENT'")).await?;
         ensure!(unsent == 0, "the relay did not send {unsent} of {rows} rows");
         events += f64::from(rows);
     }
@@ -79,9 +80,9 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
 fn start(scratch: &Scratch, (_, mode, on_sent): Mode) -> anyhow::Result<RelayProcess> {
     let sections =
         format!("[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n[relay]\nmode = \"{mode}\"\n");
-    let sections = sections + &numbers(&scratch.config) + &scratch.broker().sections();
+    let sections = sections + &numbers(&scratch.config) + &scratch.broker.sections();
     let (mut command, folder) = on_store("relay", &scratch.config, &sections)?;
-    command.env("CONSIGN_BENCH_BROKER_URL", scratch.broker().url());
+    command.env("CONSIGN_BENCH_BROKER_URL", scratch.broker.url());
     RelayProcess::spawn(command, folder)
 }
 
@@ -95,7 +96,7 @@ pub fn cost(drains: &[Drain], name: &str) -> f64 {
 async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
     let mut counters = Counters::new();
     let mut add = |name, count| *counters.entry(name).or_default() += count;
-    for row in sqlx::raw_sql("SHOW GLOBAL STATUS").fetch_all(scratch.pool()).await? {
+    for row in sqlx::raw_sql("SHOW GLOBAL STATUS").fetch_all(scratch.database.pool()).await? {
         let name = match row.try_get_unchecked::<&str, _>(0)? {
             "Com_stmt_execute" => "statements",
             "Com_commit" => "commits",
@@ -106,7 +107,8 @@ async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
         add(name, row.try_get_unchecked::<&str, _>(1)?.parse::<f64>()?);
     }
     // It needs a binary log, and the right REPLICATION CLIENT.
-    for row in sqlx::raw_sql("SHOW BINARY LOGS").fetch_all(scratch.pool()).await.unwrap_or_default() {
+    for row in sqlx::raw_sql("SHOW BINARY LOGS").fetch_all(scratch.database.pool()).await.unwrap_or_default()
+    {
         add("binlog_bytes", row.try_get_unchecked::<&str, _>(1)?.parse()?);
     }
     for (program, micros) in std::fs::read_dir("/proc")?.filter_map(|entry| cpu(&entry.ok()?.path())) {

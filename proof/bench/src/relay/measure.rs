@@ -26,12 +26,12 @@ use consign_store::retention::AttemptLog;
 use super::broker::NAME;
 use super::drain::{Drain, MODES, drain};
 use super::scratch::{Backlog, FRESH, HISTORY, OUTBOX, Scratch};
+use crate::database::{CLAIM_ROWS, timed_claim};
+use crate::queue::wait_until_ready;
 
 pub const ROUNDS: u32 = 5;
 /// Rows of one round that a row-by-row relay drains: enough to measure, few enough to wait for.
 const ONE_BY_ONE_ROWS: u32 = 300;
-/// Connecting to the broker takes at most this long.
-const CONNECT_DEADLINE: Duration = Duration::from_mins(1);
 /// Nothing in the bench takes longer.
 const DEADLINE: Duration = Duration::from_mins(10);
 
@@ -73,12 +73,12 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
         eprintln!("bench: round {round} of {ROUNDS}: {ONE_BY_ONE_ROWS} rows one by one");
         scratch.fill(OUTBOX, ONE_BY_ONE_ROWS).await?;
         figures.one_by_one_per_second.push(one_by_one(scratch).await?);
-        scratch.broker().renew().await?;
+        scratch.broker.renew().await?;
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows with the log of attempts and without");
         // The second of two runs finds a machine that the first one has warmed: they take turns.
         let logs = [AttemptLog::All, AttemptLog::Off];
         for log in if round % 2 == 1 { logs } else { [logs[1], logs[0]] } {
-            scratch.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
+            scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
             let backlog = scratch.fill(OUTBOX, per_round).await?;
             let rate = f64::from(per_round) / pipelined(config, scratch, log, &backlog).await?.as_secs_f64();
             match log {
@@ -88,7 +88,7 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
                 }
             }
         }
-        scratch.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
+        scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
     }
     eprintln!("bench: claims beside {sent_rows} SENT rows and beside none");
     figures.claim_ratio = claim_ratio(scratch, sent_rows).await?;
@@ -122,16 +122,12 @@ fn routes() -> anyhow::Result<RouteTable> {
     Ok(RouteTable::new(vec![rule], vec![destination]))
 }
 
-fn settings(config: &Config) -> RelaySettings {
-    config.relay.settings.clone()
-}
-
 /// The bare claim-and-settle rate: a claim as large as the relay's, then its settle, one after the other, and nothing else.
 async fn store_limit(config: &Config, scratch: &Scratch) -> anyhow::Result<f64> {
     let clock = ProcessClock::start();
-    let store = scratch.outbox(OUTBOX)?;
+    let store = scratch.database.outbox(OUTBOX)?;
     store.shape().await?;
-    let RelaySettings { batch_rows, batch_bytes, lease, publish, .. } = settings(config);
+    let RelaySettings { batch_rows, batch_bytes, lease, publish, .. } = config.relay.settings.clone();
     let started = Instant::now();
     let mut rows = 0_u32;
     loop {
@@ -167,7 +163,7 @@ async fn pipelined(
         store: Arc::new(scratch.outbox_with_log(OUTBOX, log)?),
         destinations: BTreeMap::from([(DestinationName::new(NAME), Arc::new(Nowhere))]),
         routes: routes()?,
-        settings: settings(config),
+        settings: config.relay.settings.clone(),
         clock: ProcessClock::start(),
         wakeup: Wakeup::default(),
         reload: Reload::default(),
@@ -192,14 +188,14 @@ pub async fn draining(
     let mut looks = 0;
     let asked = Instant::now();
     // An owner changes no row before its first settle.
-    let outbox = scratch.outbox(OUTBOX)?;
+    let outbox = scratch.database.outbox(OUTBOX)?;
     while scratch.status(first).await? == "NEW" && outbox.owner().await?.is_none() {
         ensure!(asked.elapsed() < DEADLINE, "nothing was claimed within {DEADLINE:?}");
         looks += 2;
         tokio::time::sleep(LOOK_EVERY).await;
     }
     let started = Instant::now();
-    while scratch.status(last).await? != "SENT" || !scratch.drained().await? {
+    while scratch.status(last).await? != "SENT" || !scratch.database.is_drained(OUTBOX).await? {
         ensure!(started.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
         looks += 1;
         tokio::time::sleep(LOOK_EVERY).await;
@@ -210,19 +206,14 @@ pub async fn draining(
 /// A relay as people write it first: claim one row, publish it, await its confirm, settle it.
 async fn one_by_one(scratch: &Scratch) -> anyhow::Result<f64> {
     let clock = ProcessClock::start();
-    let store = scratch.outbox(OUTBOX)?;
-    let destination = scratch.broker().destination(clock).await?;
-    let mut readiness = Readiness::Unavailable(String::new());
-    while readiness != Readiness::Accepting {
-        readiness = tokio::time::timeout(CONNECT_DEADLINE, destination.readiness_after(&readiness))
-            .await
-            .context("the broker was not reached")?;
-    }
+    let store = scratch.database.outbox(OUTBOX)?;
+    let destination = scratch.broker.destination(clock).await?;
+    wait_until_ready(&destination).await?;
     let limits = RelaySettings::default();
     let started = Instant::now();
     let mut rows = 0_u32;
     while let Some(claim) = claim_one(&store, &clock).await? {
-        let key = scratch.broker().key(&claim.event().event_type);
+        let key = scratch.broker.key(&claim.event().event_type);
         let route = Route { destination: DestinationName::new(NAME), key };
         let Ok((publish, pending)) = claim.start(clock.now(), limits.publish, route) else {
             bail!("the lease ran out while one row was published")
@@ -251,24 +242,17 @@ async fn settle_one(store: &Outbox, pending: Pending, outcome: Outcome) -> anyho
 /// Claims on both tables in turn, so that whatever else the machine does hits both.
 async fn claim_ratio(scratch: &Scratch, sent_rows: u32) -> anyhow::Result<f64> {
     const CLAIMS: u32 = 30;
-    const BATCH: u32 = 200;
     scratch.fill_sent(sent_rows).await?;
     for table in [HISTORY, FRESH] {
-        scratch.fill(table, CLAIMS * BATCH).await?;
-        scratch.sql(format!("ANALYZE TABLE {table}")).await?;
+        scratch.fill(table, CLAIMS * CLAIM_ROWS).await?;
+        scratch.database.sql(format!("ANALYZE TABLE {table}")).await?;
     }
-    let clock = ProcessClock::start();
     let mut costs = BTreeMap::from([(HISTORY, Vec::new()), (FRESH, Vec::new())]);
     for _ in 0..CLAIMS {
         for (table, costs) in &mut costs {
-            let store = scratch.outbox(table)?;
+            let store = scratch.database.outbox(table)?;
             store.shape().await?;
-            let lease = Duration::from_mins(5);
-            let request = ClaimRequest::new(BATCH, usize::MAX, lease, SystemDraw.bits(), clock.now());
-            let started = Instant::now();
-            let claimed = store.claim(request).await?;
-            costs.push(started.elapsed().as_secs_f64());
-            ensure!(claimed.claims.len() == BATCH as usize, "a claim brought {} rows", claimed.claims.len());
+            costs.push(timed_claim(&store).await?);
         }
     }
     Ok(crate::median(&costs[HISTORY]) / crate::median(&costs[FRESH]))

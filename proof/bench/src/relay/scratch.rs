@@ -3,14 +3,12 @@
 use anyhow::Context;
 use consign_config::Config;
 use consign_core::event::{EventId, NewEvent};
-use consign_store::mapping::{Identifier, OutboxMapping};
-use consign_store::mysql::{Database, Outbox, PayloadColumn, Schema};
+use consign_store::mysql::Outbox;
 use consign_store::retention::{AttemptLog, Keeping};
-use sqlx::MySqlPool;
 
 use super::broker::Broker;
 
-use crate::site;
+use crate::database::{Database, mapping};
 
 /// The table that is drained.
 pub const OUTBOX: &str = "consign_bench_outbox";
@@ -31,67 +29,37 @@ pub struct Backlog {
 pub struct Scratch {
     /// Its `[store]` has the tables.
     pub config: Config,
-    database: Database,
-    broker: Broker,
+    pub database: Database,
+    pub broker: Broker,
     payload_bytes: u32,
 }
 
 impl Scratch {
     /// Creates the tables and what is published to; leftovers of an interrupted bench are replaced.
     pub async fn create(config: &Config, payload_bytes: u32) -> anyhow::Result<Self> {
-        let database = site::open_database(config, config.store.connections, "bench relay").await?;
+        let database = Database::open(config, config.store.connections, "bench relay").await?;
         let scratch = Self { config: config.clone(), database, broker: Broker::of(config)?, payload_bytes };
         scratch.remove().await?;
-        scratch.create_tables().await?;
+        scratch.database.create_outboxes(&[OUTBOX, HISTORY, FRESH]).await?;
         scratch.broker.create().await?;
         Ok(scratch)
     }
 
-    async fn create_tables(&self) -> anyhow::Result<()> {
-        for table in [OUTBOX, HISTORY, FRESH] {
-            let schema = Schema::new(self.database.clone());
-            schema.with_outbox(mapping(table)?, PayloadColumn::Json).apply().await?;
-        }
-        Ok(())
-    }
-
     pub async fn remove(&self) -> anyhow::Result<()> {
-        for table in [OUTBOX, HISTORY, FRESH] {
-            self.sql(format!("DROP TABLE IF EXISTS {table}")).await?;
-        }
+        self.database.drop_tables(&[OUTBOX, HISTORY, FRESH]).await?;
         self.broker.remove().await
-    }
-
-    /// What is published to.
-    pub const fn broker(&self) -> &Broker {
-        &self.broker
-    }
-
-    /// The store port on one of the tables.
-    pub fn outbox(&self, table: &str) -> anyhow::Result<Outbox> {
-        self.outbox_with_log(table, AttemptLog::default())
     }
 
     /// The same, with another log of attempts.
     pub fn outbox_with_log(&self, table: &str, attempts: AttemptLog) -> anyhow::Result<Outbox> {
         let keeping = Keeping { attempts, ..Keeping::default() };
-        Ok(Outbox::with_keeping(self.database.clone(), mapping(table)?, "bench", keeping))
-    }
-
-    pub fn pool(&self) -> &MySqlPool {
-        self.database.pool()
-    }
-
-    /// Runs a statement of the bench's own; nothing in it is input.
-    pub async fn sql(&self, sql: String) -> anyhow::Result<()> {
-        sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).execute(self.pool()).await?;
-        Ok(())
+        Ok(Outbox::with_keeping(self.database.store.clone(), mapping(table)?, "bench", keeping))
     }
 
     /// Appends `rows` NEW events with the library a service would use.
     pub async fn fill(&self, table: &str, rows: u32) -> anyhow::Result<Backlog> {
         const CHUNK: u32 = 1000;
-        let outbox = self.outbox(table)?;
+        let outbox = self.database.outbox(table)?;
         let padding = "x".repeat(self.payload_bytes.saturating_sub(50) as usize);
         let (mut filled, mut ids) = (0, Vec::new());
         while filled < rows {
@@ -100,7 +68,7 @@ impl Scratch {
                 let payload = format!(r#"{{"orderId":{number},"userId":7,"amount":100,"note":"{padding}"}}"#);
                 NewEvent::new("OrderPaid", number, payload)
             });
-            let mut tx = self.pool().begin().await?;
+            let mut tx = self.database.pool().begin().await?;
             ids.extend(outbox.append_all(&mut tx, events.collect()).await?);
             tx.commit().await?;
             filled = upper;
@@ -115,7 +83,7 @@ impl Scratch {
         let mut filled = 0;
         while filled < rows {
             let count = CHUNK.min(rows - filled);
-            self.sql(format!(
+            self.database.sql(format!(
                 "INSERT INTO {HISTORY} (event_id, aggregate_id, event_type, payload, status, attempts, available_at, created_at)
                  WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
                  SELECT CONCAT('sent-', {filled} + number), number, 'OrderPaid',
@@ -131,31 +99,13 @@ impl Scratch {
         Ok(())
     }
 
-    /// True when no row waits or is under way.
-    pub async fn drained(&self) -> anyhow::Result<bool> {
-        let sql = "SELECT EXISTS (SELECT 1 FROM consign_bench_outbox WHERE status = 'NEW')
-                       OR EXISTS (SELECT 1 FROM consign_bench_outbox WHERE status = 'SENDING')";
-        let pending: i64 = sqlx::query_scalar(sql).fetch_one(self.pool()).await?;
-        Ok(pending == 0)
-    }
-
     /// The status of one row of [`OUTBOX`]; one that is gone was sent.
     pub async fn status(&self, event: &EventId) -> anyhow::Result<String> {
         let sql = "SELECT CAST(status AS CHAR) FROM consign_bench_outbox WHERE event_id = ?";
         Ok(sqlx::query_scalar(sql)
             .bind(event.as_str())
-            .fetch_optional(self.pool())
+            .fetch_optional(self.database.pool())
             .await?
             .unwrap_or_else(|| "SENT".into()))
     }
-
-    /// How many rows are not SENT.
-    pub async fn unsent(&self) -> anyhow::Result<i64> {
-        let sql = "SELECT COUNT(*) FROM consign_bench_outbox WHERE status <> 'SENT'";
-        Ok(sqlx::query_scalar(sql).fetch_one(self.pool()).await?)
-    }
-}
-
-fn mapping(table: &str) -> anyhow::Result<OutboxMapping> {
-    Ok(OutboxMapping::new(Identifier::table(table)?))
 }

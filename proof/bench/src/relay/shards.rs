@@ -1,12 +1,13 @@
 //! `consign bench shards`: the same backlog in one database and spread over all, and with one relay and many.
 
 use consign_config::Config;
-use consign_operations::output::{self, Table};
+use consign_operations::output::Table;
 use serde_json::json;
 
 use super::drain::{Drain, MODES, Mode, cost, drain};
 use super::measure::ROUNDS;
 use super::scratch::Scratch;
+use crate::runner::{Report, interruptible};
 use crate::{median, median_ratio, rounded};
 
 const PAYLOAD_BYTES: u32 = 200;
@@ -27,9 +28,6 @@ pub struct Arguments {
     /// How many relays share one database, where several do.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(2..=64))]
     relays: u32,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
 /// One way to drain, and what it came to in each round.
@@ -40,16 +38,13 @@ struct Layout {
     drains: Vec<Drain>,
 }
 
-pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
     let mut shards = Vec::new();
-    let layouts = tokio::select! {
-        layouts = measure(config, &mut shards, arguments) => layouts,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
-    };
+    let layouts = interruptible(measure(config, &mut shards, arguments)).await;
     for scratch in &shards {
         scratch.remove().await?;
     }
-    print(arguments, &layouts?)
+    Ok(report(arguments, &layouts?))
 }
 
 async fn measure(
@@ -86,7 +81,7 @@ async fn measure(
     Ok(layouts)
 }
 
-fn print(arguments: &Arguments, layouts: &[Layout]) -> anyhow::Result<()> {
+fn report(arguments: &Arguments, layouts: &[Layout]) -> Report {
     let rates = |layout: &Layout| layout.drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>();
     let keys = [&["mode", "shards", "relays_each", "per_second", "ratio"][..], &COSTS].concat();
     let (mut table, mut lines) = (Table::new(keys.iter().copied()), Vec::new());
@@ -104,8 +99,7 @@ fn print(arguments: &Arguments, layouts: &[Layout]) -> anyhow::Result<()> {
         );
         lines.push(line);
     }
-    if arguments.json {
-        return Ok(output::print_json(&json!({ "rows": arguments.rows, "layouts": lines }))?);
-    }
-    Ok(output::print(&table)?)
+    let mut report = Report::default().detail("rows", arguments.rows).detail("layouts", lines);
+    report.extra_table = Some(table);
+    report
 }

@@ -4,11 +4,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use consign_config::Config;
-use consign_store::mapping::{Identifier, OutboxMapping};
-use consign_store::mysql::{Database, Outbox, PayloadColumn, Schema};
-use sqlx::{MySql, MySqlPool, Transaction};
+use sqlx::{MySql, Transaction};
 
-use crate::site;
+use crate::database::Database;
 
 /// Nothing but the rows that claims take.
 pub const EMPTY: &str = "consign_bench_scale_empty";
@@ -37,42 +35,21 @@ pub struct Fill {
 
 /// What the bench made, to be removed again.
 pub struct Scratch {
-    database: Database,
+    pub database: Database,
 }
 
 impl Scratch {
     /// Creates the tables; leftovers of an interrupted bench are replaced.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
-        let database = site::open_database(config, config.store.connections, "bench scale").await?;
+        let database = Database::open(config, config.store.connections, "bench scale").await?;
         let scratch = Self { database };
         scratch.remove().await?;
-        for table in [EMPTY, SENT, BACKLOG, LOCKED] {
-            let schema = Schema::new(scratch.database.clone());
-            schema.with_outbox(mapping(table)?, PayloadColumn::Json).apply().await?;
-        }
+        scratch.database.create_outboxes(&[EMPTY, SENT, BACKLOG, LOCKED]).await?;
         Ok(scratch)
     }
 
     pub async fn remove(&self) -> anyhow::Result<()> {
-        for table in [EMPTY, SENT, BACKLOG, LOCKED] {
-            self.sql(format!("DROP TABLE IF EXISTS {table}")).await?;
-        }
-        Ok(())
-    }
-
-    /// The store port on one of the tables, as a relay has it.
-    pub fn outbox(&self, table: &str) -> anyhow::Result<Outbox> {
-        Ok(Outbox::new(self.database.clone(), mapping(table)?, "bench"))
-    }
-
-    pub fn pool(&self) -> &MySqlPool {
-        self.database.pool()
-    }
-
-    /// Runs a statement of the bench's own; nothing in it is input.
-    pub async fn sql(&self, sql: String) -> anyhow::Result<()> {
-        sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).execute(self.pool()).await?;
-        Ok(())
+        self.database.drop_tables(&[EMPTY, SENT, BACKLOG, LOCKED]).await
     }
 
     /// Inserts rows, and tells how long it will take.
@@ -82,7 +59,7 @@ impl Scratch {
         let (started, mut told) = (Instant::now(), Instant::now());
         for first in (0..rows).step_by(CHUNK as usize) {
             let count = CHUNK.min(rows - first);
-            self.sql(format!(
+            self.database.sql(format!(
                 "INSERT INTO {table} (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
                  WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
                  SELECT CONCAT('{prefix}-', LPAD(number, 9, '0')), number, 'OrderPaid',
@@ -110,7 +87,7 @@ impl Scratch {
 
     /// Fresh statistics, so that the figures do not depend on when the server last made some.
     pub async fn analyze(&self, table: &str) -> anyhow::Result<()> {
-        self.sql(format!("ANALYZE TABLE {table}")).await
+        self.database.sql(format!("ANALYZE TABLE {table}")).await
     }
 
     /// A transaction that holds all rows locked whose ids begin with `prefix`.
@@ -120,7 +97,7 @@ impl Scratch {
         prefix: &str,
         rows: u32,
     ) -> anyhow::Result<Transaction<'static, MySql>> {
-        let mut holder = self.pool().begin().await?;
+        let mut holder = self.database.pool().begin().await?;
         let sql = format!(
             "SELECT COUNT(*) FROM (SELECT event_id FROM {table} WHERE event_id LIKE '{prefix}-%' FOR UPDATE) AS held"
         );
@@ -131,8 +108,4 @@ impl Scratch {
         anyhow::ensure!(held == i64::from(rows), "{held} of {rows} rows were locked");
         Ok(holder)
     }
-}
-
-fn mapping(table: &str) -> anyhow::Result<OutboxMapping> {
-    Ok(OutboxMapping::new(Identifier::table(table)?))
 }

@@ -7,11 +7,12 @@ use consign_broker::rocketmq::Admin;
 use consign_config::{Config, DestinationConfig, RocketMqConfig, TransactionConfig};
 use consign_core::route::DestinationName;
 use consign_rocketmq::TopicKind;
-use consign_store::mysql::Database;
+
 use sqlx::MySqlPool;
 use sqlx::mysql::MySqlPoolOptions;
 
-use crate::{site, topic};
+use crate::database::Database;
+use crate::topic;
 
 /// Orders of transactions without a message.
 const LOCAL: &str = "consign_bench_transaction_local";
@@ -45,9 +46,9 @@ impl Scratch {
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
         let (name, cluster) = cluster(config)?;
         let admin = topic::admin(name, cluster, BENCH)?;
-        let database = site::open_database(config, CONNECTIONS, BENCH).await?;
+        let database = Database::open(config, CONNECTIONS, BENCH).await?;
         ensure!(
-            site::has_table(&database, MARKERS).await?,
+            database.has_table(MARKERS).await?,
             "the store has no table {MARKERS}: add a section [transaction] to the config and run `consign migrate`"
         );
         let (topic, cluster) = (topic_of(&database).await?, cluster.clone());
@@ -55,7 +56,7 @@ impl Scratch {
         scratch.remove().await?;
         for table in [LOCAL, ANNOUNCED] {
             let columns = "id BIGINT PRIMARY KEY, status VARCHAR(16) NOT NULL";
-            scratch.sql(format!("CREATE TABLE {table} ({columns}) ENGINE = InnoDB")).await?;
+            scratch.database.sql(format!("CREATE TABLE {table} ({columns}) ENGINE = InnoDB")).await?;
         }
         scratch.admin.create_group(&scratch.topic, false, 1).await?;
         topic::create(&scratch.admin, &scratch.cluster, &scratch.topic, TopicKind::Transaction).await?;
@@ -66,7 +67,7 @@ impl Scratch {
     pub async fn remove(&self) -> anyhow::Result<()> {
         self.admin.delete_topic(&self.topic).await?;
         self.admin.delete_group(&self.topic).await?;
-        self.sql(format!("DROP TABLE IF EXISTS {LOCAL}, {ANNOUNCED}")).await?;
+        self.database.sql(format!("DROP TABLE IF EXISTS {LOCAL}, {ANNOUNCED}")).await?;
         self.forget_markers().await
     }
 
@@ -75,13 +76,14 @@ impl Scratch {
         const CHUNK: usize = 500;
         let select =
             "SELECT transaction_key FROM consign_transaction WHERE topic = ? ORDER BY transaction_key";
-        let keys: Vec<String> = sqlx::query_scalar(select).bind(&self.topic).fetch_all(self.pool()).await?;
+        let keys: Vec<String> =
+            sqlx::query_scalar(select).bind(&self.topic).fetch_all(self.database.pool()).await?;
         for keys in keys.chunks(CHUNK) {
             let places = vec!["?"; keys.len()].join(", ");
             let delete = format!("DELETE FROM consign_transaction WHERE transaction_key IN ({places})");
             // Places for values, and no value.
             let delete = sqlx::query(sqlx::AssertSqlSafe(delete));
-            keys.iter().fold(delete, sqlx::query::Query::bind).execute(self.pool()).await?;
+            keys.iter().fold(delete, sqlx::query::Query::bind).execute(self.database.pool()).await?;
         }
         Ok(())
     }
@@ -89,23 +91,16 @@ impl Scratch {
     /// Connections as a service has them: handed out as they are, where the store's own send a ROLLBACK after every use.
     pub fn service_pool(&self, connections: u32) -> MySqlPool {
         let options = MySqlPoolOptions::new().max_connections(connections).min_connections(connections);
-        options.test_before_acquire(false).connect_lazy_with((*self.pool().connect_options()).clone())
-    }
-
-    pub fn pool(&self) -> &MySqlPool {
-        self.database.pool()
+        options
+            .test_before_acquire(false)
+            .connect_lazy_with((*self.database.pool().connect_options()).clone())
     }
 
     /// The orders that were committed with a message.
     pub async fn announced(&self) -> anyhow::Result<HashSet<u32>> {
         let sql = "SELECT id FROM consign_bench_transaction_announced";
-        let ids: Vec<i64> = sqlx::query_scalar(sql).fetch_all(self.pool()).await?;
+        let ids: Vec<i64> = sqlx::query_scalar(sql).fetch_all(self.database.pool()).await?;
         Ok(ids.into_iter().map(u32::try_from).collect::<Result<_, _>>()?)
-    }
-
-    async fn sql(&self, sql: String) -> anyhow::Result<()> {
-        sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).execute(self.pool()).await?;
-        Ok(())
     }
 }
 

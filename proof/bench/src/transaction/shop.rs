@@ -54,7 +54,8 @@ impl Shop {
         let halves = RocketMqHalves::start(&connect, [scratch.topic.clone()], first_check).await?;
         let halves = Arc::new(halves);
         let keeping = MarkerKeeping { first_look: NEVER, ..MarkerKeeping::default() };
-        let markers = MySqlMarkers::new(scratch.database.clone(), StoreName::new("consign-bench")?, keeping);
+        let markers =
+            MySqlMarkers::new(scratch.database.store.clone(), StoreName::new("consign-bench")?, keeping);
         let (trigger, asked) = shutdown();
         let service = TransactionService {
             markers: markers.clone(),
