@@ -262,14 +262,7 @@ impl Running {
         let clock = ProcessClock::start();
         let name = DestinationName::new("lab");
         let destination = life.place.destination(clock, relay.through).await?;
-        let (actor, deaths) = (relay.actor, &relay.deaths);
-        let store = Watched {
-            inner: Arc::clone(outbox),
-            life: life.clone(),
-            actor,
-            deaths: deaths.clone(),
-            hands: Hands::default(),
-        };
+        let store = Watched::for_relay(Arc::clone(outbox), life, relay);
         let mut routes = vec![("*", name, destination)];
         if let Some(provider) = relay.provider.clone() {
             let table = sqlite::Outbox::new(life.database.file()?, OutboxMapping::default(), "lab");
@@ -291,16 +284,7 @@ impl Running {
                 key: key.clone(),
                 retry: None,
             });
-            destinations.insert(
-                name,
-                Arc::new(Watched {
-                    inner,
-                    life: life.clone(),
-                    actor,
-                    deaths: deaths.clone(),
-                    hands: Hands::default(),
-                }),
-            );
+            destinations.insert(name, Arc::new(Watched::for_relay(inner, life, relay)));
         }
         let runtime = RelayRuntime {
             name: "outbox".into(),

@@ -7,11 +7,12 @@ use super::site::Bindings;
 
 mod api;
 mod backlog;
+mod consumer;
 mod payment;
 mod todo;
 
 macro_rules! scenarios {
-    ($($variant:ident, $module:ident, $name:literal, $audit:ident, $defect:ident;)*) => {
+    ($($variant:ident, $module:ident, $name:literal, $audit:ident, $defect:ident, $backends:ident, $crashes:expr;)*) => {
         $(mod $module;)*
 
         /// A scenario.
@@ -47,6 +48,23 @@ macro_rules! scenarios {
                 }
             }
 
+            /// Returns the backends on which this scenario can happen.
+            pub const fn backends(self) -> &'static [Backend] {
+                match self {
+                    $(Self::$variant => $backends,)*
+                }
+            }
+
+            /// Returns how often a side must crash. Any other count means that it missed the failure point.
+            pub const fn deaths(self, side: Side) -> usize {
+                match (self, side) {
+                    $(
+                        (Self::$variant, Side::Naive) => $crashes[0],
+                        (Self::$variant, Side::Consign) => $crashes[1],
+                    )*
+                }
+            }
+
             /// Lives one life of a side.
             pub async fn live(self, side: Side, life: &Life) -> anyhow::Result<()> {
                 match (self, side) {
@@ -60,151 +78,58 @@ macro_rules! scenarios {
     };
 }
 
+const BROKERS: &[Backend] = &[Backend::Embedded, Backend::RabbitMq, Backend::RocketMq];
+/// RocketMQ has its own versions of these scenarios: it has send statuses and topics instead of confirms and
+/// bindings, and a failing message blocks only its message group.
+const QUEUES: &[Backend] = &[Backend::Embedded, Backend::RabbitMq];
+const ROCKETMQ: &[Backend] = &[Backend::RocketMq];
+const REDIS: &[Backend] = &[Backend::Embedded, Backend::Redis];
+const HTTP: &[Backend] = &[Backend::Effects];
+
+// Variant, module, id, audit, defect of the naive side, backends, crashes of [naive, consign].
 scenarios! {
-    CommitThenSend, commit_then_send, "commit-then-send", Messages, Lost;
-    SendThenCommit, send_then_commit, "send-then-commit", Messages, Wrong;
-    ClaimWithoutLease, claim_without_lease, "claim-without-lease", Messages, Doubled;
-    DurableWithoutConfirms, durable_without_confirms, "durable-without-confirms", Messages, Lost;
-    SendStatusIgnored, send_status_ignored, "send-status-ignored", Messages, Lost;
-    ConfirmWithoutMandatory, confirm_without_mandatory, "confirm-without-mandatory", Messages, Lost;
-    MissingTopic, missing_topic, "missing-topic", Messages, Lost;
-    TimeoutMarkedSent, timeout_marked_sent, "timeout-marked-sent", Messages, Lost;
-    SettleWithoutToken, settle_without_token, "settle-without-token", Messages, Doubled;
-    HalfThenDied, half_then_died, "half-then-died", Effects, Wrong;
-    DiedBeforeFinalCommit, died_before_final_commit, "died-before-final-commit", Effects, Lost;
-    CheckBackWhileOpen, check_back_while_open, "check-back-while-open", Effects, Lost;
-    CheckBackGivenUp, check_back_given_up, "check-back-given-up", Effects, Lost;
-    CheckBackWithoutDatabase, check_back_without_database, "check-back-without-database", Effects, Lost;
-    RetryWithNewId, retry_with_new_id, "retry-with-new-id", Effects, Doubled;
-    AckBeforeCommit, ack_before_commit, "ack-before-commit", Effects, Lost;
-    LostAckWithoutMarker, lost_ack_without_marker, "lost-ack-without-marker", Effects, Doubled;
-    MarkerOutsideTransaction, marker_outside_transaction, "marker-outside-transaction", Effects, Lost;
-    RedisSetnxAlone, redis_setnx_alone, "redis-setnx-alone", Effects, Lost;
-    SelectThenInsert, select_then_insert, "select-then-insert", Effects, Doubled;
-    IdOnlyDedup, id_only_dedup, "id-only-dedup", Effects, Lost;
-    BatchAckOverUnfinished, batch_ack_over_unfinished, "batch-ack-over-unfinished", Effects, Lost;
-    RedeliveryStorm, redelivery_storm, "redelivery-storm", Effects, Doubled;
-    PoisonAtTheHead, poison_at_the_head, "poison-at-the-head", Effects, Lost;
-    PoisonInAMessageGroup, poison_in_a_message_group, "poison-in-a-message-group", Effects, Lost;
-    HandleExpired, handle_expired, "handle-expired", Effects, Doubled;
-    StaleOverwrite, stale_overwrite, "stale-overwrite", Copies, Wrong;
-    PurgeBeforeHorizon, purge_before_horizon, "purge-before-horizon", Effects, Doubled;
-    ChargeInsideTransaction, charge_inside_transaction, "charge-inside-transaction", Charges, Wrong;
-    ChargeAfterCommit, charge_after_commit, "charge-after-commit", Charges, Lost;
-    RetryWithNewKey, retry_with_new_key, "retry-with-new-key", Charges, Doubled;
-    ResendOnHangUp, resend_on_hang_up, "resend-on-hang-up", Charges, Doubled;
-    KeyForgotten, key_forgotten, "key-forgotten", Charges, Doubled;
-    LookupTooEarly, lookup_too_early, "lookup-too-early", Charges, Doubled;
-    DeclinedIsRetried, declined_is_retried, "declined-is-retried", Charges, Lost;
-    AnswerBesideTransaction, answer_beside_transaction, "answer-beside-transaction", Requests, Doubled;
-    LockShorterThanWork, lock_shorter_than_work, "lock-shorter-than-work", Requests, Doubled;
-    TokenOnly, token_only, "token-only", Requests, Wrong;
-    LateToken, late_token, "late-token", Requests, Doubled;
+    CommitThenSend, commit_then_send, "commit-then-send", Messages, Lost, BROKERS, [1, 1];
+    SendThenCommit, send_then_commit, "send-then-commit", Messages, Wrong, BROKERS, [1, 1];
+    ClaimWithoutLease, claim_without_lease, "claim-without-lease", Messages, Doubled, BROKERS, [0, 0];
+    DurableWithoutConfirms, durable_without_confirms, "durable-without-confirms", Messages, Lost, QUEUES, [1, 0];
+    SendStatusIgnored, send_status_ignored, "send-status-ignored", Messages, Lost, ROCKETMQ, [1, 0];
+    ConfirmWithoutMandatory, confirm_without_mandatory, "confirm-without-mandatory", Messages, Lost, QUEUES, [0, 0];
+    MissingTopic, missing_topic, "missing-topic", Messages, Lost, ROCKETMQ, [0, 0];
+    TimeoutMarkedSent, timeout_marked_sent, "timeout-marked-sent", Messages, Lost, BROKERS, [0, 0];
+    SettleWithoutToken, settle_without_token, "settle-without-token", Messages, Doubled, BROKERS, [0, 0];
+    HalfThenDied, half_then_died, "half-then-died", Effects, Wrong, ROCKETMQ, [1, 1];
+    DiedBeforeFinalCommit, died_before_final_commit, "died-before-final-commit", Effects, Lost, ROCKETMQ, [1, 1];
+    CheckBackWhileOpen, check_back_while_open, "check-back-while-open", Effects, Lost, ROCKETMQ, [1, 0];
+    CheckBackGivenUp, check_back_given_up, "check-back-given-up", Effects, Lost, ROCKETMQ, [1, 1];
+    CheckBackWithoutDatabase, check_back_without_database, "check-back-without-database", Effects, Lost, ROCKETMQ, [1, 1];
+    RetryWithNewId, retry_with_new_id, "retry-with-new-id", Effects, Doubled, BROKERS, [1, 1];
+    AckBeforeCommit, ack_before_commit, "ack-before-commit", Effects, Lost, BROKERS, [1, 1];
+    LostAckWithoutMarker, lost_ack_without_marker, "lost-ack-without-marker", Effects, Doubled, BROKERS, [1, 1];
+    MarkerOutsideTransaction, marker_outside_transaction, "marker-outside-transaction", Effects, Lost, BROKERS, [1, 1];
+    RedisSetnxAlone, redis_setnx_alone, "redis-setnx-alone", Effects, Lost, REDIS, [1, 1];
+    SelectThenInsert, select_then_insert, "select-then-insert", Effects, Doubled, BROKERS, [0, 0];
+    IdOnlyDedup, id_only_dedup, "id-only-dedup", Effects, Lost, BROKERS, [0, 0];
+    BatchAckOverUnfinished, batch_ack_over_unfinished, "batch-ack-over-unfinished", Effects, Lost, BROKERS, [1, 1];
+    RedeliveryStorm, redelivery_storm, "redelivery-storm", Effects, Doubled, BROKERS, [3, 3];
+    PoisonAtTheHead, poison_at_the_head, "poison-at-the-head", Effects, Lost, QUEUES, [0, 0];
+    PoisonInAMessageGroup, poison_in_a_message_group, "poison-in-a-message-group", Effects, Lost, ROCKETMQ, [0, 0];
+    HandleExpired, handle_expired, "handle-expired", Effects, Doubled, ROCKETMQ, [0, 0];
+    StaleOverwrite, stale_overwrite, "stale-overwrite", Copies, Wrong, BROKERS, [0, 0];
+    PurgeBeforeHorizon, purge_before_horizon, "purge-before-horizon", Effects, Doubled, BROKERS, [0, 0];
+    ChargeInsideTransaction, charge_inside_transaction, "charge-inside-transaction", Charges, Wrong, HTTP, [1, 1];
+    ChargeAfterCommit, charge_after_commit, "charge-after-commit", Charges, Lost, HTTP, [1, 1];
+    RetryWithNewKey, retry_with_new_key, "retry-with-new-key", Charges, Doubled, HTTP, [0, 0];
+    ResendOnHangUp, resend_on_hang_up, "resend-on-hang-up", Charges, Doubled, HTTP, [0, 0];
+    KeyForgotten, key_forgotten, "key-forgotten", Charges, Doubled, HTTP, [0, 0];
+    LookupTooEarly, lookup_too_early, "lookup-too-early", Charges, Doubled, HTTP, [0, 0];
+    DeclinedIsRetried, declined_is_retried, "declined-is-retried", Charges, Lost, HTTP, [0, 0];
+    AnswerBesideTransaction, answer_beside_transaction, "answer-beside-transaction", Requests, Doubled, HTTP, [1, 1];
+    LockShorterThanWork, lock_shorter_than_work, "lock-shorter-than-work", Requests, Doubled, HTTP, [0, 0];
+    TokenOnly, token_only, "token-only", Requests, Wrong, HTTP, [0, 0];
+    LateToken, late_token, "late-token", Requests, Doubled, HTTP, [0, 0];
 }
 
 impl Window {
-    /// Where its window exists.
-    pub const fn backends(self) -> &'static [Backend] {
-        match self {
-            Self::ChargeInsideTransaction
-            | Self::ChargeAfterCommit
-            | Self::RetryWithNewKey
-            | Self::ResendOnHangUp
-            | Self::KeyForgotten
-            | Self::LookupTooEarly
-            | Self::DeclinedIsRetried
-            | Self::AnswerBesideTransaction
-            | Self::LockShorterThanWork
-            | Self::TokenOnly
-            | Self::LateToken => &[Backend::Effects],
-            Self::RedisSetnxAlone => &[Backend::Embedded, Backend::Redis],
-            // RocketMQ has send statuses and topics instead, and a message that fails holds up its message group alone.
-            Self::DurableWithoutConfirms | Self::ConfirmWithoutMandatory | Self::PoisonAtTheHead => {
-                &[Backend::Embedded, Backend::RabbitMq]
-            }
-            Self::SendStatusIgnored
-            | Self::MissingTopic
-            | Self::PoisonInAMessageGroup
-            | Self::HalfThenDied
-            | Self::DiedBeforeFinalCommit
-            | Self::CheckBackWhileOpen
-            | Self::CheckBackGivenUp
-            | Self::CheckBackWithoutDatabase
-            | Self::HandleExpired => &[Backend::RocketMq],
-            Self::CommitThenSend
-            | Self::SendThenCommit
-            | Self::ClaimWithoutLease
-            | Self::TimeoutMarkedSent
-            | Self::SettleWithoutToken
-            | Self::RetryWithNewId
-            | Self::AckBeforeCommit
-            | Self::LostAckWithoutMarker
-            | Self::MarkerOutsideTransaction
-            | Self::SelectThenInsert
-            | Self::IdOnlyDedup
-            | Self::BatchAckOverUnfinished
-            | Self::RedeliveryStorm
-            | Self::StaleOverwrite
-            | Self::PurgeBeforeHorizon => &[Backend::Embedded, Backend::RabbitMq, Backend::RocketMq],
-        }
-    }
-
-    /// How often a process of this side dies at the window. A side that does not has not been there.
-    pub const fn deaths(self, side: Side) -> usize {
-        match (self, side) {
-            (Self::RedeliveryStorm, _) => 3,
-            (
-                Self::CommitThenSend
-                | Self::SendThenCommit
-                | Self::RetryWithNewId
-                | Self::AckBeforeCommit
-                | Self::LostAckWithoutMarker
-                | Self::MarkerOutsideTransaction
-                | Self::RedisSetnxAlone
-                | Self::HalfThenDied
-                | Self::DiedBeforeFinalCommit
-                | Self::CheckBackGivenUp
-                | Self::CheckBackWithoutDatabase
-                | Self::ChargeInsideTransaction
-                | Self::ChargeAfterCommit
-                | Self::AnswerBesideTransaction
-                | Self::BatchAckOverUnfinished,
-                _,
-            )
-            | (
-                Self::DurableWithoutConfirms | Self::SendStatusIgnored | Self::CheckBackWhileOpen,
-                Side::Naive,
-            ) => 1,
-            (
-                Self::DurableWithoutConfirms | Self::SendStatusIgnored | Self::CheckBackWhileOpen,
-                Side::Consign,
-            )
-            | (
-                Self::ClaimWithoutLease
-                | Self::ConfirmWithoutMandatory
-                | Self::MissingTopic
-                | Self::TimeoutMarkedSent
-                | Self::SettleWithoutToken
-                | Self::SelectThenInsert
-                | Self::IdOnlyDedup
-                | Self::PoisonAtTheHead
-                | Self::PoisonInAMessageGroup
-                | Self::HandleExpired
-                | Self::StaleOverwrite
-                | Self::RetryWithNewKey
-                | Self::ResendOnHangUp
-                | Self::KeyForgotten
-                | Self::LookupTooEarly
-                | Self::DeclinedIsRetried
-                | Self::LockShorterThanWork
-                | Self::TokenOnly
-                | Self::LateToken
-                | Self::PurgeBeforeHorizon,
-                _,
-            ) => 0,
-        }
-    }
-
     /// Whether its queue is bound, or its topic made, from the beginning.
     pub const fn bindings(self) -> Bindings {
         match self {

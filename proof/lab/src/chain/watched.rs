@@ -85,6 +85,13 @@ pub struct Watched<T> {
     pub hands: Hands,
 }
 
+impl<T> Watched<T> {
+    pub fn for_relay(inner: T, life: &Life, relay: &super::Relaying) -> Self {
+        let (actor, deaths) = (relay.actor, relay.deaths.clone());
+        Self { inner, life: life.clone(), actor, deaths, hands: Hands::default() }
+    }
+}
+
 fn order(publish: &Publish) -> Option<i64> {
     publish.event.aggregate.id.as_ref().and_then(|id| id.parse().ok())
 }

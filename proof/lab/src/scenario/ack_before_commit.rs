@@ -1,25 +1,18 @@
 //! The message is acknowledged before its effect is committed; the consumer dies in between.
 
 use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::record::{Actor, What};
+use crate::life::Life;
+use crate::record::Actor;
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=5).await?;
-    let mailbox = life.mailbox().await?;
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
-        if paid.order_id == 3 {
-            life.die(Actor::Consumer);
-        }
-        let mut tx = life.database.begin().await?;
-        award(&mut tx, paid).await?;
-        tx.commit().await?;
-        life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
+    let consumer = Consumer::open(life, Actor::Consumer).await?;
+    while let Some((letter, paid)) = consumer.next().await? {
+        consumer.ack(letter, paid).await?;
+        consumer.crash_at(3, paid);
+        consumer.award(paid).await?;
     }
     Ok(())
 }

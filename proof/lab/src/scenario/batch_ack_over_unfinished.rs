@@ -1,30 +1,25 @@
 //! Five messages are handled side by side; the last one is finished first, and everything up to it is acknowledged.
 
 use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::record::{Actor, What};
+use crate::life::Life;
+use crate::record::Actor;
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=5).await?;
-    let mailbox = life.mailbox().await?;
+    let consumer = Consumer::open(life, Actor::Consumer).await?;
     let mut batch = Vec::new();
     while batch.len() < 5 {
-        let Some(letter) = mailbox.next().await? else { break };
-        life.tell(Actor::Consumer, What::Delivered, Paid::read(&letter.body)?.order_id);
-        batch.push(letter);
+        let Some(delivery) = consumer.next().await? else { break };
+        batch.push(delivery);
     }
-    let Some(fastest) = batch.last() else { return Ok(()) };
-    let paid = Paid::read(&fastest.body)?;
-    let mut tx = life.database.begin().await?;
-    award(&mut tx, paid).await?;
-    tx.commit().await?;
-    life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
+    let Some(&(_, paid)) = batch.last() else { return Ok(()) };
+
+    consumer.award(paid).await?;
     // One acknowledgement for all up to this one: basic.ack with multiple, or a committed offset.
-    for letter in batch {
-        let order = Paid::read(&letter.body)?.order_id;
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, order);
+    for (letter, paid) in batch {
+        consumer.ack(letter, paid).await?;
     }
     // The others are still at work.
     life.die(Actor::Consumer);

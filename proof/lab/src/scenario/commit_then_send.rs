@@ -1,12 +1,13 @@
 //! The order is committed, then its message is sent; the process dies in between.
 
 use crate::chain::{self, Relaying};
-use crate::life::{Life, Paid, insert_order};
+use crate::life::{Life, Paid};
 use crate::record::{Actor, What};
+use crate::scenario::backlog;
 use crate::shop;
 
 /// Five orders come, and the service dies behind the third.
-fn orders(life: &Life) -> std::ops::RangeInclusive<i64> {
+pub fn orders(life: &Life) -> std::ops::RangeInclusive<i64> {
     if life.first() { 1..=3 } else { 4..=5 }
 }
 
@@ -14,9 +15,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     let mailbox = life.mailbox().await?;
     for order in orders(life) {
         let paid = Paid::order(order);
-        let mut tx = life.database.begin().await?;
-        insert_order(&mut tx, paid).await?;
-        tx.commit().await?;
+        backlog::add_order(life, paid).await?;
         life.tell(Actor::Shop, What::OrderCommitted, order);
         if order == 3 {
             life.die(Actor::Shop);

@@ -6,37 +6,23 @@ use std::time::Duration;
 use anyhow::Context;
 
 use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::mailbox::{Letter, Mailbox};
+use crate::life::Life;
 use crate::place::INVISIBLE;
 use crate::record::{Actor, What};
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, [1]).await?;
-    let (slow, other) = (life.mailbox().await?, life.mailbox().await?);
-    let letter = take(life, Actor::Consumer, &slow).await?;
+    let slow = Consumer::open(life, Actor::Consumer).await?;
+    let other = Consumer::open(life, Actor::OtherConsumer).await?;
+    let (letter, paid) = slow.next().await?.context("the message was not delivered")?;
     life.tell(Actor::Consumer, What::StillAtWork, 1);
-    let again = take(life, Actor::OtherConsumer, &other).await?;
-    handle(life, Actor::OtherConsumer, &other, again).await?;
-    handle(life, Actor::Consumer, &slow, letter).await
-}
-
-async fn take(life: &Life, actor: Actor, mailbox: &Mailbox) -> anyhow::Result<Letter> {
-    let letter = mailbox.next().await?.context("the message did not come")?;
-    life.tell(actor, What::Delivered, Paid::read(&letter.body)?.order_id);
-    Ok(letter)
-}
-
-async fn handle(life: &Life, actor: Actor, mailbox: &Mailbox, letter: Letter) -> anyhow::Result<()> {
-    let paid = Paid::read(&letter.body)?;
-    let mut tx = life.database.begin().await?;
-    award(&mut tx, paid).await?;
-    tx.commit().await?;
-    life.tell(actor, What::EffectCommitted, paid.order_id);
-    mailbox.ack(letter).await?;
-    life.tell(actor, What::Acknowledged, paid.order_id);
-    Ok(())
+    let (again, _) = other.next().await?.context("the message was not redelivered")?;
+    other.award(paid).await?;
+    other.ack(again, paid).await?;
+    slow.award(paid).await?;
+    slow.ack(letter, paid).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {

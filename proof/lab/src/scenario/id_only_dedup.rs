@@ -1,29 +1,17 @@
 //! The same key comes again with other content, and only keys are compared.
 
 use crate::chain::{self, Consuming};
-use crate::life::{AMOUNT, Life, Paid, award};
+use crate::life::{AMOUNT, Life, Paid};
 use crate::record::{Actor, What};
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     fill(life).await?;
-    let mailbox = life.mailbox().await?;
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        let mut tx = life.database.begin().await?;
-        let sql = "INSERT INTO processed_message (message_id) VALUES (?)";
-        // The primary key refuses a repeat.
-        if tx.execute(sql, &[paid.key().as_str().into()]).await.is_err() {
-            drop(tx);
-            life.tell(Actor::Consumer, What::TakenForRepeat, paid.order_id);
-        } else {
-            award(&mut tx, paid).await?;
-            tx.commit().await?;
-            life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        }
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
+    let consumer = Consumer::open(life, Actor::Consumer).await?;
+    while let Some((letter, paid)) = consumer.next().await? {
+        consumer.award_once(&paid.key(), paid).await?;
+        consumer.ack(letter, paid).await?;
     }
     Ok(())
 }

@@ -8,38 +8,21 @@ use tokio::process::Command;
 
 use crate::chain::{self, Consuming};
 use crate::database::Database;
-use crate::life::{Life, Paid, award};
-use crate::mailbox::Mailbox;
+use crate::life::{Life, Paid};
 use crate::place::{Place, Store};
 use crate::record::{Actor, What};
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=3).await?;
-    let mailbox = life.mailbox().await?;
-    consume(life, &mailbox).await?;
+    let consumer = Consumer::open(life, Actor::Consumer).await?;
+    consumer.consume_by_message_id().await?;
     // A nightly job keeps the table small.
     life.database.execute("DELETE FROM processed_message", &[]).await?;
     life.tell(Actor::Operator, What::MarkersPurged, None);
     replay(life).await?;
-    consume(life, &mailbox).await
-}
-
-async fn consume(life: &Life, mailbox: &Mailbox) -> anyhow::Result<()> {
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        let mut tx = life.database.begin().await?;
-        let sql = "INSERT INTO processed_message (message_id) VALUES (?)";
-        if tx.execute(sql, &[letter.id.as_str().into()]).await.is_ok() {
-            award(&mut tx, paid).await?;
-            tx.commit().await?;
-            life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        }
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
-    }
-    Ok(())
+    consumer.consume_by_message_id().await
 }
 
 /// Last night's events are published again, under their old ids.

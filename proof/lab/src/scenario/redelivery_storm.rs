@@ -1,32 +1,26 @@
 //! A consumer acknowledges its messages at the end of a batch of ten, and dies three times just before it.
 
 use crate::chain::{self, Consuming, Deaths};
-use crate::life::{Life, Paid, award};
-use crate::record::{Actor, What};
+use crate::life::Life;
+use crate::record::Actor;
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 const BATCH: usize = 10;
 const DEATHS: u32 = 3;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=10).await?;
-    let mailbox = life.mailbox().await?;
+    let consumer = Consumer::open(life, Actor::Consumer).await?;
     let mut batch = Vec::new();
     while batch.len() < BATCH {
-        let Some(letter) = mailbox.next().await? else { break };
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        let mut tx = life.database.begin().await?;
-        award(&mut tx, paid).await?;
-        tx.commit().await?;
-        life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        batch.push(letter);
+        let Some((letter, paid)) = consumer.next().await? else { break };
+        consumer.award(paid).await?;
+        batch.push((letter, paid));
     }
     life.die_often(Actor::Consumer, DEATHS);
-    for letter in batch {
-        let order = Paid::read(&letter.body)?.order_id;
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, order);
+    for (letter, paid) in batch {
+        consumer.ack(letter, paid).await?;
     }
     Ok(())
 }

@@ -1,39 +1,32 @@
 //! `SET key NX` in Redis is the only memory of what was done; the consumer dies behind it, and later Redis forgets.
 
 use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::mailbox::Mailbox;
+use crate::life::{Life, Paid};
 use crate::memory::Memory;
 use crate::record::{Actor, What};
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=5).await?;
-    let (mailbox, mut memory) = (life.mailbox().await?, Memory::open(&life.place).await?);
-    consume(life, &mailbox, &mut memory).await?;
+    let (consumer, mut memory) =
+        (Consumer::open(life, Actor::Consumer).await?, Memory::open(&life.place).await?);
+    consume(life, &consumer, &mut memory).await?;
     forget_and_repeat(life, &mut memory).await?;
-    consume(life, &mailbox, &mut memory).await
+    consume(life, &consumer, &mut memory).await
 }
 
-async fn consume(life: &Life, mailbox: &Mailbox, memory: &mut Memory) -> anyhow::Result<()> {
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
+async fn consume(life: &Life, consumer: &Consumer<'_>, memory: &mut Memory) -> anyhow::Result<()> {
+    while let Some((letter, paid)) = consumer.next().await? {
         if !memory.set_if_absent(&paid.key()).await? {
             life.tell(Actor::Consumer, What::TakenForRepeat, paid.order_id);
-            mailbox.ack(letter).await?;
+            consumer.ack(letter, paid).await?;
             continue;
         }
         life.tell(Actor::Consumer, What::MarkerStored, paid.order_id);
-        if paid.order_id == 3 {
-            life.die(Actor::Consumer);
-        }
-        let mut tx = life.database.begin().await?;
-        award(&mut tx, paid).await?;
-        tx.commit().await?;
-        life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
+        consumer.crash_at(3, paid);
+        consumer.award(paid).await?;
+        consumer.ack(letter, paid).await?;
     }
     Ok(())
 }

@@ -7,8 +7,9 @@ use consign::draw::SystemDraw;
 use consign_core::time::Draw;
 
 use crate::chain::{self, Consuming, Deaths, Relaying};
-use crate::life::{Life, Paid, award};
+use crate::life::Life;
 use crate::record::{Actor, What};
+use crate::scenario::consumer::Consumer;
 use crate::scenario::todo;
 use crate::shop;
 
@@ -25,20 +26,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
         }
         todo::mark(life, Actor::Relay, order, "SENT").await?;
     }
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        let mut tx = life.database.begin().await?;
-        let sql = "INSERT INTO processed_message (message_id) VALUES (?)";
-        if tx.execute(sql, &[letter.id.as_str().into()]).await.is_ok() {
-            award(&mut tx, paid).await?;
-            tx.commit().await?;
-            life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        }
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
-    }
-    Ok(())
+    Consumer::open(life, Actor::Consumer).await?.consume_by_message_id().await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {

@@ -10,9 +10,10 @@ use tokio::sync::Barrier;
 use tokio::time::Instant;
 
 use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
+use crate::life::{Life, Paid};
 use crate::record::{Actor, What};
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     fill(life).await?;
@@ -26,10 +27,8 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 }
 
 async fn handle(life: &Life, actor: Actor, together: &Barrier) -> anyhow::Result<()> {
-    let mailbox = life.mailbox().await?;
-    let letter = mailbox.next().await?.context("there are two copies")?;
-    let paid = Paid::read(&letter.body)?;
-    life.tell(actor, What::Delivered, paid.order_id);
+    let consumer = Consumer::open(life, actor).await?;
+    let (letter, paid) = consumer.next().await?.context("one of the two duplicates was not delivered")?;
     let sql = "SELECT COUNT(*) FROM points_entry WHERE order_id = ?";
     let handled = life.database.number(sql, &[paid.order_id.into()]).await? > 0;
     together.wait().await;
@@ -37,13 +36,9 @@ async fn handle(life: &Life, actor: Actor, together: &Barrier) -> anyhow::Result
         life.tell(actor, What::TakenForRepeat, paid.order_id);
     } else {
         life.tell(actor, What::NoMarkerSeen, paid.order_id);
-        let mut tx = life.database.begin().await?;
-        award(&mut tx, paid).await?;
-        tx.commit().await?;
-        life.tell(actor, What::EffectCommitted, paid.order_id);
+        consumer.award(paid).await?;
     }
-    mailbox.ack(letter).await?;
-    life.tell(actor, What::Acknowledged, paid.order_id);
+    consumer.ack(letter, paid).await?;
     Ok(())
 }
 

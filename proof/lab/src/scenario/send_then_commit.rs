@@ -3,11 +3,8 @@
 use crate::chain::{self, Relaying};
 use crate::life::{Life, Paid, insert_order};
 use crate::record::{Actor, What};
+use crate::scenario::commit_then_send::orders;
 use crate::shop;
-
-fn orders(life: &Life) -> std::ops::RangeInclusive<i64> {
-    if life.first() { 1..=3 } else { 4..=5 }
-}
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     let mailbox = life.mailbox().await?;

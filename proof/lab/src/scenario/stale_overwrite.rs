@@ -4,23 +4,20 @@ use crate::chain::{self, Consuming, Effect};
 use crate::life::{AMOUNT, Life, Paid};
 use crate::record::{Actor, What};
 use crate::scenario::backlog;
+use crate::scenario::consumer::{Consumer, INSERT_MARKER};
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     fill(life).await?;
-    let mailbox = life.mailbox().await?;
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
+    let consumer = Consumer::open(life, Actor::Consumer).await?;
+    while let Some((letter, paid)) = consumer.next().await? {
         let mut tx = life.database.begin().await?;
-        let sql = "INSERT INTO processed_message (message_id) VALUES (?)";
-        tx.execute(sql, &[letter.id.as_str().into()]).await?;
+        tx.execute(INSERT_MARKER, &[letter.id.as_str().into()]).await?;
         tx.execute("DELETE FROM order_copy WHERE order_id = ?", &[paid.order_id.into()]).await?;
         let sql = "INSERT INTO order_copy (order_id, amount, version) VALUES (?, ?, ?)";
         tx.execute(sql, &[paid.order_id, paid.amount, paid.version].map(Into::into)).await?;
         tx.commit().await?;
         life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
+        consumer.ack(letter, paid).await?;
     }
     Ok(())
 }
