@@ -1,4 +1,4 @@
-//! `consign bench consume`: deliveries of a real queue applied in a real database.
+//! `consign bench consume`: measures how fast consumers apply messages from a real queue to a real database.
 
 mod measure;
 mod scratch;
@@ -11,26 +11,26 @@ use crate::runner::{Report, interruptible};
 use measure::Figures;
 use scratch::Scratch;
 
-/// What `consign bench consume` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench consume --messages 100000 --repeats 0.3 --config consign.toml --json\n\n\
-                        Uses tables, an exchange and a queue of its own (consign_bench_*, bench_points_account) beside the configured ones and \
-                        removes them afterwards. Needs a MySQL store and a RabbitMQ destination. Every ratio is to one \
-                        transaction per delivery on one connection, measured in the same rounds; the effects are counted \
-                        in the database. With a [filter] in the config, the repeats run with it as well."
+    after_help = "Example:\n  consign bench consume --messages 100000 --repeats 0.3 --config consign.toml \
+         --json\n\nNeeds a MySQL store and a RabbitMQ destination. Creates its own tables, exchange and \
+         queue (consign_bench_*, bench_points_account) and removes them afterwards.\n\nThe baseline of each \
+         ratio is one transaction per delivery on one connection, measured in the same round. Effects are \
+         counted in the database. If the config has a [filter], the run with duplicates is repeated with \
+         the filter enabled."
 )]
 pub struct Arguments {
-    /// Deliveries in batches in all, over three rounds.
+    /// Total number of deliveries to process in batches, over three rounds.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(3_000..=10_000_000))]
     messages: u32,
-    /// The share of deliveries that repeat an earlier one, 0 to 0.9, in the runs with repeats.
+    /// Fraction of deliveries that are duplicates in the runs with duplicates, from 0 to 0.9.
     #[arg(long, default_value_t = 0.3, value_parser = share)]
     repeats: f64,
-    /// Deliveries that share a transaction at most.
+    /// Maximum number of deliveries per transaction.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
     batch: u16,
-    /// Transactions side by side.
+    /// Number of concurrent transactions.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=64))]
     workers: u16,
 }

@@ -1,4 +1,4 @@
-//! `consign bench effects`: relay processes against the stub provider, whose ledger judges.
+//! `consign bench effects`: runs relay processes against the stub provider and audits the provider's ledger.
 
 mod requests;
 
@@ -24,30 +24,30 @@ use crate::runner::{Report, interruptible};
 const TABLE: &str = "consign_bench_effects";
 const KILLS: u64 = 100;
 const CONNECTIONS: u32 = 8;
-/// Nothing is charged for so long: the bench gives up.
+/// The benchmark fails if nothing is charged for this long.
 const STALLED: Duration = Duration::from_mins(2);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 const HONOURS_KEYS: (&str, &str) = ("refunds", "second_copy = \"recognised\"\nkey_hours = 24");
-const KNOWS_NO_KEYS: (&str, &str) = ("messages", "second_copy = \"harmful\"");
+const IGNORES_KEYS: (&str, &str) = ("messages", "second_copy = \"harmful\"");
 
-/// What a killed relay held is to be little, and to come back soon.
-const SHORT_LIVES: &str = "batch_rows = 32\nheld_rows = 64\nlease_seconds = 5\npublish_deadline_seconds = 3\n\
+/// Small batches and short leases, so that the rows of a killed relay are few and are recovered quickly.
+const SHORT_LEASES: &str = "batch_rows = 32\nheld_rows = 64\nlease_seconds = 5\npublish_deadline_seconds = 3\n\
                            margin_seconds = 1\nsweep_seconds = 1\nsweep_delay_seconds = 0";
 
-/// What `consign bench effects` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign bench effects --config consign.toml\n  consign bench effects --kill --json\n\n\
-    On a MySQL store it uses tables of its own (consign_bench*) and removes them afterwards; with any other, or without a \
-    config, a SQLite file of its own. The provider is always a stub on this machine. Exit code 1: an effect was lost or \
-    done twice."
+    after_help = "Examples:\n  consign bench effects --config consign.toml\n  consign bench effects --kill \
+         --json\n\nWith a MySQL store, creates its own tables (consign_bench*) and removes them afterwards. \
+         With any other store, or without a config, uses a temporary SQLite file. The provider is always a \
+         local stub.\n\nExits with code 1 if an HTTP call was lost or charged twice."
 )]
 pub struct Arguments {
-    /// Effects to send.
+    /// Number of HTTP calls to send.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(2_000..=1_000_000))]
     effects: u32,
-    /// Kill the relay a hundred times meanwhile; then all of it again at a provider that knows no keys.
+    /// Kill the relay 100 times during the run, then repeat the run against a provider without idempotency
+    /// keys.
     #[arg(long)]
     kill: bool,
 }
@@ -63,7 +63,7 @@ struct Round {
     per_second: f64,
     kills: u64,
     twice: usize,
-    /// Neither charged nor DEAD.
+    /// Events that were neither charged nor marked DEAD.
     lost: usize,
     dead: usize,
 }
@@ -96,7 +96,7 @@ impl Bench<'_> {
         let (mut lost, mut kills) = (keyed.lost + keyed.dead, keyed.kills);
         let report = Report::default().figure("effects", self.effects).figure("connections", CONNECTIONS);
         let report = if kill {
-            let keyless = self.round(KNOWS_NO_KEYS, kill).await?;
+            let keyless = self.round(IGNORES_KEYS, kill).await?;
             lost += keyless.lost;
             kills += keyless.kills;
             report.figure("blind_repeats", keyless.twice).figure("left_to_people", keyless.dead)
@@ -122,19 +122,20 @@ impl Bench<'_> {
              [[route]]\nevent_type = \"*\"\ndestination = \"stub\"\n\
              [destination.stub]\ntype = \"http\"\nurl = \"http://{}/{path}\"\nallow_networks = [\"127.0.0.1\"]\n\
              concurrency = {CONNECTIONS}\n{terms}\nanswer = [{{ status = [200], outcome = \"confirmed\", reference = \"/id\" }}]\n",
-            if kill { SHORT_LIVES } else { "" },
+            if kill { SHORT_LEASES } else { "" },
             stub.address
         );
         let (mut charges, mut progress, mut kills) = (stub.charges(), Progress::start(), 0);
         let mut relay = RelayProcess::with_sections(self.config, &sections)?;
-        // Each kill may leave as many uncharged as there are connections, and a few more are charged until it lands.
+        // A kill may leave one call per connection uncharged, and a few more are charged before it takes
+        // effect.
         let each = (u64::from(self.effects) / KILLS).saturating_sub(4 * u64::from(CONNECTIONS)).max(1);
         let mut more = async |more| {
             let wanted = *charges.borrow() + more;
             timeout(STALLED, charges.wait_for(|charges| *charges >= wanted))
                 .await
                 .map(drop)
-                .context("the relay sends nothing")
+                .context("the relay stopped sending calls")
         };
         while kill && kills < KILLS {
             more(each).await?;
@@ -154,7 +155,7 @@ impl Bench<'_> {
             } else if self.outbox.unsent().await.map(|unsent| unsent.new + unsent.sending)? == 0 {
                 break;
             }
-            ensure!(moved.elapsed() < STALLED, "events are neither sent nor given up");
+            ensure!(moved.elapsed() < STALLED, "the relay stalled: some events are neither SENT nor DEAD");
         }
         let per_second = f64::from(self.effects) / began.elapsed().as_secs_f64();
         relay.stop().await?;
@@ -183,7 +184,7 @@ impl Bench<'_> {
                 Outbox::new(file, mapping, "bench").append_all(&mut tx, events).await?;
                 Ok(tx.commit().await?)
             }
-            _ => bail!("bench effects knows MySQL and SQLite"),
+            _ => bail!("bench effects supports only MySQL and SQLite"),
         }
     }
 

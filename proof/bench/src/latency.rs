@@ -1,4 +1,4 @@
-//! `consign bench latency`: from a commit to the delivery.
+//! `consign bench latency`: measures the time from an event's commit to its delivery.
 
 mod measure;
 mod timeline;
@@ -7,33 +7,32 @@ use consign_config::Config;
 
 pub use measure::run;
 
-/// What `consign bench latency` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench latency --rate 1000 --seconds 60 --config consign.toml --json\n\n\
-                        Every event is a transaction of its own, started on a fixed schedule: a relay that stalls makes every event \
-                        behind it late. The latency counts from the moment COMMIT returned to the delivery. The first two seconds \
-                        warm up and are not counted, except for what is lost. Uses tables, an exchange and a queue of its own \
-                        (consign_bench_latency, bench_purchase_order) and removes them afterwards. Needs a MySQL store and a RabbitMQ \
-                        destination."
+    after_help = "Example:\n  consign bench latency --rate 1000 --seconds 60 --config consign.toml --json\n\nEach \
+         event is committed in its own transaction on a fixed schedule, so a stalled relay delays all later \
+         events. Latency is measured from the return of COMMIT to the delivery. The first two seconds are a \
+         warm-up and count only towards lost events.\n\nNeeds a MySQL store and a RabbitMQ destination. \
+         Creates its own tables, exchange and queue (consign_bench_latency, bench_purchase_order) and \
+         removes them afterwards."
 )]
 pub struct Arguments {
     /// Events per second.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// Instead: this share of what the producers reach without a relay, such as 0.5.
+    /// Set the rate to this fraction of the rate that the producers reach without a relay, such as 0.5.
     #[arg(long, conflicts_with = "rate", value_parser = share)]
     load: Option<f64>,
-    /// The relay's mode [default: exclusive with --load or where the config says so, else competing].
+    /// Relay mode [default: exclusive with --load or if the config sets it, otherwise competing].
     #[arg(long, value_parser = ["competing", "exclusive"])]
     mode: Option<String>,
-    /// How long to measure.
+    /// Duration of the measurement in seconds.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=3600))]
     seconds: u32,
-    /// Connections that producers commit on.
+    /// Number of database connections for the producers.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=500))]
     connections: u32,
-    /// Leave events to be found by polling.
+    /// Do not wake the relay after a commit, so that it finds events only by polling.
     #[arg(long)]
     no_wakeup: bool,
 }

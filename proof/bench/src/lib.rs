@@ -1,4 +1,9 @@
-//! `consign bench`: throughput on the configured parts, as ratios measured side by side in one run.
+//! `consign bench`: measures throughput and latency on the configured servers. Ratios compare measurements
+//! from the same run.
+//!
+//! - `relay`, `latency`, `consume`, `order`, `transaction`, `scale`, `operations`, `effects`: the benchmarks
+//! - `database`, `queue`, `topic`, `relay_process`: the tables, queues, topics and processes that they create
+//! - `runner`, `durations`: Ctrl-C handling, the report and quantiles
 
 mod consume;
 mod database;
@@ -18,7 +23,7 @@ mod transaction;
 use consign_config::{ConfigArguments, setup};
 use consign_operations::output::Exit;
 
-/// What `consign bench` is asked to do.
+/// The arguments of `consign bench`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
     #[command(flatten)]
@@ -27,28 +32,29 @@ pub struct Arguments {
     #[arg(long, global = true)]
     json: bool,
     #[command(subcommand)]
-    what: What,
+    benchmark: Benchmark,
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum What {
-    /// How fast a relay drains a backlog, against the store alone and against a relay that goes row by row.
+enum Benchmark {
+    /// Measure how fast a relay drains a backlog, compared with the database alone and with a row-by-row
+    /// relay.
     Relay(relay::Arguments),
-    /// How fast relays drain all shards of the config, and how fast many drain one, against one relay on one database.
+    /// Measure how throughput scales with more shards and with more relays per database.
     Shards(relay::shards::Arguments),
-    /// How long an event takes from its commit to the consumer, at a fixed rate.
+    /// Measure the time from commit to delivery at a fixed event rate.
     Latency(latency::Arguments),
-    /// How fast consumers apply deliveries in batches, against one transaction per delivery on one connection.
+    /// Measure batched consumers, compared with one transaction per delivery on one connection.
     Consume(consume::Arguments),
-    /// How fast a relay keeps the order of every aggregate, against one that keeps none; and whether it does when killed.
+    /// Measure ordered mode against competing mode, and check ordering while relays are killed.
     Order(order::Arguments),
-    /// How fast transaction messages of RocketMQ are sent, against the same local transactions without messages.
+    /// Measure RocketMQ transaction messages, compared with the same local transactions without messages.
     Transaction(transaction::Arguments),
-    /// What a claim costs among many SENT rows, with a backlog, behind locked rows and beside a purge.
+    /// Measure claim time with many SENT rows, with a backlog, with locked rows and during a purge.
     Scale(scale::Arguments),
-    /// What pages, metrics and reconcile cost in a large table, and how fast a relay drains beside reconcile.
+    /// Measure dashboard pages, metrics and reconcile on a large table, and how much reconcile slows a relay.
     Operations(operations::Arguments),
-    /// How fast effects reach a provider, what an idempotent request costs, and whether killed relays charge twice.
+    /// Measure HTTP calls and idempotent requests, and check that killed relays never charge twice.
     Effects(effects::Arguments),
 }
 
@@ -56,13 +62,13 @@ enum What {
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let report = measure(&arguments).await?;
     report.print(arguments.json)?;
-    let failed = matches!(arguments.what, What::Effects(_)) && effects::has_failed(&report);
+    let failed = matches!(arguments.benchmark, Benchmark::Effects(_)) && effects::has_failed(&report);
     Ok(if failed { Exit::Failed } else { Exit::Fine })
 }
 
 async fn measure(arguments: &Arguments) -> anyhow::Result<runner::Report> {
     let file = &arguments.config.config;
-    if let What::Effects(effects) = &arguments.what
+    if let Benchmark::Effects(effects) = &arguments.benchmark
         && file.as_os_str() == "consign.toml"
         && !file.exists()
     {
@@ -72,16 +78,16 @@ async fn measure(arguments: &Arguments) -> anyhow::Result<runner::Report> {
     if config.setup.on_start {
         setup::set_up(&config).await?;
     }
-    match &arguments.what {
-        What::Relay(arguments) => Box::pin(relay::run(&config, arguments)).await,
-        What::Shards(arguments) => Box::pin(relay::shards::run(&config, arguments)).await,
-        What::Latency(arguments) => Box::pin(latency::run(&config, arguments)).await,
-        What::Consume(arguments) => Box::pin(consume::run(&config, arguments)).await,
-        What::Order(arguments) => Box::pin(order::run(&config, arguments)).await,
-        What::Transaction(arguments) => Box::pin(transaction::run(&config, arguments)).await,
-        What::Operations(arguments) => Box::pin(operations::run(&config, arguments)).await,
-        What::Effects(arguments) => Box::pin(effects::run(Some(&config), arguments)).await,
-        What::Scale(arguments) => Box::pin(scale::run(&config, arguments)).await,
+    match &arguments.benchmark {
+        Benchmark::Relay(arguments) => Box::pin(relay::run(&config, arguments)).await,
+        Benchmark::Shards(arguments) => Box::pin(relay::shards::run(&config, arguments)).await,
+        Benchmark::Latency(arguments) => Box::pin(latency::run(&config, arguments)).await,
+        Benchmark::Consume(arguments) => Box::pin(consume::run(&config, arguments)).await,
+        Benchmark::Order(arguments) => Box::pin(order::run(&config, arguments)).await,
+        Benchmark::Transaction(arguments) => Box::pin(transaction::run(&config, arguments)).await,
+        Benchmark::Operations(arguments) => Box::pin(operations::run(&config, arguments)).await,
+        Benchmark::Effects(arguments) => Box::pin(effects::run(Some(&config), arguments)).await,
+        Benchmark::Scale(arguments) => Box::pin(scale::run(&config, arguments)).await,
     }
 }
 
@@ -95,7 +101,7 @@ fn median(figures: &[f64]) -> f64 {
     sorted.get(sorted.len() / 2).copied().unwrap_or(f64::NAN)
 }
 
-/// Each round's two figures were taken side by side, so the ratio is taken per round.
+/// Takes the ratio within each round, because both measurements of a round ran under the same conditions.
 fn median_ratio(above: &[f64], below: &[f64]) -> f64 {
     median(&above.iter().zip(below).map(|(above, below)| above / below).collect::<Vec<_>>())
 }

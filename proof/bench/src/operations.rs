@@ -1,4 +1,5 @@
-//! `consign bench operations`: what pages, metrics and reconcile cost in a large table, each in a process of its own.
+//! `consign bench operations`: measures dashboard pages, metrics and reconcile on a large table. Each command
+//! runs in its own process.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -19,9 +20,9 @@ use crate::runner::{Report, interruptible};
 use crate::scale::scratch::{CHUNK, Fill, SENT, Scratch};
 use crate::{median, median_ratio, rounded};
 
-/// The exchange, the queue, the consumer and its markers.
+/// Name of the exchange, the queue, the consumer and the marker table.
 const NAME: &str = "consign_bench_operations";
-/// Of a page, and of the drain with and without reconcile.
+/// Rounds per page, and rounds of draining with and without reconcile.
 const ROUNDS: usize = 7;
 const DRAIN_ROUND: Duration = Duration::from_secs(4);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -41,18 +42,17 @@ const PAGES: [(&str, &str); 12] = [
     ("audit", "/audit"),
 ];
 
-/// What `consign bench operations` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench operations --sent 10000000 --config consign.toml --json\n\n\
-                        Uses tables and a queue of its own (consign_bench_*) and removes them afterwards. Needs MySQL, RabbitMQ, \
-                        and some 1,000 bytes of disk for each row."
+    after_help = "Example:\n  consign bench operations --sent 10000000 --config consign.toml --json\n\nNeeds MySQL, \
+         RabbitMQ and about 1,000 bytes of disk per row. Creates its own tables and queue (consign_bench_*) \
+         and removes them afterwards."
 )]
 pub struct Arguments {
-    /// SENT rows, each with its marker.
+    /// Number of SENT rows. Each also gets a deduplication record.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100_000..=100_000_000))]
     sent: u32,
-    /// NEW rows; they must last the relay for a minute.
+    /// Number of NEW rows. Must be enough to keep the relay busy for a minute.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100_000..=100_000_000))]
     backlog: u32,
 }
@@ -61,7 +61,7 @@ struct Bench<'c> {
     config: &'c Config,
     database: Database,
     queue: Queue,
-    /// Where the process under measurement answers.
+    /// HTTP address of the process under test.
     address: String,
     report: Report,
 }
@@ -93,14 +93,17 @@ impl Bench<'_> {
 
     async fn fill(&self, scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<()> {
         let (migration, _folder) = self.start("migrate", &[])?;
-        ensure!(migration.wait_with_output().await?.status.success(), "the tables cannot be made");
+        ensure!(
+            migration.wait_with_output().await?.status.success(),
+            "cannot create the tables: `consign migrate` failed"
+        );
         self.queue.create().await?;
         for (prefix, status, rows) in
             [("dead", "DEAD", 10_000), ("sent", "SENT", arguments.sent), ("waits", "NEW", arguments.backlog)]
         {
             scratch.fill(Fill { table: SENT, prefix, status, rows, due_seconds: -3600 }).await?;
         }
-        eprintln!("bench: writing markers");
+        eprintln!("bench: writing deduplication records");
         for first in (0..arguments.sent).step_by(CHUNK as usize) {
             let insert = format!(
                 "INSERT INTO {NAME} (consumer_name, business_key, event_id, amount, applied_at)
@@ -123,7 +126,7 @@ impl Bench<'_> {
 
     async fn pages(&mut self) -> anyhow::Result<()> {
         let (mut dashboard, _folder) = self.start("dashboard", &[])?;
-        self.answers().await?;
+        self.wait_until_serving().await?;
         for (name, path) in PAGES {
             let mut took = Vec::new();
             for _ in 0..ROUNDS {
@@ -131,7 +134,7 @@ impl Bench<'_> {
                 self.get(path).await?;
                 took.push(asked.elapsed().as_secs_f64() * 1000.0);
             }
-            self.tell(&format!("page_ms_{name}"), median(&took));
+            self.record(&format!("page_ms_{name}"), median(&took));
         }
         Ok(dashboard.kill().await?)
     }
@@ -139,8 +142,8 @@ impl Bench<'_> {
     async fn reconcile(&mut self, sent: u32) -> anyhow::Result<()> {
         let (mut run, _folder) = self.start("reconcile", &["--json", "--rows-per-second", "0"])?;
         let (begun, status) =
-            (Instant::now(), format!("/proc/{}/status", run.id().context("reconcile runs")?));
-        let mut output = run.stdout.take().context("its output is piped")?;
+            (Instant::now(), format!("/proc/{}/status", run.id().context("reconcile exited early")?));
+        let mut output = run.stdout.take().context("cannot read the output of reconcile")?;
         let (mut printed, mut peak_kib) = (Vec::new(), f64::NAN);
         while !matches!(
             tokio::time::timeout(LOOK_EVERY, output.read_buf(&mut printed)).await,
@@ -149,18 +152,18 @@ impl Bench<'_> {
             peak_kib =
                 number(&std::fs::read_to_string(&status).unwrap_or_default(), "VmHWM:").unwrap_or(peak_kib);
         }
-        self.tell("reconcile_seconds", begun.elapsed().as_secs_f64());
-        self.tell("reconcile_peak_mib", peak_kib / 1024.0);
+        self.record("reconcile_seconds", begun.elapsed().as_secs_f64());
+        self.record("reconcile_peak_mib", peak_kib / 1024.0);
         let check = &serde_json::from_slice::<Value>(&printed)?["checks"][0];
         let is_whole = run.wait().await?.success() && check["left"] == sent && check["right"] == sent;
-        ensure!(is_whole, "reconcile did not find every event with its marker: {check}");
+        ensure!(is_whole, "reconcile did not match every event with its deduplication record: {check}");
         Ok(())
     }
 
-    /// One relay drains, and every other round a reconcile at its usual rate runs beside it.
+    /// Measures a relay's drain rate. In every other round, reconcile runs concurrently at its default rate.
     async fn drain(&mut self) -> anyhow::Result<()> {
         let (mut relay, _folder) = self.start("relay", &[])?;
-        self.answers().await?;
+        self.wait_until_serving().await?;
         self.rate().await?;
         let (mut alone, mut beside) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
@@ -169,15 +172,18 @@ impl Bench<'_> {
             beside.push(self.rate().await?);
             run.kill().await?;
         }
-        ensure!(self.rate().await? > 0.0, "the backlog ended before the rounds did: raise --backlog");
-        self.tell("drained_per_second", median(&alone));
-        self.tell("drain_ratio_beside_reconcile", median_ratio(&beside, &alone));
+        ensure!(self.rate().await? > 0.0, "the backlog ran out before the last round: raise --backlog");
+        self.record("drained_per_second", median(&alone));
+        self.record("drain_ratio_beside_reconcile", median_ratio(&beside, &alone));
         Ok(relay.kill().await?)
     }
 
     async fn rate(&self) -> anyhow::Result<f64> {
         let series = format!("consign_settles_total{{outbox=\"{NAME}\",result=\"sent\"}}");
-        let sent = async || number(&self.get("/metrics").await?, &series).context("the relay counts nothing");
+        let sent = async || {
+            number(&self.get("/metrics").await?, &series)
+                .context("the relay's metrics have no count of sent events")
+        };
         let (before, begun) = (sent().await?, Instant::now());
         sleep(DRAIN_ROUND).await;
         Ok((sent().await? - before) / begun.elapsed().as_secs_f64())
@@ -214,8 +220,8 @@ impl Bench<'_> {
         Ok((command.args(arguments).stdout(Stdio::piped()).spawn()?, folder))
     }
 
-    /// Returns when the process has asked its database once.
-    async fn answers(&self) -> anyhow::Result<()> {
+    /// Waits until the process serves `/metrics`, which needs one database query.
+    async fn wait_until_serving(&self) -> anyhow::Result<()> {
         let begun = Instant::now();
         while let Err(error) = self.get("/metrics").await {
             ensure!(begun.elapsed() < START_WITHIN, error);
@@ -229,17 +235,17 @@ impl Bench<'_> {
         stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await?;
         stream.read_to_string(&mut answer).await?;
         let status = answer.split(' ').nth(1).unwrap_or_default();
-        ensure!(["200", "303"].contains(&status), "{path} answered {status}");
+        ensure!(["200", "303"].contains(&status), "GET {path} returned status {status}");
         Ok(answer)
     }
 
-    fn tell(&mut self, figure: &str, value: f64) {
+    fn record(&mut self, figure: &str, value: f64) {
         eprintln!("bench: {figure} {value:.2}");
         self.report = std::mem::take(&mut self.report).figure(figure, rounded(value));
     }
 }
 
-/// The number behind the name that a line begins with.
+/// Returns the number on the line that starts with `name`.
 fn number(text: &str, name: &str) -> Option<f64> {
     text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
 }

@@ -1,4 +1,4 @@
-//! `consign bench order`: ordered mode against competing mode, and under kill -9.
+//! `consign bench order`: compares ordered and competing mode, and checks ordering under `kill -9`.
 
 mod audit;
 mod measure;
@@ -12,23 +12,22 @@ use crate::runner::{Report, interruptible};
 use measure::{Figures, LEASE, PARTITION_LEASE};
 use scratch::Scratch;
 
-/// What `consign bench order` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench order --aggregates 10000 --events 200000 --kill --json\n\n\
-                        A consumer checks the version of every event it receives: a version that is neither the next one \
-                        nor a copy of one it has seen is a violation. takeover_*_ms tell how long the aggregates stood still \
-                        that a killed relay had begun. Uses a table, an exchange and a queue of its own \
-                        (consign_bench_*) and removes them afterwards. Needs a MySQL store and a RabbitMQ destination."
+    after_help = "Example:\n  consign bench order --aggregates 10000 --events 200000 --kill --json\n\nA consumer \
+         checks the version of every event. A version that is neither the next one nor a duplicate is a \
+         violation. takeover_*_ms is how long the aggregates of a killed relay made no progress.\n\nNeeds a \
+         MySQL store and a RabbitMQ destination. Creates its own table, exchange and queue \
+         (consign_bench_*) and removes them afterwards."
 )]
 pub struct Arguments {
-    /// Aggregates that the events belong to.
+    /// Number of aggregates to spread the events over.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     aggregates: u32,
-    /// Events in all, over the rounds of both modes and the round with kills.
+    /// Total number of events over all rounds.
     #[arg(long, default_value_t = 200_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     events: u32,
-    /// Kill relays with SIGKILL in the middle of a last round.
+    /// Add a final round in which relays are killed with SIGKILL.
     #[arg(long)]
     kill: bool,
 }

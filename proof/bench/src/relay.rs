@@ -1,4 +1,4 @@
-//! `consign bench relay`: a backlog drained to the broker.
+//! `consign bench relay`: measures how fast a relay drains a backlog to the broker.
 
 mod broker;
 mod drain;
@@ -17,25 +17,24 @@ use drain::{MODES, cost};
 use measure::Figures;
 use scratch::Scratch;
 
-/// What `consign bench relay` is asked to do.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  consign bench relay --rows 100000 --config consign.toml --json\n\n\
-                        store_limit is the rate of the relay's own claims and settles, one after the other, with nothing else \
-                        between them. pipelined is that of its whole engine without a broker: on few cores no broker leaves it \
-                        that much. attempt_log_cost is the share of it that attempt_log = \"all\" takes: 0.1 is a tenth.\n\n\
-                        Costs per event are those of the whole server, and CPU that of all databases and brokers on this machine: \
-                        measure where nothing else runs.\n\n\
-                        Uses tables, and an exchange and a queue or a topic of its own (consign_bench*) beside the configured ones \
-                        and removes them afterwards. Needs a MySQL store and a RabbitMQ or RocketMQ destination: the \
-                        first in the order of their names.")]
+#[command(
+    after_help = "Example:\n  consign bench relay --rows 100000 --config consign.toml --json\n\nstore_limit is the rate \
+     of claiming rows and marking them SENT in sequence, with no other work. pipelined is the rate of the \
+     whole relay engine without a broker, which a machine with few cores cannot reach with one. \
+     attempt_log_cost is the fraction of that rate lost to attempt_log = \"all\".\n\nCosts per event cover \
+     the whole database server, and CPU covers all databases and brokers on this machine, so measure on an \
+     otherwise idle machine.\n\nNeeds a MySQL store and a RabbitMQ or RocketMQ destination, and uses the \
+     first by name. Creates its own tables and queue or topic (consign_bench*) and removes them afterwards."
+)]
 pub struct Arguments {
-    /// Rows to drain in all, over five rounds.
+    /// Total number of rows to drain, over five rounds.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(3_000..=10_000_000))]
     rows: u32,
-    /// Bytes of each payload.
+    /// Payload size in bytes.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(2..=1_000_000))]
     payload_bytes: u32,
-    /// SENT rows in the table whose claims are compared with those of a table without any.
+    /// Number of SENT rows in the table that measures how history slows down claims.
     #[arg(long, default_value_t = 1_000_000)]
     sent_rows: u32,
 }

@@ -1,4 +1,4 @@
-//! A relay process of its own, as it is run in production, on a bench's table and queue.
+//! Runs `consign` commands as child processes with a generated config.
 
 use std::fmt::Write;
 use std::process::Stdio;
@@ -9,33 +9,31 @@ use tokio::process::{Child, Command};
 
 use crate::queue::Queue;
 
-/// What the relay works on.
+/// The benchmark-specific parts of a relay's config.
 #[derive(Clone, Copy, Debug)]
 pub struct Task<'a> {
-    /// The outbox table.
     pub table: &'a str,
 
-    /// The template of the route key.
+    /// The route key template.
     pub key: &'a str,
-    /// Lines of `[relay]` beyond the configured numbers.
+    /// Additional lines for `[relay]`.
     pub relay: &'a str,
 }
 
-/// A running relay; killed when dropped.
+/// A running relay process, which is killed on drop.
 pub struct RelayProcess {
     child: Child,
-    /// Holds its config.
+    /// Keeps the config file alive.
     _folder: tempfile::TempDir,
 }
 
 impl RelayProcess {
-    /// Starts the process.
     pub fn start(config: &Config, queue: &Queue, task: Task<'_>) -> anyhow::Result<Self> {
         let (command, folder) = program("relay", config, queue, task, "")?;
         Self::spawn(command, folder)
     }
 
-    /// Starts one on the configured store, with these sections beside `[store]`.
+    /// Starts a relay with the configured `[store]` and these additional config sections.
     pub fn with_sections(config: &Config, sections: &str) -> anyhow::Result<Self> {
         let (mut command, folder) = on_store("relay", config, sections)?;
         command.env("CONSIGN_LOG", "off");
@@ -48,39 +46,41 @@ impl RelayProcess {
     }
 
     pub fn id(&self) -> anyhow::Result<u32> {
-        self.child.id().context("the relay process has ended")
+        self.child.id().context("the relay process has exited")
     }
 
-    /// Resolves when the process ends by itself.
+    /// Waits for the process to exit and returns that as an error.
     pub async fn ended(&mut self) -> anyhow::Error {
-        self.child
-            .wait()
-            .await
-            .map_or_else(Into::into, |status| anyhow::anyhow!("the relay process ended by itself: {status}"))
+        self.child.wait().await.map_or_else(Into::into, |status| {
+            anyhow::anyhow!("the relay process exited unexpectedly: {status}")
+        })
     }
 
-    /// Fails when the process has ended by itself.
+    /// Fails if the process has exited.
     pub fn check(&mut self) -> anyhow::Result<()> {
         match self.child.try_wait()? {
             None => Ok(()),
-            Some(status) => bail!("the relay process ended by itself: {status}"),
+            Some(status) => bail!("the relay process exited unexpectedly: {status}"),
         }
     }
 
-    /// SIGKILL, and waits for the end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub async fn kill(mut self) -> anyhow::Result<()> {
         self.child.kill().await.context("cannot kill a relay process")
     }
 
     pub async fn stop(mut self) -> anyhow::Result<()> {
-        let id = self.child.id().context("the relay process is running")?;
+        let id = self.child.id().context("the relay process has already exited")?;
         Command::new("kill").args(["-TERM", &id.to_string()]).status().await?;
-        ensure!(self.child.wait().await?.success(), "the relay process did not drain");
+        ensure!(
+            self.child.wait().await?.success(),
+            "the relay process did not shut down cleanly after SIGTERM"
+        );
         Ok(())
     }
 }
 
-/// A command of this program on the task's config with further `sections`, and the folder that holds that config.
+/// Builds the command `consign <name>` for a task. The returned directory holds its config file.
 pub fn program(
     name: &str,
     config: &Config,
@@ -96,7 +96,8 @@ pub fn program(
     Ok((command, folder))
 }
 
-/// Urls come by the environment: they may hold secrets.
+/// Builds the command `consign <name>` for the configured store. URLs are passed in the environment because
+/// they may contain passwords.
 pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Command, tempfile::TempDir)> {
     let (url, secret, time_zone) = match &config.store.database {
         Database::MySql { url, time_zone } => {
@@ -110,7 +111,7 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
     let file = folder.path().join("consign.toml");
     std::fs::write(&file, text + sections)?;
     let mut command = Command::new(std::env::current_exe()?);
-    // Overrides of the bench's own config are no keys of the relay's.
+    // Overrides of the benchmark's config do not apply to the generated one.
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("CONSIGN__")) {
         command.env_remove(name);
     }
@@ -148,7 +149,7 @@ fn text_keys<const N: usize>(text: &mut String, keys: [(&str, Option<String>); N
     }
 }
 
-/// The configured numbers, as lines of `[relay]`.
+/// Returns the configured limits and timeouts as lines for `[relay]`.
 pub fn numbers(config: &Config) -> String {
     let mut text = String::new();
     let relay = &config.relay.settings;

@@ -1,4 +1,4 @@
-//! `consign bench scale`: what a claim costs in a large table.
+//! `consign bench scale`: measures claim time in large tables.
 
 mod measure;
 mod purge;
@@ -9,20 +9,21 @@ use consign_config::Config;
 use crate::runner::{Report, interruptible};
 use scratch::Scratch;
 
-/// What `consign bench scale` is asked to do.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  consign bench scale --sent 10000000 --config consign.toml --json\n\n\
-                        Uses tables of its own (consign_bench_scale_*) beside the configured ones and removes them afterwards. Needs a \
-                        MySQL store, and some 500 bytes on its disk for each row, twice that with a binary log. Claims are \
-                        measured in turns with those of a table that holds nothing but the rows they take.")]
+#[command(
+    after_help = "Example:\n  consign bench scale --sent 10000000 --config consign.toml --json\n\nClaims on each large \
+     table alternate with claims on a baseline table that holds only the rows to claim.\n\nNeeds a MySQL \
+     store and about 500 bytes of disk per row, or twice that with a binary log. Creates its own tables \
+     (consign_bench_scale_*) and removes them afterwards."
+)]
 pub struct Arguments {
-    /// SENT rows in the first table. Up to a million of them are purged while claims go on.
+    /// Number of SENT rows in the first table. Up to a million are purged while claims continue.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(10_000..=100_000_000))]
     sent: u32,
-    /// NEW rows that wait in the second table.
+    /// Number of NEW rows in the second table.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100_000..=100_000_000))]
     backlog: u32,
-    /// Rows before all others in the third table that another transaction holds locked; as many are delayed.
+    /// Number of locked rows at the head of the third table. The table also gets this many delayed rows.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     locked: u32,
 }

@@ -1,4 +1,4 @@
-//! A RocketMQ topic of a bench's own, on the configured cluster.
+//! Creates a benchmark's own topic on the configured RocketMQ cluster.
 
 use std::time::Duration;
 
@@ -9,22 +9,23 @@ use consign_core::route::DestinationName;
 use consign_rocketmq::{Producer, TopicKind};
 use tokio::time::Instant;
 
-/// How many queues it has, as many as a declared one by default.
+/// Queues per topic, equal to the default for declared topics.
 pub const QUEUES: u32 = 8;
-/// A new topic is known to every proxy within this.
+/// Time limit for a new topic to become known to the proxy.
 const ROUTE_DEADLINE: Duration = Duration::from_mins(1);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// Who makes topics on the cluster; errors name the bench that asks, `bench`.
+/// Returns the cluster's admin client. `bench` names the command in error messages.
 pub fn admin(destination: &DestinationName, cluster: &RocketMqConfig, bench: &str) -> anyhow::Result<Admin> {
     parts::rocketmq::admin(cluster)?.with_context(|| {
         format!(
-            "destination {destination} has no name_servers: add them, {bench} makes a topic of its own through them"
+            "destination {destination} has no name_servers: add them, because {bench} needs them to create \
+             its topic"
         )
     })
 }
 
-/// Makes the topic on every master, and waits until a proxy knows where it is.
+/// Creates the topic on every master broker and waits until a proxy has a route to it.
 pub async fn create(
     admin: &Admin,
     cluster: &RocketMqConfig,
@@ -36,7 +37,10 @@ pub async fn create(
     let producer = Producer::start(&options, [name.to_owned()]).await?;
     let end = Instant::now() + ROUTE_DEADLINE;
     while let Err(error) = producer.route(name, Instant::now() + options.request_timeout).await {
-        ensure!(Instant::now() < end, "topic {name} did not come up within {ROUTE_DEADLINE:?}: {error}");
+        ensure!(
+            Instant::now() < end,
+            "topic {name} did not become available within {ROUTE_DEADLINE:?}: {error}"
+        );
         tokio::time::sleep(LOOK_EVERY).await;
     }
     producer.close().await;

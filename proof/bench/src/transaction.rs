@@ -1,4 +1,4 @@
-//! `consign bench transaction`: local transactions with a transaction message each, against the same ones without.
+//! `consign bench transaction`: compares local transactions with and without a transaction message.
 
 mod audit;
 mod measure;
@@ -12,28 +12,28 @@ use crate::runner::{Report, interruptible};
 use measure::Figures;
 use scratch::Scratch;
 
-/// What `consign bench transaction` is asked to do.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  consign bench transaction --config consign.toml\n  \
-                        consign bench transaction --transactions 50000 --concurrency 128 --config consign.toml --json\n\n\
-                        A transaction inserts one order. One side commits it and no more; the other side sends a half message, \
-                        inserts marker and order in one transaction, and commits the half message, as TransactionProducer does \
-                        it for a service. Both take turns on one pool of connections, with more transactions under way than it \
-                        has connections, as requests of a service have: none is held while the broker is asked.\n\n\
-                        committed, delivered, lost, repeats and unfounded come from an audit behind it: the orders in the \
-                        database, those of the warm-up among them, against the messages in the topic. unfounded is a message \
-                        whose order is not in the database.\n\n\
-                        Uses tables, a topic and a group of its own (consign_bench_transaction*) and removes them afterwards. Its \
-                        markers stand in consign_transaction as long as it runs. Needs a MySQL store with that table, and a \
-                        RocketMQ destination with name_servers: that of [transaction], or the first in the order of their names.")]
+#[command(
+    after_help = "Examples:\n  consign bench transaction --config consign.toml\n  consign bench transaction \
+     --transactions 50000 --concurrency 128 --config consign.toml --json\n\nEach transaction inserts one \
+     order. The local side only commits it. The producer side uses TransactionProducer: it sends a half \
+     message, commits the order with a transaction marker, and then commits the half message. The sides \
+     take turns on one connection pool. As in a service, there are more transactions than connections, and \
+     no connection is held during a call to the broker.\n\ncommitted, delivered, lost, repeats (duplicates) \
+     and unfounded (messages without an order) come from a final audit, which compares all orders, \
+     including the warm-up, with the messages in the topic.\n\nNeeds a MySQL store with the table \
+     consign_transaction, and a RocketMQ destination with name_servers: the one named in [transaction], or \
+     else the first by name. Creates its own tables, topic and group (consign_bench_transaction*) and rows \
+     in consign_transaction, and removes them afterwards."
+)]
 pub struct Arguments {
-    /// Transactions of each side in all, over the rounds.
+    /// Total number of transactions per side, over all rounds.
     #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u32).range(400..=10_000_000))]
     transactions: u32,
-    /// Transactions side by side, those that wait for a connection among them.
+    /// Number of concurrent transactions, including those waiting for a connection.
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=5000))]
     concurrency: u32,
-    /// Connections to the database that they share.
+    /// Size of the database connection pool.
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=500))]
     connections: u32,
 }

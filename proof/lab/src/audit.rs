@@ -1,4 +1,4 @@
-//! What a side came to, queried from its tables and its queue after the run. Both sides are asked the same questions.
+//! Audits a side's tables and queue after its run. Both sides of a scenario get the same queries.
 
 use serde::Serialize;
 
@@ -9,41 +9,37 @@ use super::place::{Broker, Place};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audit {
-    /// Points for orders, as far as the consumers went.
+    /// Compares awarded points with paid orders.
     Effects,
-    /// Messages for orders, as they stand in the queue.
+    /// Compares the messages in the queue with paid orders.
     Messages,
-    /// Copies of orders.
+    /// Compares the consumer's copy of each order with the original.
     Copies,
-    /// Charges for orders, as they stand in the provider's ledger.
+    /// Compares the provider's ledger with paid orders.
     Charges,
-    /// Orders for the intents of an API's client, and what it was told.
+    /// Compares the orders that an API created with the responses that its client received.
     Requests,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Found {
-    /// Facts that arrived nowhere and are recorded nowhere.
+    /// Operations that were neither applied nor recorded as failed.
     pub lost: i64,
-    /// Facts that arrived more than once.
+    /// Operations that were applied more than once.
     pub doubled: i64,
-    /// Facts that never were, and figures that do not fit.
+    /// Operations without a committed order, and values that do not match.
     pub wrong: i64,
 }
 
-/// What can be found.
+/// One of the counts of [`Found`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Defect {
-    /// Facts that arrived nowhere.
     Lost,
-    /// Facts that arrived more than once.
     Doubled,
-    /// Facts that never were, or state that is not the latest.
     Wrong,
 }
 
 impl Found {
-    /// Whether this defect is among what was found.
     pub const fn shows(self, defect: Defect) -> bool {
         let count = match defect {
             Defect::Lost => self.lost,
@@ -53,13 +49,12 @@ impl Found {
         count > 0
     }
 
-    /// True without any defect.
     pub fn is_good(self) -> bool {
         self == Self::default()
     }
 }
 
-/// An order's payment has an effect of its content, or stands among the conflicts or the dead, where operators see it.
+/// Counts paid orders that have no matching points entry and are not recorded as a conflict or dead letter.
 const EFFECTS_LOST: &str = "
 SELECT COUNT(*) FROM purchase_order
 WHERE status = 'PAID'
@@ -72,7 +67,7 @@ WHERE status = 'PAID'
 const EFFECTS_DOUBLED: &str = "
 SELECT CAST(COALESCE(SUM(entries - 1), 0) AS SIGNED)
 FROM (SELECT COUNT(*) AS entries FROM points_entry GROUP BY order_id) AS counted";
-/// An entry without its order, or an account that does not add up.
+/// Counts entries without an order, and accounts whose balance differs from the sum of their entries.
 const EFFECTS_WRONG: &str = "
 SELECT (SELECT COUNT(*) FROM points_entry
         WHERE NOT EXISTS (SELECT 1 FROM purchase_order
@@ -101,7 +96,7 @@ SELECT COUNT(*) FROM order_copy
 JOIN purchase_order ON purchase_order.id = order_copy.order_id
 WHERE order_copy.version <> purchase_order.version OR order_copy.amount <> purchase_order.amount";
 
-/// The client has one intent, and notes in `order_copy` what it is told.
+/// The client wants exactly one order, and stores the response that it receives in `order_copy`.
 const REQUESTS_LOST: &str =
     "SELECT NOT EXISTS (SELECT 1 FROM order_copy JOIN purchase_order ON id = order_id)";
 
@@ -149,7 +144,7 @@ impl Audit {
     }
 }
 
-/// Copies what is in the queue into a table, where it can be joined.
+/// Copies the queue's messages into a table, so that SQL can join them.
 async fn collect(place: &Place, database: &Database) -> anyhow::Result<()> {
     let mailbox = Mailbox::open(place, database, None).await?;
     if let Broker::RocketMq(_) = &place.broker {

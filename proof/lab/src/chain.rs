@@ -1,7 +1,7 @@
-//! Relays and consumers of the shipped library on one side's place, watched, and killed where a scenario says so.
+//! Runs consign's relays and consumers for one side of a scenario.
 //!
-//! The engines and adapters are the ones that `consign run` has; what is the lab's own stands around them: `watched`
-//! tells what happens and ends the process at the window.
+//! The engines and adapters are those of `consign run`. The wrappers in `watched` record each step and crash
+//! the process at the scenario's failure point.
 
 mod watched;
 
@@ -42,34 +42,35 @@ use super::record::{Actor, What};
 use watched::Hands;
 pub use watched::{Deaths, Watched};
 
-/// How long nothing may move before nothing is taken to be on its way between a broker and its consumers.
+/// How long the pipeline must stay idle before we assume that no delivery is in transit.
 const QUIET: Duration = Duration::from_millis(600);
 
-/// The type of events that are requests to a provider.
+/// Event type of HTTP calls to the provider.
 pub const CHARGE: &str = "ChargeRequested";
 
-/// How it is found out that a chain has come to rest.
-struct Patience {
-    /// How long it may take.
+/// Timing for detecting that the pipeline is idle.
+struct IdleTiming {
+    /// Time limit for becoming idle.
     longest: Duration,
-    /// How long what a dead process held may come again, although it was noted as acknowledged.
-    comes_again: Duration,
+    /// How long the messages of a crashed process may still be redelivered, even if recorded as acknowledged.
+    redelivery_time: Duration,
     look_every: Duration,
 }
 
-impl Patience {
+impl IdleTiming {
     fn of(life: &Life) -> Self {
         match &life.place.broker {
             Broker::File(_) | Broker::RabbitMq(_) => Self {
                 longest: Duration::from_secs(40),
-                comes_again: Duration::ZERO,
+                redelivery_time: Duration::ZERO,
                 look_every: Duration::from_millis(15),
             },
-            // A look asks a server over the network, and what a dead process held comes after its invisible time.
+            // Each poll is a network call, and a crashed consumer's messages return only after their
+            // invisible time.
             Broker::RocketMq(_) => Self {
                 longest: Duration::from_secs(90),
-                // In the windows of transaction messages only producers die.
-                comes_again: if life.first() || life.place.messages == Messages::Transaction {
+                // Only producers crash in the transaction message scenarios.
+                redelivery_time: if life.first() || life.place.messages == Messages::Transaction {
                     Duration::ZERO
                 } else {
                     INVISIBLE
@@ -80,27 +81,25 @@ impl Patience {
     }
 }
 
-/// What a consumer does inside the transaction of marker and effect, before it commits.
+/// A hook that runs inside the consumer's transaction, before the commit.
 pub type Inside = Arc<dyn Fn(Paid) -> BoxFuture<'static, ()> + Send + Sync>;
 
 #[derive(Clone, Debug)]
 pub struct Relaying {
-    /// Who it is in the picture.
+    /// The relay's name in the timeline.
     pub actor: Actor,
-    /// Where the process dies.
     pub deaths: Deaths,
-    /// The port of another way to the broker.
+    /// Local proxy port through which to reach the broker.
     pub through: Option<u16>,
-    /// How long a claim lasts.
     pub lease: Duration,
-    /// How long a publish may take.
+    /// Time limit for a publish.
     pub deadline: Duration,
-    /// Where events of the type [`CHARGE`] go.
+    /// Destination for events of type [`CHARGE`].
     pub provider: Option<Arc<Provider>>,
 }
 
 impl Default for Relaying {
-    /// Long times: what does not die is not to be taken for dead on a slow machine.
+    /// Uses long timeouts, so that a lease does not expire merely because the machine is slow.
     fn default() -> Self {
         Self {
             actor: Actor::Relay,
@@ -115,28 +114,23 @@ impl Default for Relaying {
 
 #[derive(Clone)]
 pub struct Consuming {
-    /// Who it is in the picture.
+    /// The consumer's name in the timeline.
     pub actor: Actor,
-    /// Where the process dies.
     pub deaths: Deaths,
-    /// What its handler does besides its award.
     pub inside: Inside,
-    /// What it does with a message it has read, before anything else.
+    /// A hook that runs as soon as a message is parsed.
     pub on_read: Arc<dyn Fn(Paid) + Send + Sync>,
-    /// Awards points, or keeps a copy of the order behind a guard.
     pub effect: Effect,
-    /// Deliveries that share a transaction.
+    /// Maximum number of deliveries per transaction.
     pub batch: usize,
-    /// Deliveries it holds at a time.
     pub prefetch: NonZeroU16,
 }
 
-/// What a consumer's effect is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Points for an order.
+    /// Awards points for an order.
     Award,
-    /// A copy of the order's latest version.
+    /// Keeps a copy of the order's latest version, protected by a version guard.
     Copy,
 }
 
@@ -154,12 +148,12 @@ impl Default for Consuming {
     }
 }
 
-/// Runs relays and consumers until nothing is left to do for them.
+/// Runs relays and consumers until they are idle.
 pub async fn run(life: &Life, relays: Vec<Relaying>, consumers: Vec<Consuming>) -> anyhow::Result<()> {
     run_beside(life, relays, consumers, async { Ok(()) }).await
 }
 
-/// The same, beside something else that happens meanwhile and must be over first.
+/// Like [`run`], but also runs `script` concurrently and waits for it first.
 pub async fn run_beside(
     life: &Life,
     relays: Vec<Relaying>,
@@ -191,7 +185,7 @@ where
     O: OutboxStore + 'static,
     S: InboxStore + Parking + Clone + 'static,
 {
-    let Patience { longest, comes_again, look_every } = Patience::of(life);
+    let IdleTiming { longest, redelivery_time, look_every } = IdleTiming::of(life);
     let started = Instant::now();
     let mailbox = life.mailbox().await?;
     let mut running = Running::default();
@@ -202,7 +196,7 @@ where
         running.start_consumer(life, inbox, consumer).await?;
     }
     script.await?;
-    let rest = Rest {
+    let idle_check = IdleCheck {
         life,
         mailbox: &mailbox,
         relays: !relays.is_empty(),
@@ -214,17 +208,18 @@ where
         running.check()?;
         if started.elapsed() > longest {
             let left = mailbox.left().await?;
-            bail!("the chain did not come to rest within {longest:?}: {left} messages are not acknowledged");
+            bail!("the pipeline did not become idle within {longest:?}; unacknowledged messages: {left}");
         }
         tokio::time::sleep(look_every).await;
-        let resting = rest.reached().await? && (consumers.is_empty() || started.elapsed() >= comes_again);
-        quiet_since = if resting { quiet_since.or(Some(Instant::now())) } else { None };
+        let idle =
+            idle_check.reached().await? && (consumers.is_empty() || started.elapsed() >= redelivery_time);
+        quiet_since = if idle { quiet_since.or(Some(Instant::now())) } else { None };
     }
     running.drain().await
 }
 
-/// What must be empty.
-struct Rest<'a> {
+/// Checks that the outbox, the queue and the consumers have no work left.
+struct IdleCheck<'a> {
     life: &'a Life,
     mailbox: &'a Mailbox,
     relays: bool,
@@ -232,7 +227,7 @@ struct Rest<'a> {
     hands: Hands,
 }
 
-impl Rest<'_> {
+impl IdleCheck<'_> {
     async fn reached(&self) -> anyhow::Result<bool> {
         let none = async |sql| anyhow::Ok(self.life.database.number(sql, &[]).await? == 0);
         let relayed = !self.relays
@@ -275,7 +270,7 @@ impl Running {
                 ),
             );
         }
-        let key = Template::parse(life.place.route()).expect("a template without fields");
+        let key = Template::parse(life.place.route()).expect("the route key is a valid template");
         let (mut rules, mut destinations) = (Vec::new(), BTreeMap::new());
         for (event_type, name, inner) in routes {
             rules.push(Rule {
@@ -341,11 +336,10 @@ impl Running {
         Ok(())
     }
 
-    /// Nothing ends by itself.
     fn check(&self) -> anyhow::Result<()> {
         anyhow::ensure!(
             !self.tasks.iter().any(JoinHandle::is_finished),
-            "a relay or a consumer ended by itself"
+            "a relay or consumer stopped unexpectedly"
         );
         Ok(())
     }
@@ -361,7 +355,7 @@ impl Running {
     }
 }
 
-/// Short pauses, so that what has to come comes soon.
+/// Uses short intervals, so that retries and sweeps happen quickly.
 fn settings(relay: &Relaying) -> RelaySettings {
     RelaySettings {
         lease: relay.lease,
@@ -379,7 +373,7 @@ fn settings(relay: &Relaying) -> RelaySettings {
     }
 }
 
-/// The points consumer, as a team writes it with the library.
+/// Builds the consumer as an application would with the library.
 fn consumer<S>(life: &Life, inbox: &Inbox<S>, consuming: &Consuming) -> HandledConsumer<S::Transaction, Paid>
 where
     S: InboxStore + 'static,

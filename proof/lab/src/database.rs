@@ -1,4 +1,4 @@
-//! A side's database, for code that people write by hand and for the audit: the same SQL in both dialects.
+//! Runs the same SQL on SQLite and MySQL, for the naive code and the audit.
 
 use std::time::Duration;
 
@@ -11,18 +11,16 @@ use super::place::Store;
 
 #[derive(Clone)]
 pub enum Database {
-    /// A SQLite file: consign's connections, and those of hand-written code.
+    /// consign's connections to the file, and a separate pool for the naive code.
     Sqlite(sqlite::Database, SqlitePool),
     MySql(mysql::Database),
 }
 
-/// A transaction of hand-written code.
 pub enum Transaction {
     Sqlite(sqlx::Transaction<'static, Sqlite>),
     MySql(sqlx::Transaction<'static, MySql>),
 }
 
-/// A value bound to a statement.
 #[derive(Clone, Copy, Debug)]
 pub enum Bound<'a> {
     Number(i64),
@@ -55,14 +53,13 @@ macro_rules! bind {
 }
 
 impl Database {
-    /// Opens it; a file is created, a server is connected to when it is needed.
+    /// Opens the database. Creates a missing SQLite file; connects to MySQL on first use.
     pub async fn open(store: &Store) -> anyhow::Result<Self> {
-        // Many sides run at once: a busy machine is no window.
-        const PATIENCE: Duration = Duration::from_secs(30);
-        Self::open_within(store, PATIENCE).await
+        // Many sides run at once, and a busy machine must not cause a timeout.
+        const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+        Self::open_within(store, CONNECT_TIMEOUT).await
     }
 
-    /// The same for calls that wait no longer for a server.
     pub async fn open_within(store: &Store, connect_timeout: Duration) -> anyhow::Result<Self> {
         match store {
             Store::File(path) => {
@@ -82,13 +79,13 @@ impl Database {
         }
     }
 
-    /// consign's connections, where the store is a file.
+    /// Returns consign's SQLite connections, or an error if the store is MySQL.
     pub fn file(&self) -> anyhow::Result<sqlite::Database> {
-        let Self::Sqlite(file, _) = self else { anyhow::bail!("the windows of effects run on files") };
+        let Self::Sqlite(file, _) = self else { anyhow::bail!("the HTTP scenarios run only on SQLite") };
         Ok(file.clone())
     }
 
-    /// Runs a statement by itself; the rows it changed.
+    /// Runs a statement in autocommit mode and returns the number of changed rows.
     pub async fn execute(&self, sql: &'static str, values: &[Bound<'_>]) -> anyhow::Result<u64> {
         Ok(match self {
             Self::Sqlite(_, pool) => bind!(sqlx::query(sql), values).execute(pool).await?.rows_affected(),
@@ -98,7 +95,7 @@ impl Database {
         })
     }
 
-    /// Runs a query that gives one number.
+    /// Runs a query that returns one number.
     pub async fn number(&self, sql: &'static str, values: &[Bound<'_>]) -> anyhow::Result<i64> {
         Ok(match self {
             Self::Sqlite(_, pool) => bind!(sqlx::query_scalar(sql), values).fetch_one(pool).await?,
@@ -106,7 +103,7 @@ impl Database {
         })
     }
 
-    /// Runs a query that gives rows of an order and a text.
+    /// Runs a query whose rows have a number and a text.
     pub async fn rows(&self, sql: &'static str) -> anyhow::Result<Vec<(i64, String)>> {
         Ok(match self {
             Self::Sqlite(_, pool) => sqlx::query_as(sql).fetch_all(pool).await?,
@@ -116,13 +113,13 @@ impl Database {
 
     pub async fn begin(&self) -> anyhow::Result<Transaction> {
         Ok(match self {
-            // A deferred one may find the file locked at its first write.
+            // A deferred transaction could find the file locked at its first write.
             Self::Sqlite(_, pool) => Transaction::Sqlite(pool.begin_with("BEGIN IMMEDIATE").await?),
             Self::MySql(store) => Transaction::MySql(store.pool().begin().await?),
         })
     }
 
-    /// Runs statements that are separated by semicolons.
+    /// Runs several statements separated by semicolons.
     pub async fn script(&self, sql: &'static str) -> anyhow::Result<()> {
         match self {
             Self::Sqlite(_, pool) => sqlx::raw_sql(sql).execute(pool).await.map(drop)?,
@@ -143,7 +140,7 @@ impl Database {
 }
 
 impl Transaction {
-    /// Runs a statement; the rows it changed.
+    /// Runs a statement and returns the number of changed rows.
     pub async fn execute(&mut self, sql: &'static str, values: &[Bound<'_>]) -> anyhow::Result<u64> {
         Ok(match self {
             Self::Sqlite(tx) => bind!(sqlx::query(sql), values).execute(&mut **tx).await?.rows_affected(),

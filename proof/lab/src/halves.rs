@@ -1,4 +1,4 @@
-//! Transaction messages of RocketMQ: as hand-written code uses them, and the shipped producer and service.
+//! RocketMQ transaction messages, sent by naive code and by consign's producer and check-back service.
 
 mod watched;
 
@@ -25,19 +25,20 @@ use super::record::{Actor, What};
 
 use watched::WatchedHalves;
 
-/// The longest local transaction: some of the few questions that a test broker asks come later.
-const LONGEST: Duration = Duration::from_secs(3);
-/// When a committed message is first looked for: a test broker has asked by then, so that its question is what a window shows.
-const FIRST_LOOK: Duration = Duration::from_secs(8);
+/// Maximum duration of a local transaction. Short, so that some of a test broker's few check-backs come
+/// later.
+const TRANSACTION_MAX: Duration = Duration::from_secs(3);
+/// Delay before a committed message is verified. Long enough for the broker's check-back to happen first.
+const VERIFY_DELAY: Duration = Duration::from_secs(8);
 const ANSWER: Duration = Duration::from_secs(5);
-/// A test broker has asked its five times by then, also a slow one.
-const ASKED_OUT: Duration = Duration::from_secs(15);
-/// A test broker asks every second, and a proxy tells it every two seconds who can be asked.
-const ASKED_BY_THEN: Duration = Duration::from_secs(6);
+/// Time within which even a slow test broker has used up its five check-backs.
+const ALL_CHECK_BACKS: Duration = Duration::from_secs(15);
+/// Time to wait for a check-back. A test broker checks every second, and learns of producers every 2 s.
+const NEXT_CHECK_BACK: Duration = Duration::from_secs(6);
 const PATIENCE: Duration = Duration::from_mins(1);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Hand-written code that sends half messages and answers for them.
+/// A naive producer that sends half messages and answers check-backs.
 pub struct ByHand {
     producer: Producer,
     topic: String,
@@ -50,7 +51,6 @@ impl ByHand {
         Ok(Self { producer, topic })
     }
 
-    /// Sends the half message of an order.
     pub async fn half(&self, life: &Life, order: i64) -> anyhow::Result<Half> {
         let message = Message {
             topic: self.topic.clone(),
@@ -63,41 +63,42 @@ impl ByHand {
         Ok(half)
     }
 
-    /// Says commit, and takes the OK for the end of it.
+    /// Sends the final commit and trusts the proxy's OK.
     pub async fn commit(&self, life: &Life, half: Half, order: i64) -> anyhow::Result<()> {
         self.producer.end(half, Resolution::Commit, Instant::now() + ANSWER).await?;
         life.tell(Actor::Shop, What::EndSent, order);
         Ok(())
     }
 
-    /// Waits for a question about what the broker is done with: none comes.
+    /// Checks that the broker sends no check-back for a message that it has finished with.
     pub async fn no_question(&self, life: &Life, order: i64) -> anyhow::Result<()> {
-        ensure!(self.question_soon(life).await?.is_none(), "the broker asked about what it was done with");
+        ensure!(
+            self.question_soon(life).await?.is_none(),
+            "the broker checked back on a message that it had already finished with"
+        );
         life.tell(Actor::CheckBack, What::NoQuestion, order);
         Ok(())
     }
 
-    /// The broker's next question about an order. Until it has noted how others ended, it may ask about them, too.
+    /// Waits for a check-back for this order. Skips those for other orders, whose results the broker may not
+    /// have recorded yet.
     pub async fn question(&self, life: &Life, order: i64) -> anyhow::Result<(Orphan, i64)> {
         loop {
-            let question = self.question_within(life, PATIENCE).await?.context("the broker does not ask")?;
+            let question =
+                self.question_within(life, PATIENCE).await?.context("the broker sent no check-back")?;
             if question.1 == order {
                 return Ok(question);
             }
         }
     }
 
-    /// The same, if the broker has one.
+    /// Returns the next check-back, if one arrives soon.
     pub async fn question_soon(&self, life: &Life) -> anyhow::Result<Option<(Orphan, i64)>> {
-        self.question_within(life, ASKED_BY_THEN).await
+        self.question_within(life, NEXT_CHECK_BACK).await
     }
 
-    async fn question_within(
-        &self,
-        life: &Life,
-        patience: Duration,
-    ) -> anyhow::Result<Option<(Orphan, i64)>> {
-        let Ok(asked) = tokio::time::timeout(patience, self.producer.orphans().next()).await else {
+    async fn question_within(&self, life: &Life, timeout: Duration) -> anyhow::Result<Option<(Orphan, i64)>> {
+        let Ok(asked) = tokio::time::timeout(timeout, self.producer.orphans().next()).await else {
             return Ok(None);
         };
         let orphan = asked.context("the producer is closed")?;
@@ -118,12 +119,11 @@ impl ByHand {
     }
 }
 
-/// The id of a hand-written message. What brokers give up lies in one topic for all, so it is nobody else's.
+/// Returns a globally unique message id, because the broker keeps all discarded half messages in one topic.
 pub fn message_id(life: &Life, order: i64) -> String {
     format!("{}-{order}", life.place.name)
 }
 
-/// Commits an order whose half message is there.
 pub async fn commit_order(life: &Life, order: i64) -> anyhow::Result<()> {
     let mut tx = life.database.begin().await?;
     insert_order(&mut tx, Paid::order(order)).await?;
@@ -132,7 +132,7 @@ pub async fn commit_order(life: &Life, order: i64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits until the broker has given a half message up.
+/// Waits until the broker has discarded a half message.
 pub async fn given_up(life: &Life, message_id: &str, order: i64) -> anyhow::Result<()> {
     let admin = life.place.cluster()?.admin()?;
     let master = admin.masters().await?.remove(0).address;
@@ -140,7 +140,8 @@ pub async fn given_up(life: &Life, message_id: &str, order: i64) -> anyhow::Resu
     while admin.copies(&master, DISCARDED_TOPIC, message_id).await?.is_empty() {
         ensure!(
             Instant::now() < deadline,
-            "the broker still asks: set transactionCheckInterval and transactionCheckMax as cargo xtask services does"
+            "the broker has not discarded the half message: set transactionCheckInterval and \
+             transactionCheckMax as `cargo xtask services` does"
         );
         tokio::time::sleep(LOOK_EVERY).await;
     }
@@ -151,29 +152,28 @@ pub async fn given_up(life: &Life, message_id: &str, order: i64) -> anyhow::Resu
 pub type Shipped = TransactionProducer<MySqlMarkers, RocketMqHalves>;
 
 fn markers(database: &Database) -> anyhow::Result<MySqlMarkers> {
-    let Database::MySql(store) = database else { bail!("transaction messages need MySQL here") };
-    let keeping = MarkerKeeping { first_look: FIRST_LOOK, ..MarkerKeeping::default() };
+    let Database::MySql(store) = database else { bail!("the transaction message scenarios need MySQL") };
+    let keeping = MarkerKeeping { first_look: VERIFY_DELAY, ..MarkerKeeping::default() };
     Ok(MySqlMarkers::new(store.clone(), StoreName::new("lab")?, keeping))
 }
 
 fn spans() -> anyhow::Result<Spans> {
     let usual = Spans::default();
-    Ok(Spans::new(LONGEST, usual.horizon(), usual.keep(), usual.keep_unconfirmed())?)
+    Ok(Spans::new(TRANSACTION_MAX, usual.horizon(), usual.keep(), usual.keep_unconfirmed())?)
 }
 
-/// A producer with the shipped library, which answers nothing by itself.
+/// Returns consign's producer, without the service that answers check-backs.
 pub async fn shipped(life: &Life) -> anyhow::Result<Shipped> {
     let halves = RocketMqHalves::start(&life.place.cluster()?.options(), [], None).await?;
     Ok(TransactionProducer::new(markers(&life.database)?, Arc::new(halves), spans()?))
 }
 
-/// The message of an order.
 pub fn message(life: &Life, order: i64) -> TransactionMessage {
     let paid = Paid::order(order);
     TransactionMessage::new(life.place.name.as_str(), "OrderPaid", paid.body()).with_business_key(paid.key())
 }
 
-/// Begins an order: its half message.
+/// Sends the half message for an order.
 pub async fn begin<H: HalfMessages + 'static>(
     life: &Life,
     producer: &TransactionProducer<MySqlMarkers, H>,
@@ -184,15 +184,15 @@ pub async fn begin<H: HalfMessages + 'static>(
     Ok(prepared)
 }
 
-/// Opens the local transaction of an order.
+/// Inserts an order and leaves the transaction open.
 pub async fn open_order(life: &Life, order: i64) -> anyhow::Result<sqlx::Transaction<'static, sqlx::MySql>> {
     let mut tx = life.database.begin().await?;
     insert_order(&mut tx, Paid::order(order)).await?;
-    let Transaction::MySql(tx) = tx else { bail!("transaction messages need MySQL here") };
+    let Transaction::MySql(tx) = tx else { bail!("the transaction message scenarios need MySQL") };
     Ok(tx)
 }
 
-/// Takes orders with the shipped producer, each from its half message to its end.
+/// Commits each order and its transaction message with consign's producer.
 pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
     let producer = shipped(life).await?;
     for order in orders {
@@ -205,16 +205,16 @@ pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> 
     Ok(())
 }
 
-/// Runs the shipped service beside something that must come to its end.
+/// Runs consign's check-back service until `script` completes.
 pub async fn answering(life: &Life, script: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     serving(life, &life.database, |_| script).await
 }
 
-/// Runs it over a database until it has said this to a question; `false` when the broker asks nobody any more.
-pub async fn answering_until(life: &Life, database: &Database, said: What) -> anyhow::Result<bool> {
+/// Runs the check-back service on `database` until it gives the answer `expected`. Returns false on timeout.
+pub async fn answering_until(life: &Life, database: &Database, expected: What) -> anyhow::Result<bool> {
     serving(life, database, |mut answers| async move {
-        let answered = answers.wait_for(|what| *what == Some(said));
-        Ok(tokio::time::timeout(ASKED_OUT, answered).await.is_ok_and(|answer| answer.is_ok()))
+        let answered = answers.wait_for(|what| *what == Some(expected));
+        Ok(tokio::time::timeout(ALL_CHECK_BACKS, answered).await.is_ok_and(|answer| answer.is_ok()))
     })
     .await
 }
@@ -251,7 +251,7 @@ where
     ended
 }
 
-/// Waits until the messages of all committed transactions were found in their topic.
+/// Waits until the service has found the message of every committed transaction in the topic.
 pub async fn all_found(life: &Life) -> anyhow::Result<()> {
     life.until(
         "SELECT COUNT(*) > 0 AND COUNT(*) = COALESCE(SUM(evidence = 'STORED'), 0)
@@ -262,15 +262,15 @@ pub async fn all_found(life: &Life) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits until a rollback marker is there.
+/// Waits until a rollback marker exists.
 pub async fn fenced(life: &Life, order: i64) -> anyhow::Result<()> {
     life.until("SELECT COUNT(*) FROM consign_transaction WHERE state = 'ROLLED_BACK'").await?;
     life.tell(Actor::CheckBack, What::KeyFenced, order);
     Ok(())
 }
 
-/// Awards the points of what is in the topic, with the shipped consumer on either side. Effects count here, not messages: a broker
-/// that is slow to note an end asks again, and stores a copy for each "commit" that it hears.
+/// Consumes the topic with consign's consumer, on both sides. These scenarios count effects instead of
+/// messages, because a slow broker checks back again and stores a duplicate for each "commit" answer.
 pub async fn consume(life: &Life) -> anyhow::Result<()> {
     chain::run(life, vec![], vec![Consuming::default()]).await
 }

@@ -1,4 +1,4 @@
-//! The report as one HTML file: no scripts, nothing from elsewhere, every text escaped.
+//! Renders the report as one HTML file with no scripts or external resources. All text is escaped.
 
 mod timeline;
 
@@ -45,11 +45,11 @@ pub fn document(report: &Report<'_>, language: Language) -> String {
     let (class, verdict) = if report.passed() { ("good", words.passed) } else { ("bad", words.failed) };
     let _ = writeln!(page, "<p class=\"{class}\"><strong>{}</strong></p>", escaped(verdict));
     overview(&mut page, report, language);
-    let mut told = None;
+    let mut previous = None;
     for compared in report.compared {
-        if told != Some(compared.id) {
+        if previous != Some(compared.id) {
             story(&mut page, compared, language);
-            told = Some(compared.id);
+            previous = Some(compared.id);
         }
         sides(&mut page, compared, language);
     }
@@ -113,7 +113,7 @@ fn figures(found: Found, words: &Words) -> String {
         .join(", ")
 }
 
-/// Text that is nothing but text in HTML and in attributes.
+/// Escapes text for use in HTML elements and attributes.
 pub fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_can_open_neither_a_tag_nor_an_attribute() {
+    fn escaped_text_cannot_open_a_tag_or_attribute() {
         assert_eq!(escaped("<b a=\"1\" c='2'>&"), "&lt;b a=&quot;1&quot; c=&#39;2&#39;&gt;&amp;");
     }
 }

@@ -1,11 +1,11 @@
-//! `consign lab`: every window between a commit, a message and an effect, opened on purpose, the naive way and with
-//! consign.
+//! `consign lab`: reproduces failures between a commit, a message and its effect. Each scenario has two
+//! sides: a naive implementation that must show a defect, and one with consign that must not.
 //!
-//! - `scenario`: the windows, one file each; `rig`: runs a side as processes that really die; `life`: such a process
-//! - `halves`: transaction messages of RocketMQ, both ways
-//! - `chain`, `shop`: the side with consign; `mailbox`, `memory`, `database`: what hand-written code uses
-//! - `site`, `place`, `servers`: where a side runs; `line`: what breaks around it
-//! - `audit`: what a side came to; `record`: what happened when; `report`, `html`, `text`: how it is told
+//! - `scenario`: one file per scenario; `rig`: runs a side as child processes; `life`: one such process
+//! - `chain`, `shop`: the side with consign; `mailbox`, `memory`, `database`: clients for the naive side
+//! - `halves`: RocketMQ transaction messages for both sides; `line`: injects network failures
+//! - `servers`: the servers to use; `site`, `place`: an isolated database and queue for each side
+//! - `audit`: counts defects; `record`: the timeline; `report`, `html`, `text`: the output
 
 mod audit;
 mod chain;
@@ -45,41 +45,43 @@ use servers::{Refused, ServerArguments, Servers, refused};
 use site::Site;
 use text::Language;
 
-/// What `consign lab` is asked to do.
+/// The arguments of `consign lab`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign lab\n  consign lab --only commit-then-send --json\n  consign lab --html lab.html --language zh\n  \
-                  consign lab --mysql 'mysql://root:${PASSWORD}@127.0.0.1:3306/mysql' --rabbitmq amqp://127.0.0.1/ --only rabbitmq\n  \
-                  consign lab --only rocketmq --mysql mysql://root@127.0.0.1:3306/mysql --rocketmq rocketmq://127.0.0.1:8081 \
-                  --rocketmq-name-servers 127.0.0.1:9876\n\n\
-                  Without servers everything runs on SQLite and the embedded queue. Exit code 1: a naive side did not show its \
-                  defect, or a side with consign has one."
+    after_help = "Examples:\n  consign lab\n  consign lab --only commit-then-send --json\n  consign lab --html \
+         lab.html --language zh\n  consign lab --mysql 'mysql://root:${PASSWORD}@127.0.0.1:3306/mysql' \
+         --rabbitmq amqp://127.0.0.1/ --only rabbitmq\n  consign lab --only rocketmq --mysql \
+         mysql://root@127.0.0.1:3306/mysql --rocketmq rocketmq://127.0.0.1:8081 --rocketmq-name-servers \
+         127.0.0.1:9876\n\nEach scenario runs twice: with naive code and with consign. Without server \
+         options, the lab uses SQLite and the embedded queue.\n\nExits with code 1 if the naive code did \
+         not show the expected defect, or if consign showed any defect."
 )]
 pub struct Arguments {
-    /// Only this scenario, or this backend: embedded, effects (providers and APIs),
-    /// rabbitmq or rocketmq (with MySQL), or redis (with MySQL and RabbitMQ).
-    /// May be repeated. A backend without named servers takes those of `cargo xtask services urls`.
+    /// Run only this scenario or backend. May be repeated. The backends are embedded, effects (HTTP calls and
+    /// APIs), rabbitmq and rocketmq (each with MySQL), and redis (with MySQL and RabbitMQ). If you name no
+    /// servers, those from `cargo xtask services urls` are used.
     #[arg(long, value_name = "ID|BACKEND")]
     only: Vec<String>,
     #[command(flatten)]
     servers: ServerArguments,
-    /// Print one JSON document.
+    /// Print the results as JSON.
     #[arg(long)]
     json: bool,
-    /// Write a report with pictures of what happened when: one HTML file that needs nothing else.
+    /// Write a self-contained HTML report with a timeline of each run.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// The language of the table and the report.
+    /// Language of the table and the HTML report.
     #[arg(long, value_enum, default_value_t)]
     language: Language,
 }
 
-/// How many scenarios run at a time.
-const SIDE_BY_SIDE: usize = 4;
-/// The same on RocketMQ, where sides mostly wait for invisible times to end; each has a topic and a group of its own.
-const SIDE_BY_SIDE_WAITING: usize = 8;
+/// Number of scenarios that run concurrently.
+const CONCURRENCY: usize = 4;
+/// Higher on RocketMQ, where sides mostly wait for invisible times to expire. Each has its own topic and
+/// group.
+const ROCKETMQ_CONCURRENCY: usize = 8;
 
-/// A scenario on a backend, and what its two sides came to.
+/// The results of both sides of a scenario on one backend.
 struct Compared {
     id: Window,
     backend: Backend,
@@ -88,13 +90,13 @@ struct Compared {
 }
 
 impl Compared {
-    /// The naive side shows the defect of this window, and the other one has none.
+    /// Returns true if the naive side shows the scenario's defect and the side with consign shows none.
     fn passed(&self) -> bool {
         self.naive.found.shows(self.id.defect()) && self.consign.found.is_good()
     }
 }
 
-/// Runs the scenarios.
+/// Runs the selected scenarios and prints the report.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     match compare(&arguments).await {
         Ok(compared) => {
@@ -129,12 +131,12 @@ async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Compared>> {
     site.reach(&chosen.iter().map(|(_, backend)| *backend).collect::<Vec<_>>()).await?;
     let (mut waiting, busy): (Vec<_>, Vec<_>) =
         chosen.into_iter().partition(|(_, backend)| *backend == Backend::RocketMq);
-    // Behind each death is a wait: the longest come first.
+    // Every crash adds a wait, so start the scenarios with the most crashes first.
     waiting.sort_by_key(|(id, _)| Reverse(id.deaths(Side::Naive)));
     let running = async {
         let (mut compared, waited) = tokio::try_join!(
-            compare_all(site, busy, SIDE_BY_SIDE),
-            compare_all(site, waiting, SIDE_BY_SIDE_WAITING)
+            compare_all(site, busy, CONCURRENCY),
+            compare_all(site, waiting, ROCKETMQ_CONCURRENCY)
         )?;
         compared.extend(waited);
         compared
@@ -154,7 +156,7 @@ async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Compared>> {
 async fn compare_all(
     site: &Site,
     chosen: Vec<(Window, Backend)>,
-    side_by_side: usize,
+    concurrency: usize,
 ) -> anyhow::Result<Vec<Compared>> {
     let comparing = futures_util::stream::iter(chosen).map(|(id, backend)| async move {
         let sides = (rig::run(site, backend, id, Side::Naive), rig::run(site, backend, id, Side::Consign));
@@ -165,10 +167,10 @@ async fn compare_all(
         };
         anyhow::Ok(Compared { id, backend, naive, consign })
     });
-    comparing.buffer_unordered(side_by_side).try_collect().await
+    comparing.buffer_unordered(concurrency).try_collect().await
 }
 
-/// What is run: every scenario on every backend there is, or what `--only` leaves of that.
+/// Returns every scenario on every available backend, filtered by `--only`.
 fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Backend)>> {
     let (mut ids, mut backends) = (Vec::new(), Vec::new());
     for word in only {
@@ -179,7 +181,8 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
             (Err(_), None) => {
                 let known: Vec<&str> = Window::ALL.iter().map(|id| id.name()).collect();
                 let text = format!(
-                    "{word:?} is neither embedded, effects, rabbitmq, redis, rocketmq nor one of {}",
+                    "{word:?} is not a backend (embedded, effects, rabbitmq, redis, rocketmq) or a scenario \
+                     ({})",
                     known.join(", ")
                 );
                 return Err(refused("--only", text));
@@ -195,7 +198,7 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
         };
         return Err(refused(
             "--only",
-            format!("{} needs {needs}, or a --config that has them", missing.name()),
+            format!("{} needs {needs}, or a --config that names these servers", missing.name()),
         ));
     }
     let chosen: Vec<_> = Window::ALL
@@ -207,10 +210,7 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
         })
         .collect();
     if chosen.is_empty() {
-        return Err(refused(
-            "--only",
-            "nothing is left to run: this scenario's window exists on other backends",
-        ));
+        return Err(refused("--only", "nothing to run: the selected scenarios run only on other backends"));
     }
     Ok(chosen)
 }

@@ -1,4 +1,4 @@
-//! The way to the broker, which can be made to lose what is sent: a cable to a server, the lock of a queue file.
+//! A link to the broker that can lose messages: a TCP proxy for a server, or a write lock for a queue file.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,42 +21,43 @@ pub struct Line<'a> {
 }
 
 enum Kind {
-    Cable(Cable),
-    /// Another process writes to the file for a long time.
+    Proxy(Proxy),
+    /// Simulates another process that holds the file's write lock for a long time.
     Lock(Option<Transaction<'static, Sqlite>>),
 }
 
 impl<'a> Line<'a> {
-    /// A sound line.
     pub async fn open(life: &'a Life) -> anyhow::Result<Self> {
         let kind = match &life.place.broker {
             Broker::File(_) => Kind::Lock(None),
             Broker::RabbitMq(_) => {
                 let options = life.place.rabbitmq()?;
-                Kind::Cable(Cable::start(options.host.clone(), options.port).await?)
+                Kind::Proxy(Proxy::start(options.host.clone(), options.port).await?)
             }
             Broker::RocketMq(cluster) => {
                 let (host, port) = cluster.first_proxy()?;
-                Kind::Cable(Cable::start(host, port).await?)
+                Kind::Proxy(Proxy::start(host, port).await?)
             }
         };
         Ok(Self { life, kind })
     }
 
-    /// The port it begins at; `None` where there is no network.
+    /// Returns the proxy's port, or `None` for the embedded queue.
     pub const fn port(&self) -> Option<u16> {
         match &self.kind {
-            Kind::Cable(cable) => Some(cable.port),
+            Kind::Proxy(proxy) => Some(proxy.port),
             Kind::Lock(_) => None,
         }
     }
 
-    /// Loses what is sent from now on, without a word.
+    /// Starts dropping traffic silently.
     pub async fn lose(&mut self) -> anyhow::Result<()> {
         match &mut self.kind {
-            Kind::Cable(cable) => cable.state.send_modify(|state| state.swallows = true),
+            Kind::Proxy(proxy) => proxy.state.send_modify(|state| state.dropping = true),
             Kind::Lock(held) => {
-                let Broker::File(path) = &self.life.place.broker else { unreachable!("a lock is on a file") };
+                let Broker::File(path) = &self.life.place.broker else {
+                    unreachable!("only the embedded queue uses a lock")
+                };
                 let url = format!("sqlite:{}", path.display());
                 let pool = SqlitePoolOptions::new().max_connections(1).connect(&url).await?;
                 *held = Some(pool.begin_with("BEGIN IMMEDIATE").await?);
@@ -66,11 +67,11 @@ impl<'a> Line<'a> {
         Ok(())
     }
 
-    /// Ends the connections that lost something, and carries again.
+    /// Resets the affected connections and lets traffic pass again.
     pub async fn restore(&mut self) -> anyhow::Result<()> {
         match &mut self.kind {
-            Kind::Cable(cable) => {
-                cable.state.send_modify(|state| *state = State { swallows: false, cuts: state.cuts + 1 });
+            Kind::Proxy(proxy) => {
+                proxy.state.send_modify(|state| *state = State { dropping: false, cuts: state.cuts + 1 });
                 self.life.tell(Actor::Operator, What::LineCut, None);
             }
             Kind::Lock(held) => {
@@ -86,17 +87,16 @@ impl<'a> Line<'a> {
 
 #[derive(Clone, Copy, Default)]
 struct State {
-    swallows: bool,
+    dropping: bool,
     cuts: u32,
 }
 
-/// Carries TCP connections to a server.
-struct Cable {
+struct Proxy {
     port: u16,
     state: Arc<watch::Sender<State>>,
 }
 
-impl Cable {
+impl Proxy {
     async fn start(host: String, upstream: u16) -> anyhow::Result<Self> {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.context("cannot listen on a local port")?;
         let port = listener.local_addr()?.port();
@@ -120,21 +120,21 @@ async fn carry(client: TcpStream, server: TcpStream, mut state: watch::Receiver<
     tokio::select! {
         () = pump(from_client, to_server, Some(flowing)) => {}
         () = pump(from_server, to_client, None) => {}
-        // An error means that the lab is over.
+        // An error means that the lab is shutting down.
         _ = state.wait_for(|state| state.cuts != cuts) => {}
     }
 }
 
-/// Copies until either end closes; reads on while bytes are to be lost, so that their sender believes in them.
+/// Copies bytes until either end closes. Keeps reading while dropping, so that the sender notices nothing.
 async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: Option<watch::Receiver<State>>) {
     let mut chunk = vec![0; 16 * 1024];
     while let Ok(length @ 1..) = from.read(&mut chunk).await {
-        let swallows = state.as_ref().is_some_and(|state| state.borrow().swallows);
-        if !swallows && to.write_all(&chunk[..length]).await.is_err() {
+        let dropping = state.as_ref().is_some_and(|state| state.borrow().dropping);
+        if !dropping && to.write_all(&chunk[..length]).await.is_err() {
             return;
         }
     }
 }
 
-/// How long hand-written code waits for an answer before it gives up.
+/// How long the naive code waits for the broker's reply.
 pub const PATIENCE: Duration = Duration::from_millis(800);

@@ -1,4 +1,4 @@
-//! The queue as hand-written code uses it: put a message in, take the next one out, acknowledge it or give it back.
+//! A minimal queue client for the naive code: publish, receive, acknowledge and requeue.
 
 mod topic;
 
@@ -17,16 +17,14 @@ pub use topic::{Topic, acknowledged, reader};
 
 /// The route key of every message.
 pub const ROUTE: &str = "OrderPaid";
-/// A queue that stays empty for so long is taken to be empty: a broker shows nobody the messages that a consumer died
-/// with until it has noticed the death.
+/// How long a queue must stay empty. A broker redelivers messages only after it notices the consumer's crash.
 const QUIET: Duration = Duration::from_millis(600);
 const LOOK_EVERY: Duration = Duration::from_millis(15);
 const ANSWER: Duration = Duration::from_secs(10);
 const BUSY: Duration = Duration::from_millis(700);
-/// A message that does not come within this time is taken for one that nobody gets any more.
+/// Time limit for the next message to arrive.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// One side's queue.
 pub struct Mailbox {
     name: String,
     kind: Kind,
@@ -38,9 +36,8 @@ enum Kind {
     RocketMq(Box<Topic>),
 }
 
-/// A message that was taken out and not settled.
+/// A received message that is not yet acknowledged or requeued.
 pub struct Letter {
-    /// The message id.
     pub id: String,
     pub body: Vec<u8>,
     handle: Handle,
@@ -52,23 +49,23 @@ enum Handle {
     Receipt(consign_rocketmq::Handle),
 }
 
-/// What the broker said to a message.
+/// The broker's reply to a publish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It is in a queue.
+    /// The message is in a queue.
     Taken,
-    /// There is no queue for it.
+    /// No queue is bound for the message, or its topic does not exist.
     NoQueue,
-    /// No answer came, or none that helps.
+    /// The broker did not reply, or its reply was inconclusive.
     None,
 }
 
 impl Mailbox {
-    /// Opens the queue; `through` is a way to the broker other than the straight one.
+    /// Opens the queue. `through` is an optional local proxy port.
     pub async fn open(place: &Place, database: &Database, through: Option<u16>) -> anyhow::Result<Self> {
         let kind = match &place.broker {
             Broker::File(path) => {
-                // A file that others write to for longer is a broker that does not answer.
+                // A file that stays locked for longer than this counts as an unresponsive broker.
                 let options = SqliteConnectOptions::new().filename(path).busy_timeout(BUSY);
                 Kind::File(SqlitePoolOptions::new().max_connections(3).connect_with(options).await?)
             }
@@ -87,7 +84,7 @@ impl Mailbox {
         Ok(Self { name: place.name.clone(), kind })
     }
 
-    /// Publishes a message and waits for what the broker says, no longer than `within`.
+    /// Publishes a message and waits up to `within` for the broker's reply.
     pub async fn publish(&self, id: &str, body: &str, within: Duration) -> anyhow::Result<Answer> {
         match &self.kind {
             Kind::File(file) => {
@@ -112,7 +109,7 @@ impl Mailbox {
                 match publisher.publish(publication, Instant::now() + within).await {
                     Verdict::Acked { .. } => Ok(Answer::Taken),
                     Verdict::Returned { .. } => Ok(Answer::NoQueue),
-                    Verdict::NotSent { reason } => bail!("not sent: {reason}"),
+                    Verdict::NotSent { reason } => bail!("cannot send the message: {reason}"),
                     Verdict::Nacked
                     | Verdict::TimedOut { .. }
                     | Verdict::ChannelClosed { .. }
@@ -123,15 +120,15 @@ impl Mailbox {
         }
     }
 
-    /// Publishes a message that must be taken.
+    /// Publishes a message and fails unless the broker accepts it.
     pub async fn send(&self, id: &str, body: &str) -> anyhow::Result<()> {
         match self.publish(id, body, ANSWER).await? {
             Answer::Taken => Ok(()),
-            other => bail!("a message was not taken: {other:?}"),
+            other => bail!("the broker did not accept a message: {other:?}"),
         }
     }
 
-    /// Hands a message over and does not wait for anything.
+    /// Publishes a message without waiting for a reply.
     pub fn send_blindly(&self, id: &str, body: &str) {
         match &self.kind {
             Kind::File(file) => {
@@ -160,7 +157,7 @@ impl Mailbox {
         }
     }
 
-    /// The next message, if one is there.
+    /// Returns the next message, if one is available now.
     pub async fn receive(&self) -> anyhow::Result<Option<Letter>> {
         match &self.kind {
             Kind::File(file) => {
@@ -194,24 +191,24 @@ impl Mailbox {
         }
     }
 
-    /// The next message; `None` once the queue is and stays empty.
+    /// Waits for the next message. Returns `None` once the queue stays empty.
     pub async fn next(&self) -> anyhow::Result<Option<Letter>> {
         let mut empty_since: Option<Instant> = None;
         let deadline = Instant::now() + PATIENCE;
         while Instant::now() < deadline {
-            // A long poll on a topic that has nothing more takes its time.
+            // Skip the long poll if the topic has nothing left.
             let nothing_there = matches!(self.kind, Kind::RocketMq(_)) && self.left().await? == 0;
             if !nothing_there && let Some(letter) = self.receive().await? {
                 return Ok(Some(letter));
             }
             let quiet = match self.left().await? {
-                // Everything is leased to somebody, who may be dead.
+                // The remaining messages are leased to a consumer that may have crashed.
                 1.. => None,
                 0 => Some(*empty_since.get_or_insert_with(Instant::now)),
             };
             empty_since = quiet;
-            let patience = if matches!(self.kind, Kind::File(_)) { Duration::ZERO } else { QUIET };
-            if quiet.is_some_and(|since| since.elapsed() >= patience) {
+            let quiet_time = if matches!(self.kind, Kind::File(_)) { Duration::ZERO } else { QUIET };
+            if quiet.is_some_and(|since| since.elapsed() >= quiet_time) {
                 return Ok(None);
             }
             tokio::time::sleep(self.look_every()).await;
@@ -226,7 +223,7 @@ impl Mailbox {
         }
     }
 
-    /// How many messages are in the queue; RabbitMQ does not count those that were handed out.
+    /// Returns the queue depth. On RabbitMQ this excludes unacknowledged deliveries.
     pub async fn left(&self) -> anyhow::Result<u64> {
         match &self.kind {
             Kind::File(file) => {
@@ -244,15 +241,15 @@ impl Mailbox {
         }
     }
 
-    /// The topic, where the queue is one of RocketMQ's.
+    /// Returns the RocketMQ topic, or an error on other brokers.
     pub fn topic(self) -> anyhow::Result<Topic> {
         match self.kind {
             Kind::RocketMq(topic) => Ok(*topic),
-            Kind::File(_) | Kind::RabbitMq { .. } => bail!("this side has no RocketMQ"),
+            Kind::File(_) | Kind::RabbitMq { .. } => bail!("this scenario is not running on RocketMQ"),
         }
     }
 
-    /// Acknowledges; returns when the broker knows.
+    /// Acknowledges a message and waits until the broker has processed the ack.
     pub async fn ack(&self, letter: Letter) -> anyhow::Result<()> {
         match (&self.kind, letter.handle) {
             (Kind::File(file), Handle::Row(row)) => {
@@ -265,13 +262,13 @@ impl Mailbox {
             }
             (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.ack(&letter.id, handle).await?,
             (Kind::File(_) | Kind::RabbitMq { .. } | Kind::RocketMq(_), _) => {
-                unreachable!("a letter is settled where it came from")
+                unreachable!("the delivery came from another kind of broker")
             }
         }
         Ok(())
     }
 
-    /// Gives a message back to the head of the queue.
+    /// Returns a message to the head of the queue.
     pub async fn requeue(&self, letter: Letter) -> anyhow::Result<()> {
         match (&self.kind, letter.handle) {
             (Kind::File(file), Handle::Row(row)) => {
@@ -285,7 +282,7 @@ impl Mailbox {
             }
             (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.requeue(handle).await?,
             (Kind::File(_) | Kind::RabbitMq { .. } | Kind::RocketMq(_), _) => {
-                unreachable!("a letter is settled where it came from")
+                unreachable!("the delivery came from another kind of broker")
             }
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! A memory beside the database, as hand-written code uses it: Redis, or on embedded parts a file of its own, which commits
-//! with the database as little as Redis does.
+//! The naive code's deduplication cache: Redis, or a separate SQLite file on the embedded backend. Neither
+//! can commit atomically with the database.
 
 use std::time::Duration;
 
@@ -10,16 +10,13 @@ use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
 
 use super::place::{Address, Broker, Place};
 
-/// Keys of one side.
 pub enum Memory {
-    /// In Redis, all with one prefix.
+    /// A connection and this side's key prefix.
     Redis(MultiplexedConnection, String),
-    /// In a file.
     File(SqlitePool),
 }
 
 impl Memory {
-    /// The memory of a place.
     pub async fn open(place: &Place) -> anyhow::Result<Self> {
         match (&place.redis, &place.broker) {
             (Some(address), _) => Ok(Self::Redis(connect(address).await?, place.name.clone())),
@@ -36,7 +33,7 @@ impl Memory {
         }
     }
 
-    /// `SET key 1 NX EX 3600`: true for whoever comes first.
+    /// Runs `SET key 1 NX EX 3600` and returns true if the key was new.
     pub async fn set_if_absent(&mut self, key: &str) -> anyhow::Result<bool> {
         match self {
             Self::Redis(connection, prefix) => {
@@ -52,7 +49,7 @@ impl Memory {
         }
     }
 
-    /// Forgets every key of this side, as a flush, a failover or an eviction does.
+    /// Deletes all keys of this side, as a flush, failover or eviction would.
     pub async fn forget(&mut self) -> anyhow::Result<()> {
         match self {
             Self::Redis(connection, prefix) => {
@@ -71,11 +68,10 @@ impl Memory {
     }
 }
 
-/// Connects to Redis.
 pub async fn connect(address: &Address) -> anyhow::Result<MultiplexedConnection> {
     const ANSWER: Duration = Duration::from_secs(5);
-    // The error of a malformed url could quote it.
-    let client = redis::Client::open(address.url.as_str()).ok().context("the Redis url cannot be used")?;
+    // Discard the error, because it could quote a URL with a password.
+    let client = redis::Client::open(address.url.as_str()).ok().context("the Redis URL is invalid")?;
     let connecting = client.get_multiplexed_async_connection();
-    Ok(tokio::time::timeout(ANSWER, connecting).await.context("no answer within 5 s")??)
+    Ok(tokio::time::timeout(ANSWER, connecting).await.context("Redis did not respond within 5 s")??)
 }

@@ -1,4 +1,4 @@
-//! Where one side of a scenario runs: a database, a queue, and for some a Redis, all its own and gone afterwards.
+//! The temporary database, queue and optional Redis prefix in which one side of a scenario runs.
 
 mod cluster;
 mod dead_end;
@@ -23,12 +23,11 @@ pub use dead_end::DeadEnd;
 
 use super::mailbox::ROUTE;
 
-/// What a scenario runs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Backend {
     /// SQLite and the embedded queue.
     Embedded,
-    /// SQLite, and a stub provider or an API.
+    /// SQLite with a stub HTTP provider or an API.
     Effects,
     /// MySQL and RabbitMQ.
     RabbitMq,
@@ -45,7 +44,7 @@ impl Backend {
         !matches!(self, Self::Embedded | Self::Effects)
     }
 
-    /// Its name on the command line and in reports.
+    /// Returns the name used on the command line and in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Embedded => "embedded",
@@ -57,7 +56,7 @@ impl Backend {
     }
 }
 
-/// A connection, and the files its encryption needs. Holds secrets: it is never printed.
+/// A server URL and its TLS files. Contains secrets and must never be printed.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Address {
     pub url: String,
@@ -67,80 +66,68 @@ pub struct Address {
     pub client: Option<(PathBuf, PathBuf)>,
 }
 
-/// Where a side's business tables are.
+/// The location of a side's business tables.
 #[derive(Clone, Serialize, Deserialize)]
 pub enum Store {
-    /// In a SQLite file.
     File(PathBuf),
-    /// In a database of a MySQL server.
     Server(Address),
 }
 
-/// Where a side's queue is.
+/// The location of a side's queue.
 #[derive(Clone, Serialize, Deserialize)]
 pub enum Broker {
-    /// In a SQLite file.
     File(PathBuf),
-    /// On a RabbitMQ server.
     RabbitMq(Address),
-    /// A topic and a consumer group of RocketMQ.
     RocketMq(Cluster),
 }
 
-/// What is sent to a side's topic on RocketMQ: a topic has one type, and a group consumes in order or not.
+/// The message type of a side's RocketMQ topic. It also determines whether the group consumes in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Messages {
-    /// Messages without an order.
     Normal,
-    /// Messages of message groups, consumed in their order.
     Fifo,
-    /// Half messages, and their ends.
     Transaction,
 }
 
-/// Everything a process of a side must know. Holds secrets: it goes by the environment and is never printed.
+/// Connection details for a side's processes. Contains secrets: pass it in the environment and never print
+/// it.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Place {
-    /// The database.
     pub store: Store,
-    /// The queue's server or file.
     pub broker: Broker,
-    /// Redis, where the scenario has one.
     pub redis: Option<Address>,
-    /// What the queue, the exchange, the topic, the group and keys in Redis are called.
+    /// Name of the queue, exchange, topic and group, and the prefix of Redis keys.
     pub name: String,
-    /// What is sent to its topic, on RocketMQ.
     pub messages: Messages,
 }
 
-/// How long a delivery of the embedded queue stays with a consumer that died.
+/// Time after which the embedded queue redelivers the messages of a crashed consumer.
 pub const DELIVERY_LEASE: Duration = Duration::from_millis(1200);
-/// How long a message received from RocketMQ is invisible to others: the least that a proxy grants by its defaults.
+/// How long RocketMQ hides a received message from other consumers: a proxy's default minimum.
 pub const INVISIBLE: Duration = Duration::from_secs(10);
 
 impl Place {
-    /// A provider with the ledger that this place has had so far.
+    /// Starts a stub provider. Its ledger persists across process runs.
     pub async fn provider(&self) -> anyhow::Result<Stub> {
-        let Store::File(path) = &self.store else { anyhow::bail!("the windows of effects run on files") };
+        let Store::File(path) = &self.store else { anyhow::bail!("the HTTP scenarios run only on SQLite") };
         Stub::start(0, &path.with_extension("ledger")).await
     }
 
-    /// How to reach RabbitMQ.
     pub fn rabbitmq(&self) -> anyhow::Result<rabbitmq::ConnectOptions> {
         let Broker::RabbitMq(address) = &self.broker else {
-            return Err(anyhow!("this side has no RabbitMQ"));
+            return Err(anyhow!("this scenario is not running on RabbitMQ"));
         };
         address.rabbitmq()
     }
 
     pub fn cluster(&self) -> anyhow::Result<&Cluster> {
         let Broker::RocketMq(cluster) = &self.broker else {
-            return Err(anyhow!("this side has no RocketMQ"));
+            return Err(anyhow!("this scenario is not running on RocketMQ"));
         };
         Ok(cluster)
     }
 
-    /// What events are routed by: on RocketMQ a topic, elsewhere a key.
+    /// Returns the route key, which on RocketMQ is the topic name.
     pub fn route(&self) -> &str {
         match &self.broker {
             Broker::File(_) | Broker::RabbitMq(_) => ROUTE,
@@ -148,9 +135,11 @@ impl Place {
         }
     }
 
-    /// The same place, seen by somebody for whom the database is at this port of this machine.
+    /// Returns the store with its address replaced by a local port.
     fn store_at(&self, port: u16) -> anyhow::Result<Store> {
-        let Store::Server(address) = &self.store else { return Err(anyhow!("this side has no MySQL")) };
+        let Store::Server(address) = &self.store else {
+            return Err(anyhow!("this scenario is not running on MySQL"));
+        };
         let mut url = ConnectionUrl::parse(&address.url, |_| None)
             .map_err(|invalid| anyhow!("the MySQL url {invalid}"))?;
         "127.0.0.1".clone_into(&mut url.host);
@@ -158,7 +147,7 @@ impl Place {
         Ok(Store::Server(Address { url: url.expose(), ..address.clone() }))
     }
 
-    /// Where consign publishes to; `through` is a way to the broker other than the straight one.
+    /// Opens consign's destination. `through` is an optional local proxy port.
     pub async fn destination(
         &self,
         clock: ProcessClock,
@@ -181,7 +170,8 @@ impl Place {
                 )))
             }
             Broker::RocketMq(cluster) => {
-                // Its topic is found by the route key: one that is known beforehand and missing would be waited for unsent.
+                // Do not declare the topic: the relay would wait for a missing declared topic without trying
+                // to send.
                 let options = rocketmq::DestinationOptions::new(cluster.options_through(through));
                 let destination = rocketmq::RocketMqDestination::start(options, clock.origin()).await?;
                 AnyDestination::RocketMq(Box::new(destination))
@@ -189,7 +179,6 @@ impl Place {
         })
     }
 
-    /// Where consign consumes from, so many deliveries at a time.
     pub async fn source(&self, prefetch: NonZeroU16) -> anyhow::Result<AnySource> {
         Ok(match &self.broker {
             Broker::File(file) => {
@@ -223,7 +212,7 @@ impl Place {
         })
     }
 
-    /// The filter of repeats.
+    /// Returns the duplicate filter, which is a no-op without Redis.
     pub fn filter(&self) -> anyhow::Result<Arc<AnyFilter>> {
         let Some(address) = &self.redis else {
             return Ok(Arc::new(AnyFilter::None(consign_core::filter::NoFilter)));
@@ -236,22 +225,21 @@ impl Place {
 }
 
 impl Address {
-    /// The address of an unencrypted server, or of one whose certificate the system trusts.
+    /// Returns an address without TLS files.
     pub const fn plain(url: String) -> Self {
         Self { url, ca: None, client: None }
     }
 
-    /// The AMQP client's options.
     pub fn rabbitmq(&self) -> anyhow::Result<rabbitmq::ConnectOptions> {
         let url = ConnectionUrl::parse(&self.url, |_| None)
             .map_err(|invalid| anyhow!("the RabbitMQ url {invalid}"))?;
         let (client_cert, client_key) = self.client.clone().unzip();
         let tls = TlsFiles { ca: self.ca.clone(), client_cert, client_key };
-        parts::connect_options(&url, &tls).context("the RabbitMQ url")
+        parts::connect_options(&url, &tls).context("the RabbitMQ URL is invalid")
     }
 }
 
-/// Leads a connection to a port of this machine, and still asks for the same name's certificate.
+/// Redirects a connection to a local port, but still verifies the certificate against the original host.
 pub fn redirect(connect: &mut rabbitmq::ConnectOptions, port: u16) {
     let host = std::mem::replace(&mut connect.host, "127.0.0.1".into());
     connect.port = port;

@@ -1,4 +1,4 @@
-//! What a run came to, as a table and as JSON.
+//! Prints the results as a table or as JSON.
 
 use consign_operations::output::{self, Table};
 use serde::Serialize;
@@ -7,9 +7,7 @@ use super::Compared;
 use super::audit::Found;
 use super::text::{Language, Words};
 
-/// The results of a run.
 pub struct Report<'a> {
-    /// The scenarios, in the order they are told.
     pub compared: &'a [Compared],
 }
 
@@ -28,12 +26,10 @@ struct Entry {
 }
 
 impl Report<'_> {
-    /// True when every naive side shows its defect and no side with consign has one.
     pub fn passed(&self) -> bool {
         self.compared.iter().all(Compared::passed)
     }
 
-    /// Prints one JSON document.
     pub fn print_json(&self) -> anyhow::Result<()> {
         let entry = |compared: &Compared| Entry {
             id: compared.id.name(),
@@ -46,13 +42,12 @@ impl Report<'_> {
         Ok(output::print_json(&document)?)
     }
 
-    /// Prints a table, and what it means.
     pub fn print_table(&self, language: Language) -> anyhow::Result<()> {
         let words = language.words();
         let headings = [words.scenario, words.backend, words.window, words.naive, words.consign];
         let mut table = Table::new(headings.map(str::to_uppercase));
         for compared in self.compared {
-            let [naive, consign] = [&compared.naive, &compared.consign].map(|ran| told(ran.found, words));
+            let [naive, consign] = [&compared.naive, &compared.consign].map(|ran| describe(ran.found, words));
             let title = language.story(compared.id).title;
             table.row([compared.id.name(), compared.backend.name(), title, &naive, &consign]);
         }
@@ -62,8 +57,8 @@ impl Report<'_> {
     }
 }
 
-/// What was found and is not zero.
-fn told(found: Found, words: &Words) -> String {
+/// Lists the nonzero defect counts.
+fn describe(found: Found, words: &Words) -> String {
     let figures = [(words.lost, found.lost), (words.doubled, found.doubled), (words.wrong, found.wrong)];
     let defects = figures.iter().filter(|(_, count)| *count != 0);
     let defects: Vec<String> = defects.map(|(word, count)| format!("{word} {count}")).collect();
@@ -90,7 +85,7 @@ mod tests {
 
         assert!(passed(lost, clean));
         assert!(!passed(clean, clean), "the naive side did not show its defect");
-        assert!(!passed(wrong, clean), "the naive side showed a defect that is not that of its window");
+        assert!(!passed(wrong, clean), "the naive side showed a different defect than expected");
         assert!(!passed(lost, wrong), "the side with consign has a defect");
     }
 }

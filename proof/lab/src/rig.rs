@@ -1,4 +1,4 @@
-//! Runs one side of a scenario: a place, lives one after the other, the audit.
+//! Runs one side of a scenario: creates its sandbox, restarts its process after each crash, and audits it.
 
 use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -14,56 +14,54 @@ use super::record::{Moment, Step, What};
 use super::scenario::Window;
 use super::site::Site;
 
-/// A side that needs more lives does not get anywhere.
-const LIVES_MAX: u32 = 8;
-/// How long one life may take.
-const LIFE_DEADLINE: Duration = Duration::from_mins(2);
+/// Maximum number of process runs per side.
+const RUNS_MAX: u32 = 8;
+/// Time limit for one process run.
+const RUN_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// What one side came to.
 #[derive(Clone, Debug)]
 pub struct Ran {
-    /// What the audit found.
     pub found: Found,
     pub moments: Vec<Moment>,
 }
 
 pub async fn run(site: &Site, backend: Backend, id: Window, side: Side) -> anyhow::Result<Ran> {
     let place = site.create(backend, id).await?;
-    let ran = lives(&place, id, side).await;
+    let ran = run_until_done(&place, id, side).await;
     let ran = match ran {
         Ok(moments) => id.audit().take(&place).await.map(|found| Ran { found, moments }),
         Err(error) => Err(error),
     };
     let removed = site.remove(&place).await;
     let ran = ran.with_context(|| format!("{} on {}, {} side", id.name(), backend.name(), side.name()))?;
-    removed.context("cannot remove what the lab made")?;
+    removed.context("cannot remove the lab's temporary database and queue")?;
     Ok(ran)
 }
 
-async fn lives(place: &Place, id: Window, side: Side) -> anyhow::Result<Vec<Moment>> {
+async fn run_until_done(place: &Place, id: Window, side: Side) -> anyhow::Result<Vec<Moment>> {
     let started = Instant::now();
     let mut moments = Vec::new();
-    for number in 1..=LIVES_MAX {
+    for number in 1..=RUNS_MAX {
         if let Some(Moment { step: Step { actor, .. }, .. }) = moments.last().copied() {
             let step = Step { actor, what: What::Started, order: None };
             moments.push(Moment { at: started.elapsed(), step });
         }
-        let (status, errors) = live(place, id, side, number, started, &mut moments).await?;
+        let (status, errors) = run_once(place, id, side, number, started, &mut moments).await?;
         let deaths = moments.iter().filter(|moment| moment.step.what == What::Died).count();
         if status.success() {
             let wanted = id.deaths(side);
-            ensure!(deaths == wanted, "its processes died {deaths} times at the window, not {wanted}");
+            ensure!(deaths == wanted, "wrong number of crashes: expected {wanted}, found {deaths}");
             return Ok(moments);
         }
-        // A death at the window is announced; any other end is a failure of the lab.
+        // A planned crash is recorded just before the abort. Any other exit is an error in the lab.
         if moments.last().is_none_or(|moment| moment.step.what != What::Died) || status.code().is_some() {
-            bail!("life {number} ended with {status}: {}", errors.trim());
+            bail!("process run {number} failed with {status}: {}", errors.trim());
         }
     }
-    bail!("it died {LIVES_MAX} times")
+    bail!("the process crashed in all {RUNS_MAX} runs")
 }
 
-async fn live(
+async fn run_once(
     place: &Place,
     id: Window,
     side: Side,
@@ -72,32 +70,32 @@ async fn live(
     moments: &mut Vec<Moment>,
 ) -> anyhow::Result<(ExitStatus, String)> {
     let mut child = spawn(place, id, side, number)?;
-    let out = child.stdout.take().context("the life's output is a pipe")?;
-    let mut errors = child.stderr.take().context("the life's errors are a pipe")?;
+    let out = child.stdout.take().context("cannot read the child process's stdout")?;
+    let mut errors = child.stderr.take().context("cannot read the child process's stderr")?;
     let mut lines = BufReader::new(out).lines();
     let mut text = String::new();
     let listening = async {
-        let telling = async {
+        let reading_steps = async {
             while let Some(line) = lines.next_line().await? {
-                let step: Step =
-                    serde_json::from_str(&line).context("a life told something that is no step")?;
+                let step: Step = serde_json::from_str(&line)
+                    .context("the child process printed a line that is not a timeline step")?;
                 moments.push(Moment { at: started.elapsed(), step });
             }
             anyhow::Ok(())
         };
-        let (told, read) = tokio::join!(telling, errors.read_to_string(&mut text));
-        told?;
+        let (steps, read) = tokio::join!(reading_steps, errors.read_to_string(&mut text));
+        steps?;
         read?;
         Ok(child.wait().await?)
     };
-    let ended: anyhow::Result<ExitStatus> = tokio::time::timeout(LIFE_DEADLINE, listening)
+    let ended: anyhow::Result<ExitStatus> = tokio::time::timeout(RUN_TIMEOUT, listening)
         .await
-        .with_context(|| format!("life {number} did not end within {LIFE_DEADLINE:?}"))?;
+        .with_context(|| format!("process run {number} did not finish within {RUN_TIMEOUT:?}"))?;
     Ok((ended?, text))
 }
 
 fn spawn(place: &Place, id: Window, side: Side, number: u32) -> anyhow::Result<Child> {
-    let program = std::env::current_exe().context("cannot find this program's own path")?;
+    let program = std::env::current_exe().context("cannot find the path of the consign binary")?;
     Command::new(program)
         .args(["lab-life", "--scenario", id.name(), "--side", side.name(), "--number", &number.to_string()])
         .env(PLACE, serde_json::to_string(place)?)
@@ -107,5 +105,5 @@ fn spawn(place: &Place, id: Window, side: Side, number: u32) -> anyhow::Result<C
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
-        .context("cannot start a process of the lab")
+        .context("cannot start a child process for the scenario")
 }

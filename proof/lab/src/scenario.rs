@@ -1,4 +1,4 @@
-//! The windows: one file each, with the naive way and the way with consign.
+//! The failure scenarios. Each has a file with a `naive` and a `consign` function.
 
 use super::audit::{Audit, Defect};
 use super::life::{Life, Side};
@@ -15,7 +15,6 @@ macro_rules! scenarios {
     ($($variant:ident, $module:ident, $name:literal, $audit:ident, $defect:ident, $backends:ident, $crashes:expr;)*) => {
         $(mod $module;)*
 
-        /// A scenario.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
         pub enum Window {
             $(
@@ -25,7 +24,7 @@ macro_rules! scenarios {
         }
 
         impl Window {
-            /// All of them, along the way of a message.
+            /// All scenarios, in the order of a message's path from producer to consumer.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
             pub const fn name(self) -> &'static str {
@@ -34,14 +33,14 @@ macro_rules! scenarios {
                 }
             }
 
-            /// What its two sides are asked at the end.
+            /// Returns the audit that checks both sides.
             pub const fn audit(self) -> Audit {
                 match self {
                     $(Self::$variant => Audit::$audit,)*
                 }
             }
 
-            /// What its naive side must show.
+            /// Returns the defect that the naive side must show.
             pub const fn defect(self) -> Defect {
                 match self {
                     $(Self::$variant => Defect::$defect,)*
@@ -65,7 +64,7 @@ macro_rules! scenarios {
                 }
             }
 
-            /// Lives one life of a side.
+            /// Executes one process run of a side.
             pub async fn live(self, side: Side, life: &Life) -> anyhow::Result<()> {
                 match (self, side) {
                     $(
@@ -130,7 +129,7 @@ scenarios! {
 }
 
 impl Window {
-    /// Whether its queue is bound, or its topic made, from the beginning.
+    /// Returns whether the queue binding or topic exists from the start.
     pub const fn bindings(self) -> Bindings {
         match self {
             Self::ConfirmWithoutMandatory | Self::MissingTopic => Bindings::Missing,
@@ -138,7 +137,7 @@ impl Window {
         }
     }
 
-    /// What is sent to its topic, on RocketMQ.
+    /// Returns the message type of the scenario's RocketMQ topic.
     pub const fn messages(self) -> Messages {
         match self {
             Self::PoisonInAMessageGroup => Messages::Fifo,

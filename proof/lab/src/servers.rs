@@ -1,4 +1,4 @@
-//! Which servers a run has: named on the command line, or in a config.
+//! Determines which servers to use from the command line, a config file or the environment.
 
 use std::path::Path;
 
@@ -10,47 +10,41 @@ use consign_rocketmq::Options;
 
 use super::place::{Address, Backend, Cluster};
 
-/// The servers on the command line.
 #[derive(Debug, clap::Args)]
 pub struct ServerArguments {
-    /// A config whose store, RabbitMQ and RocketMQ destinations and filter are used.
+    /// Use the store, the RabbitMQ and RocketMQ destinations, and the filter of this config file.
     #[arg(long, value_name = "FILE")]
     config: Option<std::path::PathBuf>,
-    /// MySQL, such as mysql://root:${PASSWORD}@127.0.0.1:3306/mysql; databases of the lab's own are created and dropped.
+    /// MySQL URL, such as mysql://root:${PASSWORD}@127.0.0.1:3306/mysql. The lab creates and drops its own
+    /// databases.
     #[arg(long, value_name = "URL")]
     mysql: Option<String>,
-    /// RabbitMQ, such as amqp://guest:guest@127.0.0.1:5672/.
+    /// RabbitMQ URL, such as amqp://guest:guest@127.0.0.1:5672/.
     #[arg(long, value_name = "URL")]
     rabbitmq: Option<String>,
-    /// Redis, such as redis://127.0.0.1:6379/: only keys under the lab's own prefix are touched.
+    /// Redis URL, such as redis://127.0.0.1:6379/. The lab touches only keys with its own prefix.
     #[arg(long, value_name = "URL")]
     redis: Option<String>,
-    /// A proxy of RocketMQ, such as rocketmq://127.0.0.1:8081: topics and groups of the lab's own are made and deleted.
+    /// RocketMQ proxy URL, such as rocketmq://127.0.0.1:8081. The lab creates and deletes its own topics and
+    /// groups.
     #[arg(long, value_name = "URL")]
     rocketmq: Option<String>,
-    /// The name servers of that RocketMQ, such as 127.0.0.1:9876.
+    /// RocketMQ name servers, such as 127.0.0.1:9876.
     #[arg(long, value_name = "HOST:PORT,...")]
     rocketmq_name_servers: Option<String>,
 }
 
-/// The servers of a run.
 #[derive(Clone, Default)]
 pub struct Servers {
-    /// MySQL.
     pub mysql: Option<Address>,
-    /// RabbitMQ.
     pub rabbitmq: Option<Address>,
     pub redis: Option<Address>,
-    /// RocketMQ.
     pub rocketmq: Option<Cluster>,
 }
 
 impl Servers {
-    /// Reads the config, and what the command line says over it. `asked`: scenarios on servers are asked for, and when
-    /// none is named those are taken that `cargo xtask services urls` tells of.
-    ///
-    /// # Errors
-    /// The config or a url cannot be used, or there is a MySQL without a broker or the other way round.
+    /// Reads the config file and applies the command line on top. If `asked` (a selected scenario needs
+    /// servers) and no server is named, uses the variables that `cargo xtask services urls` prints.
     pub fn of(arguments: &ServerArguments, asked: bool) -> anyhow::Result<Self> {
         let environment = Environment::of_process();
         let variable = |name: &str| environment.variables.get(name).cloned();
@@ -76,8 +70,8 @@ impl Servers {
             let Some(text) = given.clone().or_else(|| test_server(test_variable)) else { continue };
             if given.as_deref().is_some_and(writes_password) {
                 eprintln!(
-                    "note: everybody on this machine can read the password of {flag} in the list of processes: write \
-                     ${{PASSWORD}} in its place, in single quotes, and set that variable"
+                    "note: other users on this machine can see the password of {flag} in the process list: \
+                     replace it with ${{PASSWORD}}, put the URL in single quotes, and set that variable"
                 );
             }
             *address = Some(Address::plain(checked(flag, &text, schemes, variable)?));
@@ -89,19 +83,19 @@ impl Servers {
             let name_servers =
                 rocketmq_name_servers.clone().or_else(|| test_server("CONSIGN_TEST_ROCKETMQ_NAMESRV"));
             let name_servers = name_servers
-                .ok_or_else(|| refused("--rocketmq-name-servers", "is needed beside --rocketmq"))?;
+                .ok_or_else(|| refused("--rocketmq-name-servers", "is needed with --rocketmq"))?;
             servers.rocketmq = Some(Cluster::new(options, name_servers));
         }
-        servers.fit_together()
+        servers.validate()
     }
 
-    fn fit_together(self) -> anyhow::Result<Self> {
+    fn validate(self) -> anyhow::Result<Self> {
         let brokers = self.rabbitmq.is_some() || self.rocketmq.is_some();
         match (&self.mysql, brokers, &self.rabbitmq, &self.redis) {
-            (Some(_), false, ..) => Err(refused("--rabbitmq", "or --rocketmq is needed beside --mysql")),
-            (None, true, ..) => Err(refused("--mysql", "is needed beside --rabbitmq and --rocketmq")),
+            (Some(_), false, ..) => Err(refused("--rabbitmq", "or --rocketmq is needed with --mysql")),
+            (None, true, ..) => Err(refused("--mysql", "is needed with --rabbitmq or --rocketmq")),
             (None, false, _, Some(_)) | (Some(_), true, None, Some(_)) => {
-                Err(refused("--mysql", "and --rabbitmq are needed beside --redis"))
+                Err(refused("--mysql", "and --rabbitmq are needed with --redis"))
             }
             (Some(_), true, Some(_), _) | (Some(_), true, None, None) | (None, false, _, None) => Ok(self),
         }
@@ -111,7 +105,10 @@ impl Servers {
         let Database::MySql { url, .. } = &config.store.database else {
             return Err(refused(
                 "--config",
-                format!("{} has a SQLite store: it needs no servers", file.display()),
+                format!(
+                    "{} has a SQLite store: omit --config to run the lab without servers",
+                    file.display()
+                ),
             ));
         };
         let mysql = Address::plain(url.expose());
@@ -145,7 +142,7 @@ impl Servers {
         Ok(Self { mysql: Some(mysql), rabbitmq, redis, rocketmq: rocketmq.transpose()? })
     }
 
-    /// What scenarios can run on.
+    /// Returns the backends that these servers support.
     pub fn backends(&self) -> Vec<Backend> {
         let both = self.mysql.is_some() && self.rabbitmq.is_some();
         let available = |backend: &Backend| match backend {
@@ -158,7 +155,7 @@ impl Servers {
     }
 }
 
-/// A url that has one of these schemes, with its variables filled in.
+/// Expands the variables in a URL and checks its scheme.
 fn checked(
     flag: &'static str,
     text: &str,
@@ -172,7 +169,7 @@ fn checked(
     Ok(url.expose())
 }
 
-/// The command line cannot be used.
+/// An invalid command line.
 #[derive(Debug, thiserror::Error)]
 #[error("{flag}: {problem}")]
 pub struct Refused {
@@ -180,7 +177,6 @@ pub struct Refused {
     problem: String,
 }
 
-/// A usage error about this flag.
 pub fn refused(flag: &'static str, problem: impl Into<String>) -> anyhow::Error {
     Refused { flag, problem: problem.into() }.into()
 }

@@ -1,4 +1,4 @@
-//! The order service, done with consign: an order and its event in one transaction.
+//! The order service with consign, which commits each order and its event in one transaction.
 
 use consign::outbox::{NewEvent, OutboxMapping};
 use consign_store::{mysql, sqlite};
@@ -7,7 +7,6 @@ use super::database::{Database, Transaction};
 use super::life::{Life, Paid, insert_order};
 use super::record::{Actor, What};
 
-/// Commits orders with their events.
 pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
     for order in orders {
         let tx = open_order(life, Paid::order(order)).await?;
@@ -17,7 +16,7 @@ pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> 
     Ok(())
 }
 
-/// Writes an order and its event, and leaves the transaction open.
+/// Inserts an order and its event, and leaves the transaction open.
 pub async fn open_order(life: &Life, paid: Paid) -> anyhow::Result<Transaction> {
     let mut tx = life.database.begin().await?;
     insert_order(&mut tx, paid).await?;
@@ -25,7 +24,6 @@ pub async fn open_order(life: &Life, paid: Paid) -> anyhow::Result<Transaction> 
     Ok(tx)
 }
 
-/// Appends the event of a payment.
 pub async fn append(life: &Life, tx: &mut Transaction, paid: Paid) -> anyhow::Result<()> {
     append_event(life, tx, NewEvent::new("OrderPaid", paid.order_id, paid.body())).await
 }
@@ -41,7 +39,7 @@ pub async fn append_event(life: &Life, tx: &mut Transaction, event: NewEvent) ->
             outbox.append(tx, event).await?;
         }
         (Database::Sqlite(..), Transaction::MySql(_)) | (Database::MySql(_), Transaction::Sqlite(_)) => {
-            unreachable!("a transaction belongs to its database")
+            unreachable!("the transaction belongs to another kind of database")
         }
     }
     Ok(())

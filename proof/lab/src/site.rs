@@ -1,4 +1,4 @@
-//! Makes and removes the places that sides run in.
+//! Creates and removes the sandbox of each side.
 
 mod topic;
 
@@ -26,7 +26,7 @@ use super::place::{Address, Backend, Broker, Cluster, Messages, Place, Store};
 use super::scenario::Window;
 use super::servers::Servers;
 
-/// The business tables. Effects have no unique key: a doubled one must be able to show.
+/// The business tables. `points_entry` has no unique key, so that duplicate effects are visible.
 const BUSINESS: &str = "
 CREATE TABLE purchase_order (id BIGINT PRIMARY KEY, user_id BIGINT NOT NULL, amount BIGINT NOT NULL,
                              version BIGINT NOT NULL, status VARCHAR(16) NOT NULL);
@@ -39,27 +39,23 @@ CREATE TABLE arrived_message (message_id VARCHAR(64) NOT NULL, order_id BIGINT N
 CREATE TABLE acknowledged_message (message_id VARCHAR(64) NOT NULL);
 INSERT INTO points_account (user_id, points) VALUES (7, 0);";
 
-/// What all places of a run have in common.
 pub struct Site {
     servers: Servers,
     folder: tempfile::TempDir,
     name: String,
     places: AtomicU32,
-    /// What was made on servers and not removed yet.
-    standing: Mutex<Vec<Place>>,
+    /// Sandboxes on servers that have not been removed yet.
+    remaining: Mutex<Vec<Place>>,
 }
 
-/// Whether the queue of a place is bound, or its topic made, from the beginning.
+/// Whether a sandbox starts with its queue binding or topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bindings {
-    /// It is.
     Present,
-    /// Somebody forgot it.
     Missing,
 }
 
 impl Site {
-    /// A site for one run.
     pub fn new(servers: Servers) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("consign-lab-").tempdir()?;
         let own =
@@ -69,11 +65,11 @@ impl Site {
             folder,
             name: format!("consign_lab_{own}"),
             places: AtomicU32::new(0),
-            standing: Mutex::default(),
+            remaining: Mutex::default(),
         })
     }
 
-    /// Fails, saying which, when a server that is needed cannot be reached.
+    /// Checks that every server that these backends need is reachable.
     pub async fn reach(&self, backends: &[Backend]) -> anyhow::Result<()> {
         if backends.iter().any(|backend| backend.needs_servers()) {
             self.mysql().await?.close().await?;
@@ -90,7 +86,7 @@ impl Site {
             let asking = cluster.admin()?;
             asking.masters().await.with_context(|| {
                 format!(
-                    "cannot reach RocketMQ by {}: check --rocketmq-name-servers and --rocketmq",
+                    "cannot reach RocketMQ at {}: check --rocketmq-name-servers and --rocketmq",
                     cluster.name_servers()
                 )
             })?;
@@ -103,20 +99,19 @@ impl Site {
     }
 
     fn cluster(&self) -> anyhow::Result<&Cluster> {
-        self.servers.rocketmq.as_ref().context("there is no RocketMQ url")
+        self.servers.rocketmq.as_ref().context("no RocketMQ URL was given: pass --rocketmq")
     }
 
     async fn mysql(&self) -> anyhow::Result<MySqlConnection> {
         let address = needed(self.servers.mysql.as_ref(), "MySQL")?;
         let url = mysql_url(address)?;
         let options: sqlx::mysql::MySqlConnectOptions =
-            url.expose().parse().map_err(|_| anyhow!("the MySQL url cannot be used: check --mysql"))?;
+            url.expose().parse().map_err(|_| anyhow!("the MySQL URL is invalid: check --mysql"))?;
         MySqlConnection::connect_with(&options).await.with_context(|| {
             format!("cannot reach MySQL at {}:{}: check --mysql", url.host, url.port.unwrap_or(3306))
         })
     }
 
-    /// A fresh place.
     pub async fn create(&self, backend: Backend, id: Window) -> anyhow::Result<Place> {
         let (bindings, messages) = (id.bindings(), id.messages());
         let number = self.places.fetch_add(1, Ordering::Relaxed);
@@ -134,17 +129,17 @@ impl Site {
             }
         };
         if let Store::Server(_) = &place.store {
-            self.standing.lock().unwrap_or_else(PoisonError::into_inner).push(place.clone());
+            self.remaining.lock().unwrap_or_else(PoisonError::into_inner).push(place.clone());
             let mut connection = self.mysql().await?;
             sqlx::raw_sql(AssertSqlSafe(format!("CREATE DATABASE {}", place.name)))
                 .execute(&mut connection)
                 .await
                 .context(
-                    "cannot create a database of the lab's own: the lab's MySQL user needs CREATE and DROP",
+                    "cannot create a temporary database: the MySQL user needs the CREATE and DROP privileges",
                 )?;
             connection.close().await?;
         }
-        self.furnish(&place, bindings).await?;
+        self.create_tables_and_queue(&place, bindings).await?;
         Ok(place)
     }
 
@@ -166,20 +161,20 @@ impl Site {
         })
     }
 
-    /// Removes what a run that was interrupted or failed has left on servers.
+    /// Removes the sandboxes that an interrupted or failed run left on servers.
     pub async fn clear(&self) -> anyhow::Result<()> {
-        let standing = std::mem::take(&mut *self.standing.lock().unwrap_or_else(PoisonError::into_inner));
-        for place in &standing {
+        let remaining = std::mem::take(&mut *self.remaining.lock().unwrap_or_else(PoisonError::into_inner));
+        for place in &remaining {
             self.remove(place).await.with_context(|| format!("cannot remove {}", place.name))?;
         }
         Ok(())
     }
 
-    async fn furnish(&self, place: &Place, bindings: Bindings) -> anyhow::Result<()> {
+    async fn create_tables_and_queue(&self, place: &Place, bindings: Bindings) -> anyhow::Result<()> {
         let database = Database::open(&place.store).await?;
         database.script(BUSINESS).await?;
         let columns = ["user_id", "amount"].map(|name| ComparisonColumn {
-            name: Identifier::column(name).expect("a constant name"),
+            name: Identifier::column(name).expect("the column name is valid"),
             kind: ValueType::Integer,
         });
         let (outbox, markers) = (OutboxMapping::default(), MarkerMapping::default());
@@ -208,7 +203,7 @@ impl Site {
                 embedded::Queue::open(path).await?.declare(&place.name, &[]).await?;
             }
             Broker::RabbitMq(_) => topology(&place.name, Bindings::Missing).apply(&place.rabbitmq()?).await?,
-            // A topic has its queues from the beginning: there is nothing to make without them.
+            // A topic has no separate bindings, so `bind` creates all of it.
             Broker::RocketMq(_) => {}
         }
         if bindings == Bindings::Present {
@@ -217,7 +212,6 @@ impl Site {
         Ok(())
     }
 
-    /// Removes a place and everything in it.
     pub async fn remove(&self, place: &Place) -> anyhow::Result<()> {
         if let Store::Server(_) = &place.store {
             let mut connection = self.mysql().await?;
@@ -236,13 +230,13 @@ impl Site {
         if let Broker::RocketMq(cluster) = &place.broker {
             topic::remove(place, cluster).await?;
         }
-        let mut standing = self.standing.lock().unwrap_or_else(PoisonError::into_inner);
-        standing.retain(|other| other.name != place.name);
+        let mut remaining = self.remaining.lock().unwrap_or_else(PoisonError::into_inner);
+        remaining.retain(|other| other.name != place.name);
         Ok(())
     }
 }
 
-/// Binds a place's queue, or makes its topic, as an operator does it.
+/// Binds the sandbox's queue or creates its topic, as an operator would.
 pub async fn bind(place: &Place) -> anyhow::Result<()> {
     match &place.broker {
         Broker::File(path) => embedded::Queue::open(path).await?.declare(&place.name, &[ROUTE]).await?,
@@ -261,7 +255,7 @@ fn topology(name: &str, bindings: Bindings) -> Topology {
 }
 
 fn needed<'a>(address: Option<&'a Address>, what: &str) -> anyhow::Result<&'a Address> {
-    address.with_context(|| format!("there is no {what} url"))
+    address.with_context(|| format!("no {what} URL was given"))
 }
 
 fn mysql_url(address: &Address) -> anyhow::Result<ConnectionUrl> {

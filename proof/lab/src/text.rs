@@ -1,4 +1,4 @@
-//! What the lab says, in each language: one file per language, and nothing in it can be missing.
+//! The lab's user-facing texts, one file per language. A missing translation is a compile error.
 
 mod en;
 mod zh;
@@ -6,7 +6,6 @@ mod zh;
 use super::record::{Actor, What};
 use super::scenario::Window;
 
-/// A language of tables and reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Language {
     /// English.
@@ -16,57 +15,43 @@ pub enum Language {
     Zh,
 }
 
-/// A scenario, told.
+/// The description of a scenario.
 #[derive(Clone, Copy, Debug)]
 pub struct Story {
-    /// The window in a few words.
     pub title: &'static str,
     /// What goes wrong, and why.
     pub window: &'static str,
-    /// What the naive side does.
     pub naive: &'static str,
-    /// What consign does instead.
     pub consign: &'static str,
-    /// Where the window exists, and why there.
+    /// The backends on which the scenario runs, and how the failure is injected there.
     pub backends: &'static str,
 }
 
-/// Words around the scenarios.
+/// The labels and general texts of the report.
 #[derive(Clone, Copy, Debug)]
 pub struct Words {
-    /// For `lang` in HTML.
+    /// Value of the HTML `lang` attribute.
     pub code: &'static str,
-    /// The report's heading.
     pub heading: &'static str,
-    /// What the report is.
     pub introduction: &'static str,
-    /// All is as it should be.
     pub passed: &'static str,
-    /// It is not.
     pub failed: &'static str,
-    /// Heading: the scenario.
     pub scenario: &'static str,
-    /// Heading: what it is about.
+    /// Column heading for the scenario titles.
     pub window: &'static str,
-    /// Heading: the backend.
     pub backend: &'static str,
-    /// The naive side.
     pub naive: &'static str,
-    /// The side with consign.
     pub consign: &'static str,
-    /// Facts that arrived nowhere.
     pub lost: &'static str,
-    /// Facts that arrived more than once.
     pub doubled: &'static str,
-    /// Facts that never were, and figures that do not fit.
     pub wrong: &'static str,
-    /// In front of one order's number.
+    /// Precedes one order number.
     pub order: &'static str,
-    /// In front of several orders' numbers.
+    /// Precedes several order numbers.
     pub orders: &'static str,
-    /// Behind the number of steps that a picture leaves out.
+    /// Follows the number of steps that a timeline omits.
     pub left_out: &'static str,
-    /// How the figures are found.
+    /// Explains how the defects are counted.
     pub counted: &'static str,
 }
 
@@ -78,7 +63,6 @@ impl Language {
         }
     }
 
-    /// A scenario's story.
     pub const fn story(self, id: Window) -> Story {
         match self {
             Self::En => en::story(id),
@@ -86,7 +70,6 @@ impl Language {
         }
     }
 
-    /// A name in a picture.
     pub const fn actor(self, actor: Actor) -> &'static str {
         match self {
             Self::En => en::actor(actor),
@@ -94,7 +77,6 @@ impl Language {
         }
     }
 
-    /// A step in a picture.
     pub const fn what(self, what: What) -> &'static str {
         match self {
             Self::En => en::what(what),

@@ -1,12 +1,13 @@
-//! A provider that misbehaves on request. Its ledger has no unique key, so that whatever it did twice shows.
+//! A stub payment provider that misbehaves on request. Its ledger has no unique key, so double charges show.
 //!
-//! | Request | does |
+//! | Request | Behaviour |
 //! |---|---|
-//! | `POST /refunds` | charges, once for each `Idempotency-Key` |
+//! | `POST /refunds` | charges once per `Idempotency-Key` |
 //! | `POST /messages` | charges every time |
-//! | `GET /charges?key=KEY` | lists the charges under a key |
+//! | `GET /charges?key=KEY` | lists the charges made with a key |
 //!
-//! A body is `{"order": 1, "quirks": ["hang-up"]}`: the first request about an order meets its first [`Quirk`], and so on.
+//! A request body looks like `{"order": 1, "quirks": ["hang-up"]}`. The nth request for an order gets the nth
+//! [`Quirk`]. The module `wire` reads and writes HTTP.
 
 mod wire;
 
@@ -31,43 +32,43 @@ const LEDGER: &str =
     "CREATE TABLE IF NOT EXISTS charge (id INTEGER PRIMARY KEY, path TEXT, order_id INTEGER, key TEXT)";
 const A_BYTE_EVERY: Duration = Duration::from_secs(1);
 
-/// What the provider does to one request.
+/// How the provider handles one request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Quirk {
-    /// What it should.
+    /// Behaves correctly.
     #[default]
     None,
-    /// It charges and hangs up.
+    /// Charges and closes the connection without responding.
     HangUp,
-    /// It hangs up without a charge.
+    /// Closes the connection without charging.
     Drop,
-    /// It charges, and answers after [`Stub::release`].
+    /// Charges, and responds only after [`Stub::release`].
     Late,
-    /// It hangs up, and charges only after it has told somebody 409, or that there is no such charge.
+    /// Closes the connection, and charges only after a retry has received 409 or a lookup has found nothing.
     Slow,
-    /// It has forgotten the key.
+    /// Treats the idempotency key as expired.
     Forget,
-    /// It charges, answers 500, and stores that under the key.
+    /// Charges, responds with 500, and stores that response under the key.
     #[serde(rename = "stored-500")]
     Stored500,
-    /// It charges, and a gateway answers 503.
+    /// Charges, but a gateway responds with 503.
     Gateway,
-    /// It charges and answers 302.
+    /// Charges and responds with 302.
     Redirect,
-    /// 308, without a charge.
+    /// Responds with 308 without charging.
     Moved,
-    /// 402, without a charge.
+    /// Responds with 402 without charging.
     Decline,
-    /// 400, without a charge.
+    /// Responds with 400 without charging.
     Invalid,
-    /// 429 for a second.
+    /// Responds with 429 and a `Retry-After` of one second.
     Busy,
-    /// 429 for an hour.
+    /// Responds with 429 and a `Retry-After` of one hour.
     Closed,
-    /// It charges, and its body never ends.
+    /// Charges and sends a response body that never ends.
     Endless,
-    /// It charges, and its body comes at a byte a second.
+    /// Charges and sends the response body at one byte per second.
     Drip,
 }
 
@@ -78,7 +79,7 @@ struct Charge {
     quirks: Vec<Quirk>,
 }
 
-/// A provider at work, until it is dropped.
+/// A running provider, which stops on drop.
 pub struct Stub {
     pub address: SocketAddr,
     shared: Arc<Shared>,
@@ -88,7 +89,7 @@ pub struct Stub {
 struct Shared {
     ledger: tokio::sync::Mutex<SqliteConnection>,
     memory: Mutex<Memory>,
-    /// Keys that somebody has asked about in vain.
+    /// Keys that were looked up or received a 409. [`Quirk::Slow`] waits for its key to appear here.
     asked: watch::Sender<Vec<String>>,
     released: watch::Sender<bool>,
     charges: watch::Sender<u64>,
@@ -96,14 +97,14 @@ struct Shared {
 
 #[derive(Default)]
 struct Memory {
-    /// How many requests came about each order, and the head of the last.
+    /// Per order, the number of requests and the head of the last one.
     requests: HashMap<i64, (usize, String)>,
-    /// Status and body under each key; `None` while the first request is running.
+    /// Response status and body per idempotency key, or `None` while the first request is running.
     keys: HashMap<String, Option<(u16, String)>>,
 }
 
 impl Stub {
-    /// Listens on this machine only; port 0 takes any. The ledger is the table `charge` of a SQLite file.
+    /// Listens on 127.0.0.1; port 0 picks a free port. The ledger is the table `charge` in a SQLite file.
     pub async fn start(port: u16, ledger: &Path) -> anyhow::Result<Self> {
         let file = SqliteConnectOptions::new().filename(ledger).create_if_missing(true);
         let mut ledger =
@@ -128,22 +129,22 @@ impl Stub {
         Ok(Self { address, shared, _server: server })
     }
 
-    /// The numbers that a query of the ledger gives.
+    /// Runs a query on the ledger and returns its first column.
     pub async fn ledger(&self, query: &'static str) -> anyhow::Result<Vec<i64>> {
         Ok(sqlx::query_scalar(query).fetch_all(&mut *self.shared.ledger.lock().await).await?)
     }
 
-    /// Counts the charges since the start.
+    /// Subscribes to the number of charges since startup.
     pub fn charges(&self) -> watch::Receiver<u64> {
         self.shared.charges.subscribe()
     }
 
-    /// How many requests came about an order, and the head of the last.
+    /// Returns the number of requests for an order and the head of the last one.
     pub fn requests(&self, order: i64) -> (usize, String) {
         self.shared.memory().requests.get(&order).cloned().unwrap_or_default()
     }
 
-    /// Lets the late answers go.
+    /// Releases the responses held back by [`Quirk::Late`].
     pub fn release(&self) {
         self.shared.released.send_replace(true);
     }

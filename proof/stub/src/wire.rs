@@ -1,4 +1,4 @@
-//! HTTP/1.1 by hand: no library hangs up half-way.
+//! Minimal HTTP/1.1, written by hand because HTTP libraries cannot close a connection mid-exchange.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 
 const BYTES_MAX: u64 = 2 << 20;
 
-/// A request or an answer.
+/// An HTTP request or response.
 #[derive(Clone, Debug, Default)]
 pub struct Message {
     pub head: String,
@@ -28,24 +28,24 @@ impl Message {
         let length = message.header("content-length").parse().unwrap_or(0);
         ensure!(
             stream.take(length).read_to_string(&mut message.body).await? as u64 == length,
-            "the body is cut"
+            "the body is shorter than its content-length"
         );
         Ok(message)
     }
 
-    /// A word of the first line: the second is a request's path, and an answer's status.
+    /// Returns a word of the first line. Index 1 is a request's path or a response's status.
     pub fn word(&self, index: usize) -> &str {
         self.head.split(' ').nth(index).unwrap_or_default()
     }
 
-    /// Empty when there is none.
+    /// Returns a header's value, or an empty string if the header is missing.
     pub fn header(&self, name: &str) -> &str {
         let mut headers = self.head.lines().filter_map(|line| line.split_once(':'));
         headers.find(|(known, _)| known.eq_ignore_ascii_case(name)).map_or("", |(_, value)| value.trim())
     }
 }
 
-/// One request of JSON, as hand-written code sends it; `line` is such as `POST /refunds`.
+/// Sends one JSON request without retries. `line` is the method and path, such as `POST /refunds`.
 pub async fn send(to: SocketAddr, line: &str, key: &str, body: &str) -> anyhow::Result<Message> {
     let mut stream = TcpStream::connect(to).await?;
     let head =
@@ -59,7 +59,7 @@ pub async fn answer(stream: &mut TcpStream, status: u16, headers: &str, body: &s
     Ok(stream.write_all(answer.as_bytes()).await?)
 }
 
-/// 200, and this piece again and again.
+/// Responds with 200 and repeats `piece` forever as the body.
 pub async fn never_end(stream: &mut TcpStream, piece: &[u8], pause: Duration) -> anyhow::Result<()> {
     stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
     loop {

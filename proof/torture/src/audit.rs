@@ -1,4 +1,4 @@
-//! The final audit: what the tables and the audit queue say, never what a process says about itself.
+//! The final audit. It relies only on the tables and the audit queue, never on what a process reports.
 
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -13,47 +13,47 @@ use tokio::time::{Instant, timeout};
 use crate::fleet::Mode;
 
 const ANSWER: Duration = Duration::from_secs(20);
-/// How long the whole audit queue may take.
+/// Time limit for reading the whole audit queue.
 const READING: Duration = Duration::from_mins(10);
 const ROWS_PER_INSERT: usize = 500;
 
-/// What a round came to. All but the first and the last three must be 0.
+/// The audit result of a round. [`Findings::is_clean`] lists the counts that must be 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Findings {
     /// Events whose transaction committed.
     pub committed: u64,
-    /// Commits that were acknowledged and are not in the database, and events without an effect.
+    /// Acknowledged commits that are missing from the database, plus events without an effect.
     pub lost: u64,
     /// Events with more than one effect.
     pub doubled: u64,
-    /// Copies beyond the first and beyond those that an attempt without a clear end, a sweep or a kill explains.
+    /// Duplicates that no unconfirmed attempt, expired lease or killed process explains.
     pub unexplained_duplicates: u64,
     /// Rows that never became SENT.
     pub unfinished: u64,
-    /// SENT rows of which the audit queue never saw a copy.
+    /// SENT rows whose message never reached the audit queue.
     pub sent_unseen: u64,
-    /// Copies of events that were never committed.
+    /// Messages of events that were never committed.
     pub phantoms: u64,
-    /// Copies that differ from their row.
+    /// Messages whose body differs from their outbox row.
     pub changed: u64,
     /// Markers without their effect.
     pub markers_alone: u64,
     /// Effects without their marker.
     pub effects_alone: u64,
-    /// Effects that say another user or another amount than the order.
+    /// Effects whose user or amount differs from the order.
     pub effects_changed: u64,
-    /// Deliveries that were put aside, and conflicts that were recorded.
+    /// Dead-lettered deliveries plus recorded conflicts.
     pub put_aside: u64,
-    /// Copies that reached the audit queue.
+    /// Messages that reached the audit queue.
     pub copies: u64,
-    /// Copies beyond the first.
+    /// All duplicates, explained or not.
     pub duplicates: u64,
     /// Attempts that did not end with a confirm.
     pub unclear_attempts: u64,
 }
 
 impl Findings {
-    /// Whether nothing was found that must not be.
+    /// Returns true if the audit found no violation.
     pub fn is_clean(&self) -> bool {
         let bad = [
             self.lost,
@@ -79,10 +79,13 @@ SELECT (SELECT COUNT(*) FROM acknowledged LEFT JOIN ledger USING (number) WHERE 
      + (SELECT COUNT(*) FROM ledger LEFT JOIN effect USING (number) WHERE effect.number IS NULL)";
 const DOUBLED: &str =
     "SELECT COUNT(*) FROM (SELECT number FROM effect GROUP BY number HAVING COUNT(*) > 1) AS twice";
-/// Each attempt that did not end with a confirm may have put a copy into the broker, and one attempt ended well. An attempt is
-/// a lease, which may be logged more than once: as swept and as fenced. One that was given back counts only when its
-/// message had left: nobody knows what became of it, or the broker refused it, which does not mean that no queue took it.
-/// An owner logs nothing of what it held when it died: with `?`, one further copy is explained where a repeat is marked as one.
+/// Counts messages beyond one per event and one per unconfirmed attempt.
+///
+/// Attempts are counted by lease token, because one attempt may be logged as both swept and fenced. A
+/// released attempt counts only if its message was sent: either the outcome is unknown, or the broker sent a
+/// nack, which does not prove that no queue received it. A crashed leader logs nothing for the rows that it
+/// held, so in exclusive mode (`?` is true) one more duplicate is allowed if a message has the
+/// `consign-repeat` header.
 const UNEXPLAINED: &str = "
 SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0) - (? AND seen.marked), 0)), 0)
 FROM (SELECT event_id, CAST(COUNT(*) AS SIGNED) AS copies, MAX(marked) AS marked FROM copy GROUP BY event_id) AS seen
@@ -116,7 +119,7 @@ const DUPLICATES: &str = "SELECT COUNT(*) - COUNT(DISTINCT event_id) FROM copy";
 const UNCLEAR: &str =
     "SELECT COUNT(DISTINCT event_id, lease_token) FROM consign_attempt WHERE outcome <> 'confirmed'";
 
-/// Reads the audit queue into the database and asks the questions. Nothing runs any more.
+/// Copies the audit queue into the database and runs the audit queries. All processes must have stopped.
 pub async fn audit(
     pool: &MySqlPool,
     broker_url: &str,
@@ -126,7 +129,7 @@ pub async fn audit(
 ) -> Result<Findings> {
     timeout(READING, read_queue(pool, broker_url, queue))
         .await
-        .context("the audit queue was not read in time")??;
+        .context("timed out reading the audit queue")??;
     for numbers in acknowledged.chunks(ROWS_PER_INSERT) {
         let mut insert = QueryBuilder::<MySql>::new("INSERT INTO acknowledged (number) ");
         insert.push_values(numbers, |mut row, &number| {
@@ -162,7 +165,7 @@ pub async fn ask(pool: &MySqlPool, mode: Mode) -> Result<Findings> {
     })
 }
 
-/// Writes every message of the queue to the table `copy`, up to an end mark published behind them.
+/// Publishes an end-of-queue message, and copies every message before it into the table `copy`.
 async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<()> {
     const PREFETCH: NonZeroU16 = NonZeroU16::new(2000).unwrap();
     const MARK: &str = "end-of-audit";
@@ -178,14 +181,18 @@ async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<(
         body: String::new().into(),
     };
     let verdict = publisher.publish(mark, Instant::now() + ANSWER).await;
-    ensure!(matches!(verdict, Verdict::Acked { .. }), "the end mark was not taken: {verdict:?}");
+    ensure!(
+        matches!(verdict, Verdict::Acked { .. }),
+        "the broker did not confirm the end-of-queue message: {verdict:?}"
+    );
     let mut consumer = connection.open_consumer(queue, ConsumeOptions::new(PREFETCH)).await?;
     let mut copies = Vec::new();
     loop {
-        let delivery = consumer.next().await.context("the audit queue delivers up to the end mark")?;
+        let delivery =
+            consumer.next().await.context("the audit consumer stopped before the end-of-queue message")?;
         let properties = delivery.properties?;
         let marked = properties.headers.get("consign-repeat").is_some();
-        let event_id = properties.message_id.context("a message has no id")?;
+        let event_id = properties.message_id.context("a message in the audit queue has no id")?;
         delivery.handle.ack()?;
         let at_end = event_id == MARK;
         if !at_end {
@@ -206,7 +213,7 @@ async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<(
     Ok(())
 }
 
-/// Takes the exchange and the queues away.
+/// Deletes the exchange and the queues of a round.
 pub async fn delete_topology(broker_url: &str, name: &str) -> Result<()> {
     let options: ConnectOptions = broker_url.parse()?;
     let connection = Connection::open(&options).await?;

@@ -1,8 +1,8 @@
-//! The faults, each under its name.
+//! The catalogue of faults.
 //!
-//! - [`process`]: relays and consumers die, at named points and anywhere, freeze and drain
-//! - [`server`]: MySQL and RabbitMQ die, restart, freeze, refuse
-//! - [`network`]: what happens between them
+//! - [`process`]: crashes, freezes and terminates relays and consumers
+//! - [`server`]: kills, restarts and freezes MySQL and RabbitMQ, or makes them reject writes
+//! - [`network`]: disturbs the connections between processes and servers
 
 mod network;
 mod process;
@@ -16,30 +16,30 @@ use crate::servers::{MYSQL, RABBITMQ};
 use crate::stage::Stage;
 use network::Trouble;
 
-/// A fault that can be done to a round.
+/// A fault that can be injected during a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// SIGKILL for one process.
     Kill(Role),
-    /// SIGKILL for processes drawn by lot, one soon after the other.
+    /// SIGKILL for random processes in quick succession.
     Storm,
-    /// A process ends at a failpoint.
+    /// A process aborts at the named failpoint.
     Point(&'static str),
-    /// SIGTERM; the process must drain and end with success.
+    /// SIGTERM. The process must shut down gracefully and exit with code 0.
     Terminate(Role),
     /// SIGSTOP for longer than a lease, then SIGCONT.
     Freeze(Role),
-    /// SIGKILL for a server, and a new start.
+    /// SIGKILL for a server, then a restart.
     KillServer(&'static str),
-    /// A clean stop of a server, and a new start.
+    /// A clean shutdown of a server, then a restart.
     RestartServer(&'static str),
     /// SIGSTOP for every process of a server, then SIGCONT.
     FreezeServer(&'static str),
-    /// The database ends every connection but its own.
+    /// The database closes all client connections.
     KillConnections,
-    /// The database refuses every write.
+    /// The database rejects all writes.
     ReadOnly,
-    /// Somebody else holds the locks of rows in flight.
+    /// Another transaction locks the rows that are being published.
     LockedRows,
     /// The broker raises its memory alarm.
     MemoryAlarm,
@@ -47,21 +47,21 @@ pub enum Fault {
     DiskAlarm,
     /// The broker closes every connection.
     CloseConnections,
-    /// SIGKILL for the node that leads the queue, and a new start.
+    /// SIGKILL for the node that leads the quorum queue, then a restart.
     KillLeader,
-    /// SIGSTOP for that node, then SIGCONT.
+    /// SIGSTOP for the node that leads the quorum queue, then SIGCONT.
     FreezeLeader,
-    /// No byte is free on the database's disk.
+    /// The database's disk fills up.
     FillDisk,
-    /// Something between processes and a server.
+    /// A network fault between processes and a server.
     Network(Trouble),
 }
 
-/// The servers that faults need.
+/// The server setup that a fault needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Place {
-    /// One database server, one broker.
+    /// One database server and one broker.
     Usual,
     /// A broker of three nodes.
     Cluster,
@@ -73,16 +73,16 @@ impl Place {
     pub const ALL: [Self; 3] = [Self::Usual, Self::Cluster, Self::SmallDisk];
 }
 
-/// What is to be known of a fault.
+/// A fault and its name.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
-    /// For `--only`, and in reports.
+    /// The name used by `--only` and in reports.
     pub name: &'static str,
     pub fault: Fault,
 }
 
-/// The faults of the short version: every failpoint, and the death of each process and server. An owner ends in each way once,
-/// since every takeover waits for a lease.
+/// Returns the faults of `--short`: every failpoint, and a kill of each process and server. Exclusive mode
+/// gets one crash, one shutdown and one freeze, because every takeover waits for a lease.
 pub fn short(mode: Mode) -> Vec<Entry> {
     let is_short = |entry: &&Entry| match mode {
         Mode::Competing => matches!(entry.fault, Fault::Point(_) | Fault::Kill(_) | Fault::KillServer(_)),
@@ -104,7 +104,6 @@ const fn point(name: &'static str) -> Entry {
     Entry { name, fault: Fault::Point(name) }
 }
 
-/// Every fault there is.
 pub const FAULTS: &[Entry] = &[
     point("claim.before_begin"),
     point("claim.after_select"),
@@ -158,7 +157,6 @@ pub const FAULTS: &[Entry] = &[
 ];
 
 impl Fault {
-    /// Where it can be done.
     pub fn place(self) -> Place {
         match self {
             Self::KillLeader | Self::FreezeLeader => Place::Cluster,
@@ -167,7 +165,7 @@ impl Fault {
         }
     }
 
-    /// Does it and heals it; what was committed meanwhile need not have recovered.
+    /// Injects the fault and then removes it. Does not wait for the system to catch up.
     pub async fn strike(self, stage: &mut Stage) -> Result<()> {
         match self {
             Self::Kill(role) => process::kill(stage, role).await,

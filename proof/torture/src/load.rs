@@ -1,7 +1,7 @@
-//! The producers: business rows, outbox rows and a ledger of what was committed, in one transaction each.
+//! The producers. Each transaction writes business rows, outbox rows and a ledger of committed events.
 //!
-//! Some transactions are rolled back: their events must never be seen. After an error nobody knows whether COMMIT was
-//! applied, so the ledger is asked, as a producer with ids of its own would do.
+//! Some transactions are rolled back on purpose, and their events must never be delivered. After an error,
+//! the outcome of COMMIT is unknown, so the producer looks it up in the ledger.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,15 +18,14 @@ use tokio::time::{Instant, sleep};
 use crate::random::Random;
 
 const WRITERS: usize = 4;
-/// Events of one transaction at most.
+/// Maximum number of events per transaction.
 const EVENTS_MAX: u64 = 20;
-/// One in so many transactions is rolled back.
 const ROLLED_BACK_ONE_IN: u64 = 40;
 const PAUSE: Duration = Duration::from_millis(50);
-/// A grant is spread over its time in so many parts.
+/// Number of steps in which a grant is released.
 const SLICES: u32 = 20;
 
-/// The producers, which write as many events as they are granted.
+/// The producer tasks, which write only as many events as [`Load::grant`] allows.
 pub struct Load {
     shared: Arc<Shared>,
     tasks: JoinSet<()>,
@@ -39,7 +38,7 @@ struct Shared {
     granted: AtomicU64,
     rolled_back: AtomicU64,
     unknown: AtomicU64,
-    /// Numbers whose commit is certain.
+    /// Event numbers that are known to be committed.
     committed: Mutex<Vec<u64>>,
 }
 
@@ -61,7 +60,7 @@ impl Load {
         Self { shared, tasks }
     }
 
-    /// Lets the producers write `events` more, spread over `time`; returns at once.
+    /// Lets the producers write `events` more events, spread over `time`. Returns immediately.
     pub fn grant(&mut self, events: u64, time: Duration) {
         self.shared.granted.fetch_add(events, Ordering::SeqCst);
         let shared = Arc::clone(&self.shared);
@@ -69,44 +68,42 @@ impl Load {
             let slices = u64::from(SLICES);
             for slice in 0..slices {
                 let share = events * (slice + 1) / slices - events * slice / slices;
-                shared.permits.add_permits(usize::try_from(share).expect("a share of one grant"));
+                shared.permits.add_permits(usize::try_from(share).expect("a slice of a grant fits in usize"));
                 sleep(time / SLICES).await;
             }
         });
     }
 
-    /// How many events were granted so far.
     pub fn granted(&self) -> u64 {
         self.shared.granted.load(Ordering::SeqCst)
     }
 
-    /// Numbers below this one were given to transactions so far.
+    /// Returns the lowest event number that no transaction has used yet.
     pub fn next_number(&self) -> u64 {
         self.shared.next.load(Ordering::SeqCst)
     }
 
-    /// How many events were committed so far.
     pub fn committed(&self) -> u64 {
         self.shared.committed().len() as u64
     }
 
-    /// Events of transactions that were rolled back on purpose.
+    /// Returns the number of events that were rolled back on purpose.
     pub fn rolled_back(&self) -> u64 {
         self.shared.rolled_back.load(Ordering::SeqCst)
     }
 
-    /// Transactions whose end was unknown until the ledger told.
+    /// Returns the number of commits whose outcome had to be looked up in the ledger.
     pub fn unknown(&self) -> u64 {
         self.shared.unknown.load(Ordering::SeqCst)
     }
 
-    /// Waits until everything granted is committed, and gives the numbers.
+    /// Waits until all granted events are committed, and returns their numbers.
     pub async fn finish(&mut self, deadline: Duration) -> Result<Vec<u64>> {
         let end = Instant::now() + deadline;
         while self.committed() < self.granted() {
             anyhow::ensure!(
                 Instant::now() < end,
-                "the producers are not through after {deadline:?}: {} of {} events",
+                "the producers did not finish within {deadline:?}: {} of {} events are committed",
                 self.committed(),
                 self.granted()
             );
@@ -136,7 +133,7 @@ impl Shared {
             }
             if random.below(ROLLED_BACK_ONE_IN) == 0 {
                 let numbers = self.numbers(events);
-                // An error rolls back as well.
+                // An error also rolls the transaction back.
                 if self.insert(numbers, false).await.is_ok() {
                     self.rolled_back.fetch_add(events, Ordering::SeqCst);
                 }
@@ -152,7 +149,7 @@ impl Shared {
         first..first + count
     }
 
-    /// Returns when the events are certainly committed.
+    /// Retries until the events are known to be committed.
     async fn commit(&self, numbers: Range<u64>) {
         while self.insert(numbers.clone(), true).await.is_err() {
             self.unknown.fetch_add(1, Ordering::SeqCst);
@@ -196,7 +193,6 @@ impl Shared {
     }
 }
 
-/// The id of an event.
 pub fn event_id(number: u64) -> String {
     format!("e-{number:09}")
 }

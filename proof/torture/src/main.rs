@@ -1,11 +1,12 @@
-//! Torture on real servers: processes and servers are killed while producers write, and then the tables are audited.
+//! Fault injection on real servers: kills processes and servers while producers write, then audits the
+//! tables.
 //!
-//! - [`round`]: one round; [`fault`]: what strikes; [`stage`]: where it takes place
-//! - [`place`]: the servers, and what this machine cannot have
-//! - [`load`]: the producers; [`fleet`]: relays and consumers; [`servers`]: power over the servers
-//! - [`audit`]: lost, doubled, unexplained; [`random`]: choices from a seed
+//! - [`round`]: runs one round; [`fault`]: the faults; [`stage`]: the database, queues and proxies of a round
+//! - [`place`]: the server setups; [`servers`]: starts and kills servers
+//! - [`load`]: the producers; [`fleet`]: the relay and consumer processes
+//! - [`audit`]: counts lost and duplicated events; [`random`]: seeded random choices
 //!
-//! Started by `cargo xtask torture`, which builds the program with its failpoints.
+//! Run it with `cargo xtask torture`, which builds `consign` with failpoints.
 
 mod audit;
 mod fault;
@@ -32,40 +33,40 @@ use place::{Impossible, Ready};
 use random::Random;
 use round::{Plan, Report};
 
-/// All faults strike once for so many events.
+/// Each fault is injected once per this many events.
 const EVENTS_PER_PASS: u64 = 50_000;
 
-/// Breaks real servers and real processes, and audits what is left.
+/// Inject faults into real servers and processes, then check that no event was lost or applied twice.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// The program under torture, built with the feature `failpoints`.
+    /// Path of the `consign` binary to test, built with the `failpoints` feature.
     #[arg(long)]
     consign: PathBuf,
-    /// The task runner, which starts and kills servers.
+    /// Path of the `xtask` binary, which starts and kills the servers.
     #[arg(long, env = "CONSIGN_XTASK")]
     xtask: PathBuf,
-    /// Where the servers live. One torture at a time breaks them.
+    /// Data directory of the servers. Only one torture run can use it at a time.
     #[arg(long, env = "CONSIGN_SERVICES_DIR")]
     services: PathBuf,
-    /// How many rounds.
+    /// Number of rounds.
     #[arg(long, default_value_t = 1)]
     rounds: u64,
-    /// Events of each round in each mode, at least 1000.
+    /// Number of events per round and mode, at least 1000.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1000..))]
     events: u64,
-    /// Only these faults.
+    /// Inject only this fault. May be repeated.
     #[arg(long)]
     only: Vec<String>,
-    /// Only this mode of the relays.
+    /// Run only this relay mode.
     #[arg(long, value_enum, default_values = ["competing", "exclusive"])]
     mode: Vec<Mode>,
-    /// The short version: every failpoint, and the death of each process and server.
+    /// Inject only the failpoints and a kill of each process and server.
     #[arg(long, conflicts_with = "only")]
     short: bool,
-    /// The seed of the first round; the next one adds 1.
+    /// Seed of the first round. Each further round adds 1.
     #[arg(long)]
     seed: Option<u64>,
-    /// One line of JSON on stdout.
+    /// Print the result as a single line of JSON.
     #[arg(long)]
     json: bool,
 }
@@ -84,11 +85,13 @@ async fn main() -> ExitCode {
 }
 
 async fn run(arguments: &Arguments) -> Result<bool> {
-    let _alone = alone(&arguments.services)?;
+    let _alone = lock_servers(&arguments.services)?;
     let faults = chosen(&arguments.only)?;
     let seed = match arguments.seed {
         Some(seed) => seed,
-        None => u64::from(getrandom::u32().map_err(|error| anyhow::anyhow!("no random bytes: {error}"))?),
+        None => u64::from(
+            getrandom::u32().map_err(|error| anyhow::anyhow!("cannot generate a random seed: {error}"))?,
+        ),
     };
     let mut outcome = Outcome::default();
     for round in 0..arguments.rounds {
@@ -100,30 +103,30 @@ async fn run(arguments: &Arguments) -> Result<bool> {
             let plans: Vec<Plan> = plans.collect();
             let Some(plan) = plans.first() else { continue };
             match Ready::prepare(place, &arguments.xtask).await? {
-                Ok(ready) => outcome.reports.extend(visit(ready, &arguments.consign, &plans).await?),
+                Ok(ready) => outcome.reports.extend(run_plans(ready, &arguments.consign, &plans).await?),
                 Err(Impossible(why)) => {
-                    eprintln!("torture: not possible here: {why}");
+                    eprintln!("torture: skipping faults that this machine does not support: {why}");
                     let faults: Vec<&str> = plan.faults.iter().map(|entry| entry.name).collect();
                     outcome.impossible.insert(faults.join(" "), why);
                 }
             }
         }
     }
-    outcome.tell(arguments.json);
+    outcome.print(arguments.json);
     Ok(outcome.passed())
 }
 
-/// Holds the servers of `folder` until the file is dropped: a second torture would take this one's faults for failures, and
-/// end its servers.
-fn alone(folder: &Path) -> Result<File> {
-    std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+/// Locks the servers in `folder` until the file is dropped. A second run would mistake this run's faults for
+/// failures and stop its servers.
+fn lock_servers(folder: &Path) -> Result<File> {
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let path = folder.join("torture.lock");
-    let file = File::create(&path).with_context(|| format!("cannot make {}", path.display()))?;
+    let file = File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => bail!(
-            "another torture breaks the servers in {} just now: wait for its end, or name another folder in \
-             CONSIGN_SERVICES_DIR and another CONSIGN_SERVICES_PORT_BASE",
+            "another torture run is using the servers in {}: wait for it to finish, or set a different \
+             CONSIGN_SERVICES_DIR and CONSIGN_SERVICES_PORT_BASE",
             folder.display()
         ),
         Err(TryLockError::Error(error)) => {
@@ -132,12 +135,12 @@ fn alone(folder: &Path) -> Result<File> {
     }
 }
 
-/// The part of a round that takes place there.
+/// Plans the part of a round that uses this setup and mode. Returns `None` if it has no faults.
 fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Place, Mode), seed: u64) -> Option<Plan> {
     let faults = if arguments.short { &fault::short(mode) } else { faults };
     let here = |place: Place| faults.iter().filter(move |entry| entry.fault.place() == place).copied();
     let mut random = Random::new(seed);
-    // All in one order, then all in another one.
+    // Each pass injects all faults in a new random order.
     let passes = if arguments.only.is_empty() { arguments.events.div_ceil(EVENTS_PER_PASS) } else { 1 };
     let mut chosen = Vec::new();
     for _ in 0..passes {
@@ -148,7 +151,7 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Place, Mode), s
     if chosen.is_empty() {
         return None;
     }
-    // The places other than the usual one have a tenth of the events each.
+    // The cluster and small-disk setups each get a tenth of the events.
     let others = Place::ALL.iter().filter(|&&other| other != Place::Usual && here(other).next().is_some());
     let (others, usual) = (others.count() as u64, here(Place::Usual).next().is_some());
     let events = match place {
@@ -161,8 +164,8 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Place, Mode), s
     Some(Plan { events, faults: chosen, place, mode, together, seed })
 }
 
-/// The parts of a round in one place, which is left as it was found.
-async fn visit(ready: Ready, program: &Path, plans: &[Plan]) -> Result<Vec<Report>> {
+/// Runs the plans on one setup, then restores its servers.
+async fn run_plans(ready: Ready, program: &Path, plans: &[Plan]) -> Result<Vec<Report>> {
     let parts = async {
         let mut reports = Vec::new();
         for plan in plans {
@@ -181,7 +184,7 @@ async fn visit(ready: Ready, program: &Path, plans: &[Plan]) -> Result<Vec<Repor
     outcome
 }
 
-/// The faults that `--only` names, or all.
+/// Returns the faults named by `--only`, or all faults.
 fn chosen(only: &[String]) -> Result<Vec<Entry>> {
     if only.is_empty() {
         return Ok(FAULTS.to_vec());
@@ -190,28 +193,27 @@ fn chosen(only: &[String]) -> Result<Vec<Entry>> {
     for wanted in only {
         let Some(entry) = FAULTS.iter().find(|entry| entry.name == wanted) else {
             let known: Vec<_> = FAULTS.iter().map(|entry| entry.name).collect();
-            bail!("no fault is called `{wanted}`; known are: {}", known.join(" "));
+            bail!("unknown fault `{wanted}`; use one of: {}", known.join(" "));
         };
         chosen.push(*entry);
     }
     Ok(chosen)
 }
 
-/// What a run came to.
 #[derive(Debug, Default)]
 struct Outcome {
     reports: Vec<Report>,
-    /// Places that this machine cannot have, and why.
+    /// Faults that this machine does not support, with the reason.
     impossible: BTreeMap<String, String>,
 }
 
 impl Outcome {
-    /// Whether something was tortured, and nothing was found. Where no place is possible, nothing is proved.
+    /// Returns true if at least one round ran and all rounds were clean.
     fn passed(&self) -> bool {
         !self.reports.is_empty() && self.reports.iter().all(Report::is_clean)
     }
 
-    fn tell(&self, one_line: bool) {
+    fn print(&self, one_line: bool) {
         let sum = |count: fn(&Report) -> u64| self.reports.iter().map(count).sum::<u64>();
         let document = json!({
             "events": sum(|report| report.findings.committed),
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_tortured_and_a_process_that_ended_by_itself_are_failures() {
+    fn a_run_fails_without_rounds_or_with_an_unexpected_exit() {
         let report = |exits: &[&str]| Report {
             seed: 1,
             place: Place::Usual,
@@ -268,19 +270,19 @@ mod tests {
     }
 
     #[test]
-    fn second_torture_of_the_same_servers_is_refused_until_the_first_one_is_over() {
+    fn a_second_run_on_the_same_servers_is_rejected_until_the_first_ends() {
         let folder = tempfile::tempdir().unwrap();
 
-        let first = alone(folder.path()).unwrap();
-        let error = alone(folder.path()).unwrap_err().to_string();
+        let first = lock_servers(folder.path()).unwrap();
+        let error = lock_servers(folder.path()).unwrap_err().to_string();
 
         assert!(error.contains("another torture"), "{error}");
         drop(first);
-        alone(folder.path()).unwrap();
+        lock_servers(folder.path()).unwrap();
     }
 
     #[test]
-    fn unknown_fault_is_refused_with_the_known_ones() {
+    fn an_unknown_fault_is_rejected_with_the_list_of_faults() {
         let error = chosen(&["earthquake".into()]).unwrap_err().to_string();
 
         assert!(error.contains("`earthquake`") && error.contains("kill-relay"), "{error}");

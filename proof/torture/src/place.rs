@@ -1,4 +1,4 @@
-//! Setting up the servers that the faults of a round need.
+//! Starts the servers that a round's faults need.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -11,20 +11,20 @@ use crate::fault::Place;
 use crate::servers::{CLUSTER, MYSQL, RABBITMQ, Servers};
 use crate::stage::Scenery;
 
-/// A place that is ready, until [`Ready::leave`].
+/// A running server setup. Call [`Ready::leave`] to stop it.
 pub struct Ready {
     pub scenery: Scenery,
-    /// Whose servers to put back.
+    /// The servers to restore afterwards.
     servers: Vec<Arc<Servers>>,
     disk: Option<SmallDisk>,
 }
 
-/// Why there is no such place here.
+/// The reason why this machine does not support a setup.
 #[derive(Debug)]
 pub struct Impossible(pub String);
 
 impl Ready {
-    /// Brings its servers up; or tells why this machine cannot have the place.
+    /// Starts the servers, or returns why this machine does not support the setup.
     pub async fn prepare(place: Place, runner: &Path) -> Result<Result<Self, Impossible>> {
         let raise =
             async |names: &[&'static str]| Servers::raise(runner.to_owned(), names).await.map(Arc::new);
@@ -37,7 +37,8 @@ impl Ready {
             Place::Cluster => {
                 let names: Vec<&'static str> = [MYSQL].into_iter().chain(CLUSTER).collect();
                 let servers = raise(&names).await?;
-                // A leader that is killed takes the connections to one node with it, not both.
+                // Connect to two different nodes, so that killing the leader cannot break both sets of
+                // connections.
                 let nodes = [CLUSTER[1], CLUSTER[2]];
                 (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
             }
@@ -60,7 +61,7 @@ impl Ready {
         Ok(Ok(Self { scenery, servers, disk }))
     }
 
-    /// Ends the servers that were started for it.
+    /// Stops the servers that `prepare` started.
     pub async fn leave(self) -> Result<()> {
         for servers in &self.servers {
             servers.put_back().await?;
@@ -70,7 +71,7 @@ impl Ready {
     }
 }
 
-/// A file system in memory that a database fits on, and not much more.
+/// A tmpfs that is barely large enough for a database.
 struct SmallDisk {
     folder: TempDir,
 }
@@ -80,7 +81,7 @@ impl SmallDisk {
         let folder = tempfile::tempdir()?;
         let path = folder.path().display().to_string();
         call("mount", &["-t", "tmpfs", "-o", "size=800m,mode=755", "consign-torture", &path])
-            .context("a small file system cannot be mounted, which needs root")?;
+            .context("cannot mount a tmpfs for the disk-full fault (this needs root)")?;
         Ok(Self { folder })
     }
 
@@ -91,7 +92,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily: the server has ended, and the kernel may not have let go of its last file.
+        // Unmount lazily: the server has exited, but the kernel may still hold one of its files.
         if let Err(error) = call("umount", &["--lazy", &self.path().display().to_string()]) {
             eprintln!("torture: {error:#}");
         }

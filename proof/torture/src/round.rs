@@ -1,4 +1,4 @@
-//! One round: producers write, faults strike one after another, everything recovers, the audit asks.
+//! Runs one round: injects faults while producers write, waits for recovery, and audits the result.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,34 +14,33 @@ use crate::fleet::Mode;
 use crate::random::Random;
 use crate::stage::{Scenery, Stage};
 
-/// Everything committed must be there by then.
+/// Time limit for the producers to commit all events.
 const FINISH_LIMIT: Duration = Duration::from_mins(5);
 
-/// What a round is made of.
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub events: u64,
-    /// In the order in which they strike.
+    /// The faults, in injection order.
     pub faults: Vec<Entry>,
     pub place: Place,
     pub mode: Mode,
-    /// Faults strike one after another; after so many of them everything must have recovered.
+    /// Number of faults to inject between checks for full recovery.
     pub together: usize,
     pub seed: u64,
 }
 
-/// What a round came to.
+/// The result of a round.
 #[derive(Debug, Serialize)]
 pub struct Report {
     pub seed: u64,
     pub place: Place,
     pub mode: Mode,
     pub kills: u64,
-    /// How often each fault struck.
+    /// Number of injections per fault.
     pub faults: BTreeMap<&'static str, u64>,
-    /// The longest time from the end of each fault to everything sent and applied, in seconds.
+    /// Per fault, the longest time from its end until all events were sent and applied.
     pub recovery_seconds: BTreeMap<&'static str, f64>,
-    /// Processes that ended by themselves, and how: no fault asks for that, so that each is a failure.
+    /// Exit statuses of processes that exited unexpectedly. Each one fails the round.
     pub exits: Vec<String>,
     pub rolled_back: u64,
     pub unknown_commits: u64,
@@ -51,25 +50,24 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether the audit found nothing, and every process lived until it was killed or asked to end.
+    /// Returns true if the audit found no violation and no process exited unexpectedly.
     pub fn is_clean(&self) -> bool {
         self.findings.is_clean() && self.exits.is_empty()
     }
 }
 
-/// Runs one round to its audit.
 pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Report> {
     let started = Instant::now();
     let (events, seed) = (plan.events, plan.seed);
     let mut stage = Stage::set(scenery, program, plan.mode, events, Random::new(seed)).await?;
     eprintln!(
-        "torture: {:?}, {:?}, seed {seed}, {events} events, {} faults",
+        "torture: setup {:?}, mode {:?}, seed {seed}, {events} events, faults: {}",
         plan.place,
         plan.mode,
         plan.faults.len()
     );
-    let torment = torment(&mut stage, plan).await;
-    let (faults, recovery_seconds) = match torment {
+    let inject_faults = inject_faults(&mut stage, plan).await;
+    let (faults, recovery_seconds) = match inject_faults {
         Ok(done) => done,
         Err(error) => return Err(abandon(stage, error)),
     };
@@ -94,34 +92,34 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
         seconds,
         findings,
     };
-    // A run of many rounds takes an hour: what a part came to is told at its end, not at the end of all.
+    // A full run takes an hour, so print each result as soon as it is known.
     eprintln!("torture: audit {}", serde_json::to_string(&report)?);
     if report.is_clean() {
         stage.drop_database().await?;
         audit::delete_topology(&stage.broker_url, &stage.name).await?;
     } else {
-        eprintln!("torture: database {} is kept", stage.name);
-        eprintln!("torture: logs are kept in {}", stage.keep_folder().display());
+        eprintln!("torture: database {} was kept for inspection", stage.name);
+        eprintln!("torture: logs were kept in {}", stage.keep_folder().display());
     }
     Ok(report)
 }
 
-type Struck = (BTreeMap<&'static str, u64>, BTreeMap<&'static str, f64>);
+type Injected = (BTreeMap<&'static str, u64>, BTreeMap<&'static str, f64>);
 
-/// Lets the faults strike, while producers write.
-async fn torment(stage: &mut Stage, plan: &Plan) -> Result<Struck> {
-    let (mut struck, mut recovery) = Struck::default();
-    let strikes = plan.faults.len() as u64;
+/// Injects the planned faults while the producers write.
+async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
+    let (mut injected, mut recovery) = Injected::default();
+    let total = plan.faults.len() as u64;
     for (index, entry) in plan.faults.iter().enumerate() {
-        // Half is left for what failpoints take until they are reached, and for the end.
-        let share = stage.spare() / (2 * (strikes - index as u64));
+        // Keep half of the events in reserve, for reaching failpoints and for the end of the round.
+        let share = stage.spare() / (2 * (total - index as u64));
         stage.load.grant(share, spread(share));
         sleep(Duration::from_millis(stage.random.between(50, 300))).await;
         let began = Instant::now();
         entry.fault.strike(stage).await.with_context(|| format!("{} (seed {})", entry.name, plan.seed))?;
         let lasted = began.elapsed().as_secs_f64();
-        *struck.entry(entry.name).or_default() += 1;
-        eprint!("torture: {}/{strikes} {} lasted {lasted:.1} s", index + 1, entry.name);
+        *injected.entry(entry.name).or_default() += 1;
+        eprint!("torture: {}/{total} {} lasted {lasted:.1} s", index + 1, entry.name);
         if (index + 1) % plan.together == 0 {
             let seconds = stage.recovered().await.with_context(|| format!("after {}", entry.name))?;
             let longest = recovery.entry(entry.name).or_insert(seconds);
@@ -134,16 +132,16 @@ async fn torment(stage: &mut Stage, plan: &Plan) -> Result<Struck> {
     }
     let rest = stage.spare();
     stage.load.grant(rest, spread(rest));
-    Ok((struck, recovery))
+    Ok((injected, recovery))
 }
 
-/// Over how long a share of the events is spread.
+/// Returns the time over which to write this many events.
 fn spread(events: u64) -> Duration {
     const EVENTS_PER_SECOND: u64 = 400;
     Duration::from_millis(events * 1000 / EVENTS_PER_SECOND)
 }
 
-/// Waits until all is done, stops everything and asks.
+/// Waits until all events are processed, stops the processes and runs the audit.
 async fn conclude(stage: &mut Stage) -> Result<Findings> {
     let acknowledged = stage.load.finish(FINISH_LIMIT).await?;
     stage.recovered().await?;
@@ -152,9 +150,9 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
     audit::audit(&stage.pool, &stage.broker_url, &queue, stage.mode, &acknowledged).await
 }
 
-/// Keeps what a failed round left, to be looked at.
+/// Keeps the database and logs of a failed round for inspection.
 fn abandon(stage: Stage, error: anyhow::Error) -> anyhow::Error {
     let name = stage.name.clone();
     let folder = stage.keep_folder();
-    error.context(format!("database {name} and logs in {} are kept", folder.display()))
+    error.context(format!("database {name} and the logs in {} were kept for inspection", folder.display()))
 }

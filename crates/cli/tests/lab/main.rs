@@ -119,7 +119,7 @@ fn the_document_has_the_promised_shape() {
 #[test]
 fn the_report_is_one_page_that_needs_nothing_else_in_either_language() {
     let folder = tempfile::tempdir().unwrap();
-    for (language, code, dies) in [("en", "en", "dies"), ("zh", "zh-CN", "进程死亡")] {
+    for (language, code, dies) in [("en", "en", "crashes"), ("zh", "zh-CN", "进程崩溃")] {
         let file = folder.path().join(format!("{language}.html"));
         let path = file.to_str().unwrap();
 

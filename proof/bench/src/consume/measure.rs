@@ -1,4 +1,4 @@
-//! The measurements: the same kind of traffic, consumed in one way after another.
+//! Consumes the same kind of traffic with each consumer configuration in turn.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,26 +36,26 @@ use super::scratch::{ACCOUNT_COUNT, AWARD, NAME, Scratch};
 use crate::queue::wait_until_ready;
 
 const ROUNDS: u32 = 3;
-/// Points of one award.
+/// Points awarded per order.
 const AMOUNT: i64 = 5;
-/// Nothing in the bench takes longer.
+/// Time limit for draining the queue.
 const DEADLINE: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
 pub struct Figures {
-    /// One transaction per delivery on one connection, per round; every ratio is taken to it.
+    /// Deliveries per second with one transaction each on one connection: the baseline of the ratios.
     pub single: Vec<f64>,
-    /// A declared consumer in batches.
+    /// Deliveries per second of a declared consumer with batching.
     pub batched: Vec<f64>,
-    /// The same, some deliveries being repeats.
+    /// Like `batched`, with duplicates among the deliveries.
     pub repeats: Vec<f64>,
-    /// The same repeats with the configured filter; none when the config has no filter.
+    /// Like `repeats`, with the configured filter. Empty if the config has no filter.
     pub filtered: Vec<f64>,
-    /// A handler in Rust, in batches on several connections.
+    /// Deliveries per second of a Rust handler with batching.
     pub handler: Vec<f64>,
-    /// Operations that were sent.
+    /// Number of distinct operations published.
     pub expected: u64,
-    /// What the tables held at the end of each run, added up.
+    /// Number of awards found in the database, summed over all runs.
     pub found: u64,
     /// Operations without a marker or an award.
     pub lost: u64,
@@ -63,9 +63,8 @@ pub struct Figures {
     pub doubled: u64,
 }
 
-/// How one run consumes.
 #[derive(Clone, Copy, Debug)]
-struct Way {
+struct Batching {
     workers: usize,
     batch: usize,
     prefetch: u16,
@@ -78,50 +77,52 @@ pub async fn consume(config: &Config, scratch: &Scratch, arguments: &Arguments) 
     let (workers, batch) = (usize::from(arguments.workers), usize::from(arguments.batch));
     // Enough for every open transaction and for the batch that follows it.
     let prefetch = u16::try_from(2 * batch * workers).unwrap_or(u16::MAX);
-    let batched = Way { workers, batch, prefetch };
-    let single = Way { workers: 1, batch: 1, prefetch };
+    let batched = Batching { workers, batch, prefetch };
+    let single = Batching { workers: 1, batch: 1, prefetch };
     let per_round = arguments.messages / ROUNDS;
-    // Enough to measure, few enough to wait for.
+    // Use fewer deliveries for the slow configurations.
     let (few, some) = ((per_round / 10).max(500), (per_round / 4).max(500));
     for round in 1..=ROUNDS {
-        eprintln!("bench: round {round} of {ROUNDS}: {few} deliveries, a transaction each");
+        eprintln!("bench: round {round} of {ROUNDS}: {few} deliveries, one transaction each");
         let speed = run(scratch, &declared("bench")?, &plain, single, (few, 0.0), &mut figures).await?;
         figures.single.push(speed);
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches");
         let speed =
             run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
         figures.batched.push(speed);
-        eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with repeats");
+        eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with duplicates");
         let speed =
             run(scratch, &declared("bench")?, &plain, batched, (per_round, arguments.repeats), &mut figures)
                 .await?;
         figures.repeats.push(speed);
         if let Some(filter) = &filter {
             eprintln!(
-                "bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with repeats and the filter"
+                "bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with duplicates and \
+                 the filter"
             );
-            // The tables start anew in every run, and the filter with them: it knows nothing of this consumer.
+            // Each run starts with empty tables. A new consumer name gives it an empty filter too.
             let consumer = declared(&format!("bench-{}-{round}", std::process::id()))?;
             let speed =
                 run(scratch, &consumer, filter, batched, (per_round, arguments.repeats), &mut figures)
                     .await?;
             figures.filtered.push(speed);
         }
-        eprintln!("bench: round {round} of {ROUNDS}: {some} deliveries in batches of a Rust handler");
+        eprintln!("bench: round {round} of {ROUNDS}: {some} deliveries in batches, with a Rust handler");
         let inbox = Inbox::new(scratch.inbox()?);
         let speed =
-            run(scratch, &Arc::new(handled(&inbox)), &plain, batched, (some, 0.0), &mut figures).await?;
+            run(scratch, &Arc::new(rust_consumer(&inbox)), &plain, batched, (some, 0.0), &mut figures)
+                .await?;
         figures.handler.push(speed);
     }
     Ok(figures)
 }
 
-/// Publishes, consumes, and audits the tables; deliveries per second.
+/// Publishes and consumes the deliveries, audits the tables, and returns deliveries per second.
 async fn run<C>(
     scratch: &Scratch,
     consumer: &Arc<C>,
     filter: &Arc<AnyFilter>,
-    way: Way,
+    batching: Batching,
     (deliveries, repeats): (u32, f64),
     figures: &mut Figures,
 ) -> anyhow::Result<f64>
@@ -130,7 +131,7 @@ where
 {
     scratch.reset().await?;
     let operations = publish(scratch, deliveries, repeats).await?;
-    let elapsed = drain(scratch, consumer, filter, way, u64::from(deliveries)).await?;
+    let elapsed = drain(scratch, consumer, filter, batching, u64::from(deliveries)).await?;
     let found = scratch.effects(AMOUNT).await?;
     figures.expected += operations;
     figures.found += found.awards;
@@ -139,7 +140,8 @@ where
     Ok(f64::from(deliveries) / elapsed.as_secs_f64())
 }
 
-/// Puts deliveries into the queue, of which a share repeats earlier ones; how many are distinct.
+/// Publishes `deliveries` messages, of which the fraction `repeats` are duplicates. Returns the distinct
+/// count.
 async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Result<u64> {
     const IN_FLIGHT: usize = 256;
     let clock = ProcessClock::start();
@@ -152,7 +154,7 @@ async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Re
             owed += repeats;
             if owed >= 1.0 && distinct > 0 {
                 owed -= 1.0;
-                // An order from a while ago, as a redelivery would bring it.
+                // Duplicate a recent order, as a redelivery would.
                 return distinct.saturating_sub(1 + number % 1000);
             }
             distinct += 1;
@@ -166,7 +168,10 @@ async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Re
     });
     let mut outcomes = outcomes.buffer_unordered(IN_FLIGHT);
     while let Some(outcome) = outcomes.next().await {
-        ensure!(matches!(outcome, Outcome::Confirmed(_)), "a publish of the bench came to {outcome:?}");
+        ensure!(
+            matches!(outcome, Outcome::Confirmed(_)),
+            "the broker did not confirm a message: {outcome:?}"
+        );
     }
     Ok(u64::from(distinct))
 }
@@ -187,7 +192,7 @@ fn paid(order: u32) -> Event {
     }
 }
 
-/// Counts what came to an end.
+/// Counts processed deliveries and signals when `wanted` is reached.
 #[derive(Debug)]
 struct Counter {
     processed: AtomicU64,
@@ -203,12 +208,12 @@ impl Observe for Counter {
     }
 }
 
-/// Consumes until every delivery came to an end.
+/// Consumes all deliveries and returns the elapsed time.
 async fn drain<C>(
     scratch: &Scratch,
     consumer: &Arc<C>,
     filter: &Arc<AnyFilter>,
-    way: Way,
+    batching: Batching,
     deliveries: u64,
 ) -> anyhow::Result<Duration>
 where
@@ -223,29 +228,29 @@ where
         dead_letters: Arc::new(DeadLetters::Table),
         filter: Arc::clone(filter),
         observer,
-        settings: settings(way),
+        settings: settings(batching),
         clock: ProcessClock::start(),
     };
-    let source = scratch.queue.source(way.prefetch)?;
+    let source = scratch.queue.source(batching.prefetch)?;
     let (trigger, asked) = shutdown();
     let started = Instant::now();
     let running = tokio::spawn(runtime.run(source, asked));
     if tokio::time::timeout(DEADLINE, counter.complete.notified()).await.is_err() {
         bail!(
-            "{} of {deliveries} deliveries were processed within {DEADLINE:?}",
+            "only {} of {deliveries} deliveries were processed within {DEADLINE:?}",
             counter.processed.load(Ordering::Relaxed)
         );
     }
     let elapsed = started.elapsed();
     trigger.request();
-    running.await.context("the consumer broke an invariant")?;
+    running.await.context("the consumer task panicked")?;
     Ok(elapsed)
 }
 
-fn settings(way: Way) -> ConsumerSettings {
+fn settings(batching: Batching) -> ConsumerSettings {
     ConsumerSettings {
-        workers: way.workers,
-        batch: way.batch,
+        workers: batching.workers,
+        batch: batching.batch,
         batch_bytes: 4 << 20,
         linger: Duration::from_millis(5),
         attempts_max: 5,
@@ -273,7 +278,9 @@ fn declared(name: &str) -> anyhow::Result<Arc<DeclaredConsumer>> {
     let statement = Statement::parse(AWARD, bindings.known_names(), ExpectRows::Exactly(1))?;
     let key = KeyTemplate::parse("order:{order_id}:paid")?;
     let consumer = DeclaredConsumer::new(name, key, bindings, comparison, vec![statement]);
-    consumer.map(Arc::new).map_err(|problems| anyhow::anyhow!("the bench's consumer: {problems:?}"))
+    consumer
+        .map(Arc::new)
+        .map_err(|problems| anyhow::anyhow!("the benchmark's consumer is invalid: {problems:?}"))
 }
 
 #[derive(serde::Deserialize)]
@@ -284,8 +291,8 @@ struct OrderPaid {
     amount: i64,
 }
 
-/// The same consumer in Rust.
-fn handled(
+/// Returns the equivalent of [`declared`] with a Rust handler.
+fn rust_consumer(
     inbox: &Inbox<mysql::Inbox>,
 ) -> impl Interpret<mysql::Transaction, Handler: Send + Sync> + use<> + 'static {
     let award = AWARD.replace(":amount", "?").replace(":user_id", "?");
@@ -302,7 +309,9 @@ fn handled(
                 let values = [event.payload.amount.into(), event.payload.user_id.into()];
                 match tx.execute(&award, &values).await? {
                     1 => Ok(()),
-                    rows => Err(HandlerError::Refused(format!("{rows} accounts, not 1"))),
+                    rows => {
+                        Err(HandlerError::Refused(format!("the update changed {rows} accounts instead of 1")))
+                    }
                 }
             })
         })

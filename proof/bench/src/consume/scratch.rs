@@ -1,4 +1,4 @@
-//! The bench's own tables, exchange and queue, beside the configured ones.
+//! The temporary tables, exchange and queue of `bench consume`.
 
 use anyhow::ensure;
 use consign_config::Config;
@@ -9,32 +9,29 @@ use crate::database::Database;
 use crate::queue::Queue;
 use consign_store::mysql::{Inbox, Schema};
 
-/// The exchange and the queue.
+/// Name of the exchange and the queue.
 pub const NAME: &str = "consign_bench_consume";
 const MARKERS: &str = "consign_bench_consumed";
-/// Not called after consign: statements on such names run one by one.
+/// The name has no `consign` prefix, because statements that mention such a name are executed one by one.
 const ACCOUNTS: &str = "bench_points_account";
-/// Accounts that points are awarded to.
 pub const ACCOUNT_COUNT: u32 = 10_000;
-/// What the consumers run.
 pub const AWARD: &str = "UPDATE bench_points_account SET points = points + :amount WHERE user_id = :user_id";
 
-/// What the bench made, to be removed again.
 pub struct Scratch {
     database: Database,
     pub queue: Queue,
 }
 
-/// What the tables hold after a run.
+/// The contents of the tables after a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effects {
     pub markers: u64,
-    /// Points awarded, in awards.
+    /// Total points divided by the points per award.
     pub awards: u64,
 }
 
 impl Scratch {
-    /// Creates everything; leftovers of an interrupted bench are replaced.
+    /// Creates the tables and the queue, replacing any left by an interrupted run.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
         let queue = Queue::of(config, NAME, "bench consume")?;
         let database = Database::open(config, config.store.connections, "bench consume").await?;
@@ -71,7 +68,7 @@ impl Scratch {
         self.queue.delete().await
     }
 
-    /// Forgets what was applied, so that the next run starts as this one did.
+    /// Clears markers and points, so that every run starts from the same state.
     pub async fn reset(&self) -> anyhow::Result<()> {
         self.database.sql(format!("TRUNCATE TABLE {MARKERS}")).await?;
         self.database.sql(format!("UPDATE {ACCOUNTS} SET points = 0")).await
@@ -81,14 +78,14 @@ impl Scratch {
         Ok(Inbox::new(self.database.store.clone(), mapping()?))
     }
 
-    /// What was applied, as the database has it. Every award is `amount` points.
+    /// Counts the markers and awards in the database. Each award is worth `amount` points.
     pub async fn effects(&self, amount: i64) -> anyhow::Result<Effects> {
         let sql = format!(
             "SELECT (SELECT COUNT(*) FROM {MARKERS}), (SELECT CAST(SUM(points) AS SIGNED) FROM {ACCOUNTS})"
         );
         let (markers, points): (i64, i64) =
             sqlx::query_as(sqlx::AssertSqlSafe(sql)).fetch_one(self.database.pool()).await?;
-        ensure!(points % amount == 0, "{points} points are no whole number of awards");
+        ensure!(points % amount == 0, "the total of {points} points is not a multiple of one award");
         Ok(Effects { markers: u64::try_from(markers)?, awards: u64::try_from(points / amount)? })
     }
 }

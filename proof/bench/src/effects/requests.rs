@@ -1,4 +1,4 @@
-//! What an idempotent request costs: an order with its event, one after another, without and with its marker in turn.
+//! Measures the overhead of an idempotent request by committing orders with and without a marker.
 
 use std::time::Instant;
 
@@ -23,7 +23,7 @@ pub async fn cost(outbox: &Outbox) -> anyhow::Result<Cost> {
     outbox.database().run("CREATE TABLE consign_bench_order (id BIGINT PRIMARY KEY, amount INT)").await?;
     let (mut plain, mut marked, mut orders) = (Vec::new(), Vec::new(), 0_i64..);
     let millis = |began: Instant| began.elapsed().as_secs_f64() * 1000.0 / f64::from(REQUESTS);
-    // Each dialect has a transaction of its own type.
+    // A macro, because each dialect has its own transaction type.
     macro_rules! rounds {
         ($database:expr, $begin:expr) => {{
             let outbox = Outbox::new($database.clone(), outbox.mapping().clone(), "bench");
@@ -42,7 +42,7 @@ pub async fn cost(outbox: &Outbox) -> anyhow::Result<Cost> {
                     let fingerprint = Fingerprint::of("POST", "/orders", "application/json", BODY.as_bytes());
                     let call = Call::new(TABLE, format!("{order:036}"), fingerprint)?;
                     let Begun::Run(mut run) = once.begin(call).await? else {
-                        anyhow::bail!("a new key was known")
+                        anyhow::bail!("a new idempotency key was treated as a duplicate")
                     };
                     sqlx::query(ORDER).bind(order).execute(&mut **run.tx()).await?;
                     outbox.append(run.tx(), NewEvent::new("OrderCreated", order, BODY)).await?;
@@ -55,7 +55,7 @@ pub async fn cost(outbox: &Outbox) -> anyhow::Result<Cost> {
     match outbox.database() {
         Database::MySql(server) => rounds!(server, server.pool().begin()),
         Database::Sqlite(file) => rounds!(file, file.begin()),
-        _ => anyhow::bail!("bench effects knows MySQL and SQLite"),
+        _ => anyhow::bail!("bench effects supports only MySQL and SQLite"),
     }
     Ok(Cost { plain_ms: median(&plain), ratio: median_ratio(&marked, &plain) })
 }

@@ -1,4 +1,4 @@
-//! The measurement: producers on a schedule, a relay process, and a consumer that notes arrivals.
+//! Runs scheduled producers, a relay process, and a consumer that records arrival times.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -21,13 +21,13 @@ use crate::runner::{Report, interruptible};
 use super::Arguments;
 use super::timeline::Timeline;
 
-/// The exchange, the queue and the outbox table.
+/// Name of the exchange, the queue and the outbox table.
 const NAME: &str = "consign_bench_latency";
 /// The business table.
 const ORDERS: &str = "bench_purchase_order";
-/// Seconds that are not counted.
+/// Seconds at the start that are excluded from the results.
 const WARM_UP: u32 = 2;
-/// What comes later than this does not come.
+/// Missing events count as lost once nothing has arrived for this long.
 const QUIET: Duration = Duration::from_secs(15);
 /// How long the relay may take to deliver its first event.
 const START_DEADLINE: Duration = Duration::from_mins(1);
@@ -50,7 +50,6 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
     report
 }
 
-/// The producers' side.
 struct Producers {
     database: Database,
     outbox: Outbox,
@@ -83,14 +82,14 @@ async fn measure(
     let mut relay = RelayProcess::start(config, queue, task)?;
     start_up(&mut relay, queue, &producers).await?;
     let warm_up = rate * WARM_UP;
-    let events = rate.checked_mul(arguments.seconds).context("too many events")?;
-    let all = warm_up.checked_add(events).context("too many events")?;
-    eprintln!("bench: {events} events, {rate} a second, after {WARM_UP} s of warming up");
+    let events = rate.checked_mul(arguments.seconds).context("too many events: lower --rate or --seconds")?;
+    let all = warm_up.checked_add(events).context("too many events: lower --rate or --seconds")?;
+    eprintln!("bench: {events} events at {rate} per second, after a warm-up of {WARM_UP} s");
     let timeline = Arc::new(Timeline::start(all, rate));
     let consuming = consume(queue, Arc::clone(&timeline));
     produce(&producers, &timeline, arguments.connections, all).await?;
     await_deliveries(&mut relay, &timeline).await?;
-    ensure!(!consuming.is_finished(), "the consumer ended by itself");
+    ensure!(!consuming.is_finished(), "the consumer stopped unexpectedly");
     consuming.abort();
     relay.stop().await?;
     let (latency, commit) = (timeline.latencies(warm_up), timeline.commits(warm_up));
@@ -111,7 +110,7 @@ async fn measure(
         .figure("producers_late_p99_ms", timeline.lateness(warm_up).milliseconds(0.99)))
 }
 
-/// This share of the rate that the producers reach by themselves.
+/// Measures the producers' rate without a relay and returns the fraction `load` of it.
 async fn rate_at(load: f64, producers: &Arc<Producers>, connections: u32) -> anyhow::Result<u32> {
     const EVENTS: u32 = 10_000;
     let began = Instant::now();
@@ -121,7 +120,7 @@ async fn rate_at(load: f64, producers: &Arc<Producers>, connections: u32) -> any
     Ok(u32::try_from(Duration::from_secs(1).as_nanos() / each.as_nanos())?.max(1))
 }
 
-/// Waits until one event has gone the whole way.
+/// Waits until one event has been committed, relayed and delivered.
 async fn start_up(relay: &mut RelayProcess, queue: &Queue, producers: &Producers) -> anyhow::Result<()> {
     let timeline = Arc::new(Timeline::start(1, 1));
     let consuming = consume(queue, Arc::clone(&timeline));
@@ -138,7 +137,7 @@ async fn start_up(relay: &mut RelayProcess, queue: &Queue, producers: &Producers
     Ok(())
 }
 
-/// Begins every event when it is due, whatever became of those before it, as far as there are connections.
+/// Starts each transaction when it is due and a connection is free, without waiting for earlier deliveries.
 async fn produce(
     producers: &Arc<Producers>,
     timeline: &Arc<Timeline>,
@@ -150,7 +149,8 @@ async fn produce(
     for _ in 0..connections {
         let (producers, timeline, next) = (Arc::clone(producers), Arc::clone(timeline), Arc::clone(&next));
         workers.spawn(async move {
-            // A service's pool hands connections out as they are; the store's own sends a ROLLBACK after every use.
+            // Keep one connection: unlike a service's pool, the store's pool sends a ROLLBACK after every
+            // use.
             let mut connection = producers.database.pool().acquire().await?;
             loop {
                 let event = next.fetch_add(1, Ordering::SeqCst);
@@ -163,13 +163,13 @@ async fn produce(
         });
     }
     while let Some(worker) = workers.join_next().await {
-        worker.context("a producer broke an invariant")??;
+        worker.context("a producer task panicked")??;
     }
     Ok(())
 }
 
 impl Producers {
-    /// One transaction as a service has it, and the wake-up behind it.
+    /// Commits an order with its event, as a service would, and then wakes the relay.
     async fn produce(
         &self,
         connection: &mut MySqlConnection,

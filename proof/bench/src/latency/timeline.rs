@@ -1,4 +1,4 @@
-//! When each event was due, begun, committed and delivered.
+//! Records when each event was due, begun, committed and delivered.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::spans::Spans;
 
-/// Moments of events, in microseconds since a common origin. Every moment is noted once: copies of an event do not move it.
+/// Timestamps per event, in microseconds since `origin`. Only the first is kept, so duplicates do not count.
 pub struct Timeline {
     origin: Instant,
     begun: Vec<AtomicU64>,
@@ -17,7 +17,7 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// `events` events, the first one due now, `rate` of them a second.
+    /// Schedules `events` events at `rate` per second, starting now.
     pub fn start(events: u32, rate: u32) -> Self {
         let moments = || (0..events).map(|_| AtomicU64::new(0)).collect();
         Self {
@@ -29,22 +29,19 @@ impl Timeline {
         }
     }
 
-    /// When the event is to be begun.
     pub fn due(&self, event: u32) -> Instant {
         self.origin + self.every * event
     }
 
-    /// Notes the begin of the event's transaction.
     pub fn begun(&self, event: u32) {
         self.note(&self.begun, event);
     }
 
-    /// Notes that its COMMIT returned.
     pub fn committed(&self, event: u32) {
         self.note(&self.committed, event);
     }
 
-    /// Notes its delivery; true for the first copy.
+    /// Records a delivery. Returns false for a duplicate or an unknown event.
     pub fn delivered(&self, event: u32) -> bool {
         self.note(&self.delivered, event)
     }
@@ -56,23 +53,23 @@ impl Timeline {
             .is_some_and(|moment| moment.compare_exchange(0, now, Ordering::SeqCst, Ordering::SeqCst).is_ok())
     }
 
-    /// How many events have not been delivered.
+    /// Returns the number of undelivered events.
     pub fn missing(&self) -> u64 {
         self.delivered.iter().map(|moment| u64::from(moment.load(Ordering::SeqCst) == 0)).sum()
     }
 
-    /// From COMMIT's return to the delivery, for the events from `first` on that were delivered. A delivery that came before
-    /// its producer learned of the commit took no time.
+    /// Returns the durations from commit to delivery for delivered events from `first` on. A delivery that
+    /// arrived before COMMIT returned counts as zero.
     pub fn latencies(&self, first: u32) -> Spans {
         spans(&self.committed, &self.delivered, first)
     }
 
-    /// From the begin of the transaction to COMMIT's return.
+    /// Returns the durations from BEGIN to the return of COMMIT.
     pub fn commits(&self, first: u32) -> Spans {
         spans(&self.begun, &self.committed, first)
     }
 
-    /// How far behind the schedule transactions were begun.
+    /// Returns how far behind schedule each transaction started.
     pub fn lateness(&self, first: u32) -> Spans {
         let late = (first..).zip(self.begun.iter().skip(first as usize)).map(|(event, begun)| {
             let due = u64::try_from((self.every * event).as_micros()).unwrap_or(u64::MAX);
@@ -93,13 +90,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_first_copy_counts_and_what_never_came_is_missing() {
+    fn duplicates_are_ignored_and_undelivered_events_are_missing() {
         let timeline = Timeline::start(3, 1000);
         (0..3).for_each(|event| timeline.committed(event));
 
         assert!(timeline.delivered(0));
-        assert!(!timeline.delivered(0), "a copy");
-        assert!(!timeline.delivered(7), "not the bench's");
+        assert!(!timeline.delivered(0), "a duplicate");
+        assert!(!timeline.delivered(7), "an unknown event");
 
         assert_eq!(timeline.missing(), 2);
         assert_eq!(timeline.latencies(0).count(), 1);

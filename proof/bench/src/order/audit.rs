@@ -1,23 +1,21 @@
-//! What a consumer with version checks sees. Pure.
+//! Checks that the events of each aggregate arrive in version order.
 
 use std::collections::HashMap;
 
-/// The versions of every aggregate as they came.
 #[derive(Debug, Default)]
 pub struct Audit {
-    /// The highest version of each aggregate. Versions start at 1 and have no holes, so it says which were seen.
+    /// Highest version per aggregate. Versions start at 1 and have no gaps, so lower ones count as seen.
     seen: HashMap<u32, u32>,
     /// Distinct events.
     pub events: u64,
-    /// Copies of events seen before.
+    /// Duplicate deliveries.
     pub repeats: u64,
-    /// Events that came before the one they follow.
+    /// Events that arrived before their predecessor.
     pub violations: u64,
 }
 
 impl Audit {
-    /// One delivery. A step over a missing version is a violation; so nothing old can come later without having been
-    /// seen before.
+    /// Records a delivery. Skipping a version is a violation, so any lower version can count as a duplicate.
     pub fn delivered(&mut self, aggregate: u32, version: u32) {
         let seen = self.seen.entry(aggregate).or_default();
         if version <= *seen {
@@ -45,14 +43,14 @@ mod tests {
     }
 
     #[test]
-    fn steps_in_order_and_copies_are_no_violation() {
+    fn consecutive_versions_and_duplicates_are_not_violations() {
         let audit = audit(&[(7, 1), (9, 1), (7, 2), (7, 1), (7, 2), (7, 3)]);
 
         assert_eq!((audit.events, audit.repeats, audit.violations), (4, 2, 0));
     }
 
     #[test]
-    fn a_step_over_a_missing_version_is_a_violation() {
+    fn skipping_a_version_is_a_violation() {
         assert_eq!(audit(&[(7, 1), (7, 3), (7, 2)]).violations, 1);
         assert_eq!(audit(&[(7, 2)]).violations, 1);
     }

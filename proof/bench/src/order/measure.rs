@@ -1,4 +1,4 @@
-//! The rounds: competing and ordered in turn, then ordered relays that are killed.
+//! Alternates competing and ordered rounds, then optionally runs a round in which relays are killed.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,35 +15,32 @@ use super::Arguments;
 use super::audit::Audit;
 use super::scratch::{Kill, NAME, Scratch, TABLE};
 
-/// Rounds of each mode.
+/// Rounds per mode.
 const ROUNDS: u32 = 2;
-/// Relays that share the aggregates in the round with kills.
+/// Number of relays in the round with kills.
 const RELAYS: u32 = 3;
-/// How often one of them is killed.
 const KILLS: u32 = 4;
-/// How long a relay of the round with kills holds a partition without a word.
+/// Partition lease in the round with kills.
 pub const PARTITION_LEASE: Duration = Duration::from_secs(3);
-/// How long it holds a row.
+/// Row lease in the round with kills.
 pub const LEASE: Duration = Duration::from_secs(5);
-/// How often the table is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// Nothing in the bench takes longer.
+/// Time limit for draining the backlog.
 const DEADLINE: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
 pub struct Figures {
     /// Events appended in all rounds of ordered mode.
     pub events: u64,
-    /// Events that overtook another one of their aggregate.
+    /// Events that overtook an earlier event of their aggregate.
     pub violations: u64,
     /// Events that were never delivered.
     pub lost: u64,
-    /// Copies.
+    /// Duplicate deliveries.
     pub repeats: u64,
-    /// Relay processes that were killed.
     pub relay_kills: u32,
-    /// How long each aggregate that a killed relay was at stood still: from just before the kill to the settle of the
-    /// first event that another relay published, in milliseconds.
+    /// For each aggregate of a killed relay, the milliseconds from just before the kill until another relay
+    /// marked one of its events SENT.
     pub takeover_ms: Vec<f64>,
     /// Events per second through one relay in ordered mode, per round.
     pub ordered_per_second: Vec<f64>,
@@ -74,10 +71,10 @@ pub async fn order(config: &Config, scratch: &Scratch, arguments: &Arguments) ->
         }
     }
     if arguments.kill {
-        eprintln!("bench: {events} events through {RELAYS} ordered relays, {KILLS} of them killed");
+        eprintln!("bench: {events} events through {RELAYS} ordered relays, with {KILLS} kills");
         scratch.fill(arguments.aggregates, events).await?;
         let consumer = Consumer::start(scratch);
-        let kills = killed(config, scratch, events).await?;
+        let kills = drain_with_kills(config, scratch, events).await?;
         figures.relay_kills = u32::try_from(kills.len())?;
         for kill in &kills {
             figures.takeover_ms.extend(scratch.takeover_ms(kill).await?);
@@ -97,9 +94,9 @@ impl Figures {
     }
 }
 
-/// Kills a relay each time another share of the events is SENT, and starts a new one in its place.
-async fn killed(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Result<Vec<Kill>> {
-    let config = hasty(config);
+/// Kills and replaces a relay each time a further fraction of the events is SENT.
+async fn drain_with_kills(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Result<Vec<Kill>> {
+    let config = with_short_leases(config);
     let mut relays = VecDeque::new();
     for number in 0..RELAYS {
         relays.push_back(start_named(&config, scratch, number)?);
@@ -109,10 +106,10 @@ async fn killed(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Resu
     for number in 1..=KILLS {
         let share = u64::from(events) * u64::from(number) / u64::from(KILLS + 2);
         while scratch.sent().await? < share {
-            ensure!(started.elapsed() < DEADLINE, "{share} events were not sent within {DEADLINE:?}");
+            ensure!(started.elapsed() < DEADLINE, "fewer than {share} events were sent within {DEADLINE:?}");
             tokio::time::sleep(LOOK_EVERY).await;
         }
-        let (relay, victim) = relays.pop_front().context("there are relays")?;
+        let (relay, victim) = relays.pop_front().context("no relay is left to kill")?;
         kills.push(Kill { relay, at: scratch.now().await? });
         victim.kill().await?;
         relays.push_back(start_named(&config, scratch, RELAYS + number)?);
@@ -124,8 +121,7 @@ async fn killed(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Resu
     Ok(kills)
 }
 
-/// A relay under a name of its own, by which its attempts are found in the log: neither another one of this bench nor one of an
-/// earlier bench has it.
+/// Starts a relay with a name that is unique across benchmark runs, so that its sent rows can be identified.
 fn start_named(config: &Config, scratch: &Scratch, number: u32) -> anyhow::Result<(String, RelayProcess)> {
     let name = format!("{NAME}-{}-{number}", std::process::id());
     let relay = format!(
@@ -135,8 +131,8 @@ fn start_named(config: &Config, scratch: &Scratch, number: u32) -> anyhow::Resul
     Ok((name, start(config, scratch, &relay)?))
 }
 
-/// A relay whose leases are short, so that nobody waits long for those of the killed.
-fn hasty(config: &Config) -> Config {
+/// Shortens the leases, so that the rows of a killed relay are taken over quickly.
+fn with_short_leases(config: &Config) -> Config {
     let mut config = config.clone();
     let settings = &mut config.relay.settings;
     settings.lease = LEASE;
@@ -148,7 +144,7 @@ fn hasty(config: &Config) -> Config {
 fn start(config: &Config, scratch: &Scratch, relay: &str) -> anyhow::Result<RelayProcess> {
     let mut config = config.clone();
     if relay.contains("ordered") {
-        // What an ordered relay has by itself; the bench writes every number of the configured one down.
+        // The generated config sets every limit explicitly, so apply ordered mode's default here.
         let ordered = RelaySettings::ordered(DeadHead::default());
         config.relay.settings.held_rows = config.relay.settings.held_rows.max(ordered.held_rows);
     }
@@ -167,7 +163,7 @@ async fn drained(scratch: &Scratch, relay: &mut RelayProcess) -> anyhow::Result<
     Ok(started.elapsed())
 }
 
-/// Reads the queue all the while, since a growing one would slow the broker down.
+/// Reads the queue continuously, because a growing queue would slow the broker down.
 struct Consumer {
     audit: Arc<Mutex<Audit>>,
     reading: JoinHandle<anyhow::Result<()>>,
@@ -190,7 +186,7 @@ impl Consumer {
         Self { audit, reading }
     }
 
-    /// Waits until `events` distinct events came, or for none to come any more, and ends.
+    /// Waits until `events` distinct events have arrived or deliveries stop, and returns the audit.
     async fn finish(self, events: u64) -> anyhow::Result<Audit> {
         const QUIET: Duration = Duration::from_secs(10);
         let lock = || self.audit.lock().unwrap_or_else(PoisonError::into_inner);
@@ -200,7 +196,7 @@ impl Consumer {
         };
         let (mut last, mut since) = (seen(), Instant::now());
         while lock().events < events && since.elapsed() < QUIET {
-            ensure!(!self.reading.is_finished(), "the consumer ended by itself");
+            ensure!(!self.reading.is_finished(), "the consumer stopped unexpectedly");
             tokio::time::sleep(Duration::from_millis(20)).await;
             let now = seen();
             if now != last {

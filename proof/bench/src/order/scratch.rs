@@ -1,4 +1,4 @@
-//! The bench's own table, exchange and queue, beside the configured ones.
+//! The temporary table, exchange and queue of `bench order`.
 
 use consign_config::Config;
 use consign_store::mysql::{PayloadColumn, Schema};
@@ -6,30 +6,28 @@ use consign_store::mysql::{PayloadColumn, Schema};
 use crate::database::{Database, mapping};
 use crate::queue::Queue;
 
-/// The exchange and the queue.
+/// Name of the exchange and the queue.
 pub const NAME: &str = "consign_bench_order";
-/// The outbox.
 pub const TABLE: &str = "consign_bench_order";
-/// So many events of one aggregate come in a row: orders are not created one step at a time in turn.
+/// Consecutive events per aggregate. Real orders do not advance in strict rotation.
 const RUN: u32 = 4;
 
 /// A relay that was killed.
 #[derive(Debug)]
 pub struct Kill {
-    /// Its name in the rows that it sent.
+    /// The relay's name, as stored in the rows that it sent.
     pub relay: String,
-    /// Just before, by the database's clock.
+    /// Database time just before the kill.
     pub at: String,
 }
 
-/// What the bench made, to be removed again.
 pub struct Scratch {
     pub database: Database,
     pub queue: Queue,
 }
 
 impl Scratch {
-    /// Creates table, exchange and queue; leftovers of an interrupted bench are replaced.
+    /// Creates the table, replacing anything left by an interrupted run.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
         let queue = Queue::of(config, NAME, "bench order")?;
         let database = Database::open(config, config.store.connections, "bench order").await?;
@@ -50,10 +48,10 @@ impl Scratch {
         self.queue.delete().await
     }
 
-    /// Empties the queue, and replaces the table's rows by `events` NEW ones of `aggregates` aggregates, whose versions count from 1 each.
+    /// Empties the queue and refills the table with `events` NEW rows. Each aggregate's versions start at 1.
     pub async fn fill(&self, aggregates: u32, events: u32) -> anyhow::Result<()> {
         const CHUNK: u32 = 50_000;
-        // Copies left by the round before are none of the next one's events.
+        // Discard duplicates left by the previous round.
         self.queue.delete().await?;
         self.queue.create().await?;
         self.database.sql(format!("TRUNCATE TABLE {TABLE}")).await?;
@@ -80,20 +78,18 @@ impl Scratch {
         Ok(())
     }
 
-    /// How many rows are SENT.
     pub async fn sent(&self) -> anyhow::Result<u64> {
         let sent =
             self.database.number(format!("SELECT COUNT(*) FROM {TABLE} WHERE status = 'SENT'")).await?;
         Ok(u64::try_from(sent)?)
     }
 
-    /// The database's time.
     pub async fn now(&self) -> anyhow::Result<String> {
         Ok(sqlx::query_scalar("SELECT CAST(NOW(6) AS CHAR)").fetch_one(self.database.pool()).await?)
     }
 
-    /// For each aggregate whose last event before the kill was sent by the killed relay, and that had more to send: how
-    /// long it took until another relay had sent one.
+    /// Returns the milliseconds until another relay sent an event, for each unfinished aggregate whose last
+    /// event before the kill was sent by the killed relay.
     pub async fn takeover_ms(&self, kill: &Kill) -> anyhow::Result<Vec<f64>> {
         let sql = "WITH sent AS (
                        SELECT aggregate_id, consign_sent_by AS relay, sent_at AS recorded_at,

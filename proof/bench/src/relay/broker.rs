@@ -1,4 +1,4 @@
-//! The broker a backlog is drained to: a queue or a topic of the bench's own on the configured cluster.
+//! The temporary RabbitMQ queue or RocketMQ topic that `bench relay` publishes to.
 
 use anyhow::bail;
 use consign::adapters::AnyDestination;
@@ -11,19 +11,16 @@ use crate::queue::Queue;
 use crate::relay_process::destination_sections;
 use crate::topic::{self, QUEUES};
 
-/// The exchange and the queue, or the topic.
+/// Name of the exchange and queue, or of the topic.
 pub const NAME: &str = "consign_bench";
 
-/// The first broker of the config.
 pub enum Broker {
-    /// An exchange and a quorum queue.
     RabbitMq(Box<Queue>),
-    /// A topic.
     RocketMq { config: Box<RocketMqConfig>, admin: Box<Admin> },
 }
 
 impl Broker {
-    /// The broker that the config names first.
+    /// Uses the first RabbitMQ or RocketMQ destination of the config.
     pub fn of(config: &Config) -> anyhow::Result<Self> {
         for (name, destination) in &config.destinations {
             match destination {
@@ -33,17 +30,17 @@ impl Broker {
                 DestinationConfig::RocketMq(cluster) => {
                     let admin = topic::admin(name, cluster, "bench relay")?;
                     let mut config = cluster.clone();
-                    // Order and delays cost what they cost; this is the bench of a drain without them.
+                    // Measure a plain drain, without the cost of ordered or delayed messages.
                     config.message_type = MessageType::Normal;
                     return Ok(Self::RocketMq { config, admin: Box::new(admin) });
                 }
                 DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {}
             }
         }
-        bail!("no destination is of type rabbitmq or rocketmq: bench relay publishes to a broker")
+        bail!("no destination is of type rabbitmq or rocketmq: bench relay needs one of these brokers")
     }
 
-    /// Makes the queue or topic, and waits until it can be published to.
+    /// Creates the queue or topic and waits until it accepts messages.
     pub async fn create(&self) -> anyhow::Result<()> {
         match self {
             Self::RabbitMq(queue) => queue.create().await,
@@ -51,7 +48,7 @@ impl Broker {
         }
     }
 
-    /// Removes it; what is not there is no failure.
+    /// Deletes the queue or topic, if it exists.
     pub async fn remove(&self) -> anyhow::Result<()> {
         match self {
             Self::RabbitMq(queue) => queue.delete().await,
@@ -59,8 +56,7 @@ impl Broker {
         }
     }
 
-    /// Relieves the broker of a round's messages, so that they do not burden the next. A topic is a log, which is as fast
-    /// with messages as without.
+    /// Empties the queue so that one round does not slow the next. A topic is a log and does not slow down.
     pub async fn renew(&self) -> anyhow::Result<()> {
         match self {
             Self::RabbitMq(_) => {
@@ -71,7 +67,7 @@ impl Broker {
         }
     }
 
-    /// The url with its secret, for the environment of a process.
+    /// Returns the URL including its password, for the environment of a relay process.
     pub fn url(&self) -> String {
         match self {
             Self::RabbitMq(queue) => queue.broker.url.expose(),
@@ -79,7 +75,7 @@ impl Broker {
         }
     }
 
-    /// `[destination]` and `[[route]]` of a relay that publishes here; the url comes by `CONSIGN_BENCH_BROKER_URL`.
+    /// Returns a relay's `[destination]` and `[[route]]`. They read the URL from `CONSIGN_BENCH_BROKER_URL`.
     pub fn sections(&self) -> String {
         match self {
             Self::RabbitMq(queue) => queue.sections("{event_type}"),
@@ -95,7 +91,7 @@ impl Broker {
         }
     }
 
-    /// The route key of an event of this type.
+    /// Returns the route key for an event type.
     pub fn key(&self, event_type: &str) -> String {
         match self {
             Self::RabbitMq(_) => event_type.to_owned(),
@@ -103,7 +99,7 @@ impl Broker {
         }
     }
 
-    /// A destination in this process.
+    /// Opens a destination in this process.
     pub async fn destination(&self, clock: ProcessClock) -> anyhow::Result<AnyDestination> {
         Ok(match self {
             Self::RabbitMq(queue) => AnyDestination::RabbitMq(Box::new(queue.destination(clock))),

@@ -1,4 +1,4 @@
-//! A backlog through a relay process of its own, as it is run in production, and what each event costs whom.
+//! Drains a backlog through real relay processes and measures the resources used per event.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,7 +13,7 @@ use super::scratch::{OUTBOX, Scratch};
 use crate::relay_process::{RelayProcess, numbers, on_store};
 use crate::{median, rounded};
 
-/// The name in the figures, `mode`, and `on_sent`.
+/// The name in the report, and the values of `mode` and `on_sent`.
 pub type Mode = (&'static str, &'static str, &'static str);
 
 pub const MODES: [Mode; 3] = [
@@ -22,10 +22,10 @@ pub const MODES: [Mode; 3] = [
     ("exclusive_delete", "exclusive", "delete"),
 ];
 
-/// Linux counts in hundredths of a second.
+/// Linux reports CPU time in hundredths of a second.
 const MICROS_PER_TICK: f64 = 10_000.0;
 
-/// Counters by name. One that cannot be read, as the CPU of a server elsewhere, is left out.
+/// Counters by name. Unreadable ones, such as the CPU time of a remote server, are omitted.
 type Counters = BTreeMap<&'static str, f64>;
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub struct Drain {
     pub per_event: Counters,
 }
 
-/// Drains `rows` from each of the shards, with so many `relays` on each. Counters of a server are those of the first one.
+/// Drains `rows` from each shard with `relays` relays per shard. Server counters come from the first shard.
 pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> anyhow::Result<Drain> {
     let first = shards.first().context("there is no database to drain")?;
     first.broker.renew().await?;
@@ -55,8 +55,9 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
     let (mut per_event, mut peak_rss_mib) = (counters(first).await?, 0.0);
     for relay in &relays {
         let process = Path::new("/proc").join(relay.id()?.to_string());
-        let ((_, micros), peak) =
-            cpu(&process).zip(peak_mib(&process)).context("/proc does not tell of the relay")?;
+        let ((_, micros), peak) = cpu(&process)
+            .zip(peak_mib(&process))
+            .context("cannot read the relay's CPU time and memory from /proc")?;
         *per_event.entry("relay_cpu_us").or_default() += micros;
         peak_rss_mib = peak.max(peak_rss_mib);
     }
@@ -68,8 +69,8 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         ensure!(unsent == 0, "the relay did not send {unsent} of {rows} rows");
         events += f64::from(rows);
     }
-    let (_, looks) = drained[0];
-    per_event.entry("statements").and_modify(|statements| *statements -= f64::from(looks));
+    let (_, polls) = drained[0];
+    per_event.entry("statements").and_modify(|statements| *statements -= f64::from(polls));
     for (name, count) in &mut per_event {
         *count = (*count - before.get(name).unwrap_or(&0.0)) / events;
     }
@@ -86,13 +87,13 @@ fn start(scratch: &Scratch, (_, mode, on_sent): Mode) -> anyhow::Result<RelayPro
     RelayProcess::spawn(command, folder)
 }
 
-/// The median of one counter over the rounds.
+/// Returns the median of one counter over the rounds.
 pub fn cost(drains: &[Drain], name: &str) -> f64 {
     let costs = drains.iter().filter_map(|drain| drain.per_event.get(name).copied());
     rounded(median(&costs.collect::<Vec<_>>()))
 }
 
-/// What the whole server and the processes of this machine have done so far.
+/// Reads the cumulative counters of the database server and of the server processes on this machine.
 async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
     let mut counters = Counters::new();
     let mut add = |name, count| *counters.entry(name).or_default() += count;
@@ -106,7 +107,7 @@ async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
         };
         add(name, row.try_get_unchecked::<&str, _>(1)?.parse::<f64>()?);
     }
-    // It needs a binary log, and the right REPLICATION CLIENT.
+    // Needs a binary log and the REPLICATION CLIENT privilege.
     for row in sqlx::raw_sql("SHOW BINARY LOGS").fetch_all(scratch.database.pool()).await.unwrap_or_default()
     {
         add("binlog_bytes", row.try_get_unchecked::<&str, _>(1)?.parse()?);
@@ -121,7 +122,7 @@ async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
     Ok(counters)
 }
 
-/// A process's program, and its time in user and kernel mode (`proc_pid_stat(5)`).
+/// Returns a process's name and its user plus kernel time in microseconds (`proc_pid_stat(5)`).
 fn cpu(process: &Path) -> Option<(String, f64)> {
     let stat = std::fs::read_to_string(process.join("stat")).ok()?;
     let (program, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;

@@ -1,4 +1,4 @@
-//! The measurements: rounds in which each side drains the same number of rows, one right after the other.
+//! Runs rounds in which each variant drains the same number of rows, one variant after another.
 
 use std::collections::BTreeMap;
 
@@ -30,26 +30,26 @@ use crate::database::{CLAIM_ROWS, timed_claim};
 use crate::queue::wait_until_ready;
 
 pub const ROUNDS: u32 = 5;
-/// Rows of one round that a row-by-row relay drains: enough to measure, few enough to wait for.
+/// Rows per round for the row-by-row relay, which is too slow for a full backlog.
 const ONE_BY_ONE_ROWS: u32 = 300;
-/// Nothing in the bench takes longer.
+/// Time limit for draining the backlog.
 const DEADLINE: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
 pub struct Figures {
-    /// Through a relay process to the broker, for each of [`MODES`] and per round.
+    /// Drains through a relay process to the broker, for each of [`MODES`] and per round.
     pub drains: [Vec<Drain>; MODES.len()],
-    /// Rows per second of the same claims and settles in turn, without engine and broker, per round.
+    /// Rows per second of claiming and settling in sequence, without engine or broker, per round.
     pub store_limit_per_second: Vec<f64>,
     /// Rows per second of the relay's engine without a broker, per round.
     pub pipelined_per_second: Vec<f64>,
-    /// The same with the log of attempts, per round, measured beside the next figure.
+    /// Like `pipelined_per_second`, with every attempt logged.
     pub logged_per_second: Vec<f64>,
-    /// The same without the log of attempts, per round.
+    /// Like `pipelined_per_second`, with the attempt log off.
     pub unlogged_per_second: Vec<f64>,
-    /// Rows per second of a relay that claims, publishes, awaits and settles row by row, per round.
+    /// Rows per second of a relay that claims, publishes and settles one row at a time, per round.
     pub one_by_one_per_second: Vec<f64>,
-    /// The median cost of a claim among many SENT rows, in claims without any.
+    /// Median claim time with many SENT rows, divided by the median with none.
     pub claim_ratio: f64,
 }
 
@@ -58,7 +58,7 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
     let per_round = rows / ROUNDS;
     for round in 1..=ROUNDS {
         eprintln!(
-            "bench: round {round} of {ROUNDS}: {per_round} rows through the store alone, one after the other and pipelined"
+            "bench: round {round} of {ROUNDS}: {per_round} rows without a broker, in sequence and pipelined"
         );
         scratch.fill(OUTBOX, per_round).await?;
         figures.store_limit_per_second.push(store_limit(config, scratch).await?);
@@ -74,8 +74,8 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
         scratch.fill(OUTBOX, ONE_BY_ONE_ROWS).await?;
         figures.one_by_one_per_second.push(one_by_one(scratch).await?);
         scratch.broker.renew().await?;
-        eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows with the log of attempts and without");
-        // The second of two runs finds a machine that the first one has warmed: they take turns.
+        eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows with and without the attempt log");
+        // Alternate the order, because the second run benefits from warm caches.
         let logs = [AttemptLog::All, AttemptLog::Off];
         for log in if round % 2 == 1 { logs } else { [logs[1], logs[0]] } {
             scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
@@ -90,15 +90,15 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
         }
         scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
     }
-    eprintln!("bench: claims beside {sent_rows} SENT rows and beside none");
+    eprintln!("bench: claims with {sent_rows} SENT rows and with none");
     figures.claim_ratio = claim_ratio(scratch, sent_rows).await?;
     Ok(figures)
 }
 
-/// A destination that is not there: every publish is confirmed at once.
-struct Nowhere;
+/// A destination that confirms every publish immediately.
+struct NullDestination;
 
-impl Destination for Nowhere {
+impl Destination for NullDestination {
     async fn publish(&self, _lane: Lane, _publish: Publish) -> Outcome {
         Outcome::Confirmed(Proof::Appended { partition: 0, offset: 0 })
     }
@@ -122,7 +122,7 @@ fn routes() -> anyhow::Result<RouteTable> {
     Ok(RouteTable::new(vec![rule], vec![destination]))
 }
 
-/// The bare claim-and-settle rate: a claim as large as the relay's, then its settle, one after the other, and nothing else.
+/// Returns the rows per second of claiming and settling relay-sized batches in sequence, with no other work.
 async fn store_limit(config: &Config, scratch: &Scratch) -> anyhow::Result<f64> {
     let clock = ProcessClock::start();
     let store = scratch.database.outbox(OUTBOX)?;
@@ -140,17 +140,20 @@ async fn store_limit(config: &Config, scratch: &Scratch) -> anyhow::Result<f64> 
         for claim in claims {
             let route = Route { destination: DestinationName::new(NAME), key: String::new() };
             let Ok((_, pending)) = claim.start(clock.now(), publish, route) else {
-                bail!("the lease ran out between a claim and its settle")
+                bail!("the lease expired before the claimed rows were marked SENT")
             };
             settlements.push(pending.confirmed(Proof::Appended { partition: 0, offset: 0 }));
             rows += 1;
         }
         let settled = store.settle(&SettleBatch { settlements, repeat: false }).await?;
-        ensure!(settled.iter().all(|one| *one == Settled::Applied), "a settle of the bench was fenced");
+        ensure!(
+            settled.iter().all(|one| *one == Settled::Applied),
+            "cannot mark a row SENT: its lease was lost"
+        );
     }
 }
 
-/// The relay's own engine, claims and settles, pipelined as they are, with no broker at all.
+/// Drains the backlog with the real relay engine but no broker, and returns the elapsed time.
 async fn pipelined(
     config: &Config,
     scratch: &Scratch,
@@ -161,7 +164,7 @@ async fn pipelined(
     let runtime = RelayRuntime {
         name: "bench".into(),
         store: Arc::new(scratch.outbox_with_log(OUTBOX, log)?),
-        destinations: BTreeMap::from([(DestinationName::new(NAME), Arc::new(Nowhere))]),
+        destinations: BTreeMap::from([(DestinationName::new(NAME), Arc::new(NullDestination))]),
         routes: routes()?,
         settings: config.relay.settings.clone(),
         clock: ProcessClock::start(),
@@ -171,39 +174,39 @@ async fn pipelined(
     let running = tokio::spawn(runtime.run(asked));
     let (elapsed, _) = draining(scratch, backlog).await?;
     trigger.request();
-    running.await.context("the engine broke an invariant")?;
+    running.await.context("the relay task panicked")?;
     Ok(elapsed)
 }
 
-/// From the first claim to the last settle; how long a process takes to start and to connect is no part of a rate. Also
-/// how many statements it took to watch that.
+/// Returns the time from the first claim to the last settle, which excludes process startup, and the number
+/// of statements that this function issued.
 ///
-/// Looks at single rows by their ids: a search for waiting rows would pass all the entries of claimed ones that are not
-/// purged yet, every time, and take a core for itself.
+/// Polls single rows by id. Searching for waiting rows would scan the unpurged index entries of claimed rows
+/// on every poll and occupy a whole core.
 pub async fn draining(
     scratch: &Scratch,
     Backlog { first, last }: &Backlog,
 ) -> anyhow::Result<(Duration, u32)> {
     const LOOK_EVERY: Duration = Duration::from_millis(15);
-    let mut looks = 0;
+    let mut polls = 0;
     let asked = Instant::now();
-    // An owner changes no row before its first settle.
+    // A leader in exclusive mode changes no row before its first settle.
     let outbox = scratch.database.outbox(OUTBOX)?;
     while scratch.status(first).await? == "NEW" && outbox.owner().await?.is_none() {
         ensure!(asked.elapsed() < DEADLINE, "nothing was claimed within {DEADLINE:?}");
-        looks += 2;
+        polls += 2;
         tokio::time::sleep(LOOK_EVERY).await;
     }
     let started = Instant::now();
     while scratch.status(last).await? != "SENT" || !scratch.database.is_drained(OUTBOX).await? {
         ensure!(started.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
-        looks += 1;
+        polls += 1;
         tokio::time::sleep(LOOK_EVERY).await;
     }
-    Ok((started.elapsed(), looks))
+    Ok((started.elapsed(), polls))
 }
 
-/// A relay as people write it first: claim one row, publish it, await its confirm, settle it.
+/// Measures a naive relay that claims one row, publishes it, waits for the confirm and settles it.
 async fn one_by_one(scratch: &Scratch) -> anyhow::Result<f64> {
     let clock = ProcessClock::start();
     let store = scratch.database.outbox(OUTBOX)?;
@@ -216,7 +219,7 @@ async fn one_by_one(scratch: &Scratch) -> anyhow::Result<f64> {
         let key = scratch.broker.key(&claim.event().event_type);
         let route = Route { destination: DestinationName::new(NAME), key };
         let Ok((publish, pending)) = claim.start(clock.now(), limits.publish, route) else {
-            bail!("the lease ran out while one row was published")
+            bail!("the lease expired before the row was published")
         };
         let outcome = destination.publish(Lane::Window, publish).await;
         settle_one(&store, pending, outcome).await?;
@@ -232,14 +235,16 @@ async fn claim_one(store: &Outbox, clock: &ProcessClock) -> anyhow::Result<Optio
 }
 
 async fn settle_one(store: &Outbox, pending: Pending, outcome: Outcome) -> anyhow::Result<()> {
-    let Outcome::Confirmed(proof) = outcome else { bail!("a publish of the bench came to {outcome:?}") };
+    let Outcome::Confirmed(proof) = outcome else {
+        bail!("the broker did not confirm a message: {outcome:?}")
+    };
     let batch = SettleBatch { settlements: vec![pending.confirmed(proof)], repeat: false };
     let settled = store.settle(&batch).await?;
-    ensure!(settled == [Settled::Applied], "a settle of the bench came to {settled:?}");
+    ensure!(settled == [Settled::Applied], "cannot mark a row SENT: {settled:?}");
     Ok(())
 }
 
-/// Claims on both tables in turn, so that whatever else the machine does hits both.
+/// Alternates claims between both tables, so that background load affects them equally.
 async fn claim_ratio(scratch: &Scratch, sent_rows: u32) -> anyhow::Result<f64> {
     const CLAIMS: u32 = 30;
     scratch.fill_sent(sent_rows).await?;

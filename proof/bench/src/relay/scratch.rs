@@ -1,4 +1,4 @@
-//! The bench's own tables and what it publishes to, beside the configured ones.
+//! The temporary tables and queue or topic of `bench relay`.
 
 use anyhow::Context;
 use consign_config::Config;
@@ -12,22 +12,19 @@ use crate::database::{Database, mapping};
 
 /// The table that is drained.
 pub const OUTBOX: &str = "consign_bench_outbox";
-/// A table of the same kind with many SENT rows.
+/// An outbox table with many SENT rows.
 pub const HISTORY: &str = "consign_bench_history";
-/// A table of the same kind without any.
+/// An outbox table with no SENT rows.
 pub const FRESH: &str = "consign_bench_fresh";
 
-/// The ends of what was filled in, in the order of claims.
+/// The first and last events of a backlog, in claim order.
 pub struct Backlog {
-    /// Claimed first.
     pub first: EventId,
-    /// Claimed last.
     pub last: EventId,
 }
 
-/// What the bench made, to be removed again.
 pub struct Scratch {
-    /// Its `[store]` has the tables.
+    /// The config whose `[store]` holds the tables.
     pub config: Config,
     pub database: Database,
     pub broker: Broker,
@@ -35,7 +32,7 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// Creates the tables and what is published to; leftovers of an interrupted bench are replaced.
+    /// Creates the tables and the queue or topic, replacing any left by an interrupted run.
     pub async fn create(config: &Config, payload_bytes: u32) -> anyhow::Result<Self> {
         let database = Database::open(config, config.store.connections, "bench relay").await?;
         let scratch = Self { config: config.clone(), database, broker: Broker::of(config)?, payload_bytes };
@@ -50,13 +47,12 @@ impl Scratch {
         self.broker.remove().await
     }
 
-    /// The same, with another log of attempts.
     pub fn outbox_with_log(&self, table: &str, attempts: AttemptLog) -> anyhow::Result<Outbox> {
         let keeping = Keeping { attempts, ..Keeping::default() };
         Ok(Outbox::with_keeping(self.database.store.clone(), mapping(table)?, "bench", keeping))
     }
 
-    /// Appends `rows` NEW events with the library a service would use.
+    /// Appends `rows` NEW events through the library, as a service would.
     pub async fn fill(&self, table: &str, rows: u32) -> anyhow::Result<Backlog> {
         const CHUNK: u32 = 1000;
         let outbox = self.database.outbox(table)?;
@@ -73,11 +69,11 @@ impl Scratch {
             tx.commit().await?;
             filled = upper;
         }
-        let last = ids.pop().context("a backlog of no rows")?;
+        let last = ids.pop().context("the backlog must have at least one row")?;
         Ok(Backlog { first: ids.into_iter().next().unwrap_or_else(|| last.clone()), last })
     }
 
-    /// Gives [`HISTORY`] so many SENT rows.
+    /// Inserts `rows` SENT rows into [`HISTORY`].
     pub async fn fill_sent(&self, rows: u32) -> anyhow::Result<()> {
         const CHUNK: u32 = 50_000;
         let mut filled = 0;
@@ -99,7 +95,7 @@ impl Scratch {
         Ok(())
     }
 
-    /// The status of one row of [`OUTBOX`]; one that is gone was sent.
+    /// Returns the status of a row in [`OUTBOX`]. A deleted row counts as SENT.
     pub async fn status(&self, event: &EventId) -> anyhow::Result<String> {
         let sql = "SELECT CAST(status AS CHAR) FROM consign_bench_outbox WHERE event_id = ?";
         Ok(sqlx::query_scalar(sql)

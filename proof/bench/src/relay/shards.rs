@@ -1,4 +1,5 @@
-//! `consign bench shards`: the same backlog in one database and spread over all, and with one relay and many.
+//! `consign bench shards`: drains the same backlog with one relay, with several relays, and across all
+//! shards.
 
 use consign_config::Config;
 use consign_operations::output::Table;
@@ -13,24 +14,24 @@ use crate::{median, median_ratio, rounded};
 const PAYLOAD_BYTES: u32 = 200;
 const COSTS: [&str; 3] = ["database_cpu_us", "broker_cpu_us", "relay_cpu_us"];
 
-/// What `consign bench shards` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench shards --rows 40000 --relays 4 --config consign.toml --json\n\n\
-                        The shards are the database of [store] and those of the outboxes with a url. Each ratio is to one \
-                        relay on one database in the same mode and round. CPU is that of all databases, brokers and relays on \
-                        this machine, for each event. Uses the tables and the queue of `bench relay`, in every shard."
+    after_help = "Example:\n  consign bench shards --rows 40000 --relays 4 --config consign.toml --json\n\nThe \
+         shards are the [store] database and the database of each outbox that has a url. The baseline of \
+         each ratio is one relay on one database, in the same mode and round. CPU time is per event and \
+         covers all databases, brokers and relays on this machine. Creates the tables and the queue of \
+         `bench relay` in every shard."
 )]
 pub struct Arguments {
-    /// Rows of each drain, in all shards together.
+    /// Number of rows per drain, over all shards.
     #[arg(long, default_value_t = 40_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     rows: u32,
-    /// How many relays share one database, where several do.
+    /// Number of relays in the runs where several share one database.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(2..=64))]
     relays: u32,
 }
 
-/// One way to drain, and what it came to in each round.
+/// One combination of mode, shards and relays, with its result in each round.
 struct Layout {
     mode: Mode,
     shards: usize,
@@ -69,7 +70,7 @@ async fn measure(
     }
     for round in 1..=ROUNDS {
         eprintln!(
-            "bench: round {round} of {ROUNDS}: {} rows in each of {} ways",
+            "bench: round {round} of {ROUNDS}: {} rows in each of {} layouts",
             arguments.rows,
             layouts.len()
         );

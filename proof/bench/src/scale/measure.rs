@@ -1,4 +1,4 @@
-//! The measurements: claims on two tables in turn, so that whatever else the machine does hits both.
+//! Alternates claims between a large table and a baseline, so that background load affects them equally.
 
 use std::time::Duration;
 
@@ -13,25 +13,25 @@ use crate::database::{CLAIM_ROWS, timed_claim};
 use crate::rounded;
 use crate::runner::Report;
 
-/// Claims on each table. Every 32nd reads the index from its beginning, so a mean over this many counts it fairly.
+/// Claims per table. Every 32nd claim scans the index from its start, so use a multiple of 32.
 const CLAIMS: u32 = 128;
-/// Claims before that, in which connections and statements are prepared.
+/// Unmeasured claims that open connections and prepare statements.
 const WARMING: u32 = 4;
-/// Rows that the purge deletes.
+/// Maximum number of rows to purge.
 const PURGED: u32 = 1_000_000;
-/// The purge rests so many times.
+/// Number of times that the purge is paused to measure a baseline.
 const RESTS: u32 = 8;
-/// Between two claims beside the purge, and when it rests.
+/// Interval between claims in the purge measurement.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Claims while the purge rests.
+/// Claims during each pause of the purge.
 const RESTING_CLAIMS: u32 = 40;
-/// Claims beside the purge at most; it needs rows.
+/// Maximum number of claims while the purge runs, since each claim uses up rows.
 const PURGING_CLAIMS_MAX: u32 = 1_000;
 
 pub async fn scale(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> anyhow::Result<Report> {
     fill(scratch, sent, backlog, locked).await?;
 
-    eprintln!("bench: claims behind {locked} locked rows and before as many delayed ones");
+    eprintln!("bench: claims with {locked} locked rows and as many delayed rows");
     let holder = scratch.hold(LOCKED, "locked", locked).await?;
     let behind = in_turns(scratch, LOCKED).await?;
     holder.rollback().await?;
@@ -39,11 +39,11 @@ pub async fn scale(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> a
     eprintln!("bench: claims with a backlog of {backlog} rows");
     let beside = in_turns(scratch, BACKLOG).await?;
 
-    eprintln!("bench: claims among {sent} SENT rows");
+    eprintln!("bench: claims with {sent} SENT rows");
     let among = in_turns(scratch, SENT).await?;
     let empty = [&behind.empty[..], &beside.empty, &among.empty].concat();
 
-    eprintln!("bench: claims beside a purge of {} SENT rows", sent.min(PURGED));
+    eprintln!("bench: claims during a purge of {} SENT rows", sent.min(PURGED));
     let report = Report::default()
         .detail("sent", sent)
         .detail("backlog", backlog)
@@ -62,7 +62,7 @@ async fn fill(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> anyhow
     let old = sent.min(PURGED);
     let new = |table, rows| Fill { table, prefix: "event", status: "NEW", rows, due_seconds: -HOUR };
     let backlog_claimed = taken.min(backlog);
-    // What is claimed comes last, so that it is in memory on all tables alike: a claim follows its INSERT.
+    // Insert the rows to claim last, so that they are cached in every table, as they are in production.
     let behind =
         Fill { due_seconds: -HOUR + 60, prefix: "waiting", ..new(BACKLOG, backlog - backlog_claimed) };
     for fill in [
@@ -84,7 +84,7 @@ async fn fill(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> anyhow
     Ok(())
 }
 
-/// Seconds of each claim.
+/// Duration of each claim in seconds.
 struct Costs {
     table: Vec<f64>,
     empty: Vec<f64>,
@@ -104,7 +104,7 @@ async fn in_turns(scratch: &Scratch, table: &str) -> anyhow::Result<Costs> {
     Ok(costs)
 }
 
-/// The purge and its rests take turns.
+/// Compares claim time while a purge runs and while it is paused.
 async fn purge(scratch: &Scratch, report: Report) -> anyhow::Result<Report> {
     let outbox = scratch.database.outbox(SENT)?;
     for _ in 0..WARMING {
@@ -130,7 +130,7 @@ async fn purge(scratch: &Scratch, report: Report) -> anyhow::Result<Report> {
             break;
         }
     }
-    ensure!(!purging.is_empty(), "the purge ended before a claim did: ask for more rows with --sent");
+    ensure!(!purging.is_empty(), "the purge finished before the first claim: raise --sent");
 
     let rows = f64::from(u32::try_from(purge.rows).unwrap_or(u32::MAX));
     Ok(report

@@ -1,4 +1,4 @@
-//! Old SENT rows deleted as the relay's own purge does it, in its steps and with its pauses.
+//! Deletes old SENT rows with the same step sizes and pauses as the relay's purge.
 
 use std::time::{Duration, Instant};
 
@@ -7,10 +7,10 @@ use consign_core::ports::StoreError;
 use consign_store::mysql::Outbox;
 use consign_store::retention::{Retention, SentPosition, StepSize};
 
-/// What is older goes.
+/// Rows older than this are deleted.
 const AGE: Duration = Duration::from_hours(24);
 
-/// A purge that stops and goes on.
+/// A purge that can be paused and resumed.
 pub struct Purge {
     outbox: Outbox,
     before: String,
@@ -18,19 +18,18 @@ pub struct Purge {
     size: StepSize,
     /// Rows deleted so far.
     pub rows: u64,
-    /// The time that took, pauses included.
+    /// Time spent deleting, including the pauses between steps.
     pub spent: Duration,
 }
 
 impl Purge {
-    /// Begins before the first row.
     pub async fn new(outbox: Outbox) -> anyhow::Result<Self> {
         let before = outbox.before(AGE).await?;
         let size = StepSize::new(STEP_ROWS_MAX);
         Ok(Self { outbox, before, after: None, size, rows: 0, spent: Duration::ZERO })
     }
 
-    /// Deletes about this many more; `false` when there are none.
+    /// Deletes about `rows` more rows. Returns false if none remain.
     pub async fn go_on(&mut self, rows: u64) -> anyhow::Result<bool> {
         let (started, until) = (Instant::now(), self.rows + rows);
         let mut more = true;

@@ -1,4 +1,4 @@
-//! The bench's own tables, filled inside the server.
+//! The temporary tables of `bench scale`. The server generates their rows.
 
 use std::time::{Duration, Instant};
 
@@ -8,38 +8,36 @@ use sqlx::{MySql, Transaction};
 
 use crate::database::Database;
 
-/// Nothing but the rows that claims take.
+/// The baseline table, which holds only the rows to claim.
 pub const EMPTY: &str = "consign_bench_scale_empty";
-/// Many SENT rows as well.
+/// A table with many SENT rows.
 pub const SENT: &str = "consign_bench_scale_sent";
-/// Many NEW rows.
+/// A table with many NEW rows.
 pub const BACKLOG: &str = "consign_bench_scale_backlog";
-/// Many rows before those that claims take that are locked, and as many that are not due.
+/// A table with many locked rows ahead of the rows to claim, and as many that are not due yet.
 pub const LOCKED: &str = "consign_bench_scale_locked";
 
-/// Rows of one INSERT, and so of one transaction's undo.
+/// Rows per INSERT, which limits the undo log of a transaction.
 pub const CHUNK: u32 = 100_000;
 
-/// Rows to insert, all alike.
+/// A set of similar rows to insert.
 #[derive(Clone, Copy, Debug)]
 pub struct Fill {
     pub table: &'static str,
-    /// What their ids begin with.
+    /// Prefix of the event ids.
     pub prefix: &'static str,
-    /// Their status.
     pub status: &'static str,
     pub rows: u32,
-    /// When the first of them was written and due, in seconds from now; the others follow by a microsecond each.
+    /// Creation and due time of the first row, in seconds from now. Each further row is due 1 µs later.
     pub due_seconds: i32,
 }
 
-/// What the bench made, to be removed again.
 pub struct Scratch {
     pub database: Database,
 }
 
 impl Scratch {
-    /// Creates the tables; leftovers of an interrupted bench are replaced.
+    /// Creates the tables, replacing any left by an interrupted run.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
         let database = Database::open(config, config.store.connections, "bench scale").await?;
         let scratch = Self { database };
@@ -52,11 +50,11 @@ impl Scratch {
         self.database.drop_tables(&[EMPTY, SENT, BACKLOG, LOCKED]).await
     }
 
-    /// Inserts rows, and tells how long it will take.
+    /// Inserts the rows and periodically prints the estimated remaining time.
     pub async fn fill(&self, fill: Fill) -> anyhow::Result<()> {
-        const TELL_EVERY: Duration = Duration::from_secs(10);
+        const PRINT_INTERVAL: Duration = Duration::from_secs(10);
         let Fill { table, prefix, status, rows, due_seconds } = fill;
-        let (started, mut told) = (Instant::now(), Instant::now());
+        let (started, mut last_printed) = (Instant::now(), Instant::now());
         for first in (0..rows).step_by(CHUNK as usize) {
             let count = CHUNK.min(rows - first);
             self.database.sql(format!(
@@ -73,24 +71,24 @@ impl Scratch {
             ))
             .await?;
             let filled = first + count;
-            if told.elapsed() >= TELL_EVERY && filled < rows {
+            if last_printed.elapsed() >= PRINT_INTERVAL && filled < rows {
                 let left = started.elapsed().mul_f64(f64::from(rows - filled) / f64::from(filled));
                 eprintln!(
                     "bench: {filled} of {rows} {status} rows in {table}, about {} s left",
                     left.as_secs()
                 );
-                told = Instant::now();
+                last_printed = Instant::now();
             }
         }
         Ok(())
     }
 
-    /// Fresh statistics, so that the figures do not depend on when the server last made some.
+    /// Refreshes the table statistics, so that results do not depend on when the server last did.
     pub async fn analyze(&self, table: &str) -> anyhow::Result<()> {
         self.database.sql(format!("ANALYZE TABLE {table}")).await
     }
 
-    /// A transaction that holds all rows locked whose ids begin with `prefix`.
+    /// Returns an open transaction that locks all rows whose ids start with `prefix`.
     pub async fn hold(
         &self,
         table: &str,
@@ -104,8 +102,8 @@ impl Scratch {
         let held: i64 = sqlx::query_scalar(sqlx::AssertSqlSafe(sql))
             .fetch_one(&mut *holder)
             .await
-            .context("the rows cannot be locked")?;
-        anyhow::ensure!(held == i64::from(rows), "{held} of {rows} rows were locked");
+            .context("cannot lock the rows")?;
+        anyhow::ensure!(held == i64::from(rows), "only {held} of {rows} rows were locked");
         Ok(holder)
     }
 }

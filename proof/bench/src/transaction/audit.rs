@@ -1,36 +1,32 @@
-//! What a topic holds, against what a database committed. Pure.
+//! Compares the messages in a topic with the orders that were committed.
 
 use std::collections::{HashMap, HashSet};
 
-/// The messages of a topic as they were read.
 #[derive(Debug, Default)]
 pub struct Audit {
-    /// How many copies of each order's message there are.
+    /// Number of messages per order.
     copies: HashMap<u32, u64>,
 }
 
-/// What an audit found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Findings {
     /// Orders in the database.
     pub committed: u64,
-    /// Of these, those whose message is in the topic.
+    /// Committed orders whose message is in the topic.
     pub delivered: u64,
-    /// Of these, those whose message is not.
+    /// Committed orders whose message is missing.
     pub lost: u64,
-    /// Further copies of messages that are there.
+    /// Duplicate messages.
     pub repeats: u64,
-    /// Messages of orders that are not in the database.
+    /// Messages whose order is not in the database.
     pub unfounded: u64,
 }
 
 impl Audit {
-    /// A message of the topic.
     pub fn read(&mut self, order: u32) {
         *self.copies.entry(order).or_default() += 1;
     }
 
-    /// Against the orders that the database committed.
     pub fn against(&self, committed: &HashSet<u32>) -> Findings {
         let mut findings = Findings { committed: committed.len() as u64, ..Findings::default() };
         for (order, copies) in &self.copies {
@@ -66,14 +62,14 @@ mod tests {
     }
 
     #[test]
-    fn an_order_without_a_message_is_lost_whatever_else_was_read() {
+    fn an_order_without_a_message_is_lost() {
         let found = findings(&[1, 1, 9], &[1, 2]);
 
         assert_eq!(found, Findings { committed: 2, delivered: 1, lost: 1, repeats: 1, unfounded: 1 });
     }
 
     #[test]
-    fn copies_of_a_message_without_an_order_are_one_unfounded_message_and_its_repeats() {
+    fn duplicates_of_a_message_without_an_order_count_as_unfounded_once() {
         let found = findings(&[9, 9, 9], &[]);
 
         assert_eq!(found, Findings { repeats: 2, unfounded: 1, ..Findings::default() });

@@ -1,4 +1,4 @@
-//! The rounds, in which both sides take turns, and the audit behind them.
+//! Runs both sides in alternating rounds, then audits the topic.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,33 +17,31 @@ use super::scratch::Scratch;
 use super::shop::{Shop, Side};
 use super::topic_reader::TopicReader;
 
-/// An even number, so that each side begins as often as the other.
+/// Even, so that each side goes first equally often.
 const ROUNDS: u32 = 4;
-/// Transactions of each side that are not counted: connections open and statements are prepared meanwhile.
+/// Unmeasured transactions per side, which open connections and prepare statements.
 const WARM_UP: u32 = 200;
-/// What comes later than this does not come. A broker as shipped asks for the end of a half message, should it have been
-/// lost, after 6 seconds at the earliest and every 30 seconds.
+/// Missing messages count as lost once nothing has arrived for this long. If a final commit is lost, a broker
+/// with default settings checks back after at least 6 seconds, and then every 30 seconds.
 const QUIET: Duration = Duration::from_secs(90);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 #[derive(Debug)]
 pub struct Figures {
-    /// Transactions of each side that count.
+    /// Measured transactions per side.
     pub transactions: u32,
-    /// Without messages.
+    /// The side without messages.
     pub local: Measured,
-    /// With messages.
+    /// The side with transaction messages.
     pub producer: Measured,
-    /// What became of them.
     pub findings: Findings,
 }
 
-/// One side.
 #[derive(Debug)]
 pub struct Measured {
     /// Transactions per second, per round.
     pub per_second: Vec<f64>,
-    /// From the wait for a connection, or from the half message on, until the transaction is over.
+    /// Duration of each transaction, including the half message and the wait for a connection.
     pub spans: Spans,
 }
 
@@ -56,12 +54,10 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
     let per_round = arguments.transactions / ROUNDS;
     let (mut local, mut producer) = (Vec::new(), Vec::new());
     for round in 1..=ROUNDS {
-        eprintln!(
-            "bench: round {round} of {ROUNDS}: {per_round} transactions without messages and with them"
-        );
+        eprintln!("bench: round {round} of {ROUNDS}: {per_round} transactions with and without messages");
         let first = WARM_UP + (round - 1) * per_round;
         let orders = first..first + per_round;
-        // The second of two runs finds a machine that the first one has warmed: they take turns.
+        // Alternate the order, because the second run benefits from warm caches.
         let sides = [Side::Local, Side::Producer];
         for side in if round % 2 == 1 { sides } else { [sides[1], sides[0]] } {
             let ran = run(&shop, side, orders.clone(), arguments.concurrency).await?;
@@ -71,9 +67,9 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
             }
         }
     }
-    eprintln!("bench: what is in the topic");
+    eprintln!("bench: auditing the topic");
     let findings = audit(scratch, &mut reader).await?;
-    Arc::into_inner(shop).context("all transactions are over")?.close().await?;
+    Arc::into_inner(shop).context("a transaction is still running")?.close().await?;
     Ok(Figures {
         transactions: per_round * ROUNDS,
         local: Measured::of(local),
@@ -82,15 +78,15 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
     })
 }
 
-/// One side of one round.
-struct Ran {
+/// The result of one side in one round.
+struct Round {
     per_second: f64,
-    /// In microseconds.
+    /// Transaction durations in microseconds.
     spans: Vec<u64>,
 }
 
 impl Measured {
-    fn of(rounds: Vec<Ran>) -> Self {
+    fn of(rounds: Vec<Round>) -> Self {
         Self {
             per_second: rounds.iter().map(|round| round.per_second).collect(),
             spans: Spans::of(rounds.into_iter().flat_map(|round| round.spans)),
@@ -98,8 +94,8 @@ impl Measured {
     }
 }
 
-/// These orders, so many at a time.
-async fn run(shop: &Arc<Shop>, side: Side, orders: Range<u32>, concurrency: u32) -> anyhow::Result<Ran> {
+/// Commits the orders with `concurrency` transactions at a time.
+async fn run(shop: &Arc<Shop>, side: Side, orders: Range<u32>, concurrency: u32) -> anyhow::Result<Round> {
     let count = orders.len();
     let next = Arc::new(AtomicU32::new(orders.start));
     let started = Instant::now();
@@ -121,14 +117,14 @@ async fn run(shop: &Arc<Shop>, side: Side, orders: Range<u32>, concurrency: u32)
     }
     let mut spans = Vec::with_capacity(count);
     while let Some(worker) = workers.join_next().await {
-        spans.extend(worker.context("a transaction of the bench broke an invariant")??);
+        spans.extend(worker.context("a transaction task panicked")??);
     }
     #[expect(clippy::cast_precision_loss, reason = "no bench has 2^52 transactions")]
     let per_second = count as f64 / started.elapsed().as_secs_f64();
-    Ok(Ran { per_second, spans })
+    Ok(Round { per_second, spans })
 }
 
-/// Reads the topic until every order is there, or for no more to come.
+/// Reads the topic until every order has its message or no more messages arrive.
 async fn audit(scratch: &Scratch, reader: &mut TopicReader) -> anyhow::Result<Findings> {
     let committed = scratch.announced().await?;
     let first_check = scratch.configured.as_ref().and_then(|transaction| transaction.first_check);

@@ -1,4 +1,4 @@
-//! The bench's own tables, topic and group, beside the configured ones.
+//! The temporary tables, topic and group of `bench transaction`.
 
 use std::collections::HashSet;
 
@@ -14,35 +14,30 @@ use sqlx::mysql::MySqlPoolOptions;
 use crate::database::Database;
 use crate::topic;
 
-/// Orders of transactions without a message.
+/// Table for orders committed without a message.
 const LOCAL: &str = "consign_bench_transaction_local";
-/// Orders of transactions with a message.
+/// Table for orders committed with a message.
 const ANNOUNCED: &str = "consign_bench_transaction_announced";
-/// The topic, and the group that reads it for the audit, are called after the database, so that benches of several databases do
-/// not meet.
+/// Prefix of the topic and its audit group. The database name is appended to keep concurrent runs apart.
 const TOPIC: &str = "consign_bench_transaction";
 const MARKERS: &str = "consign_transaction";
-/// Connections for the answers to the broker's questions, and the database's time; the transactions have others.
+/// Connections for check-backs and clock queries. The measured transactions use a separate pool.
 const CONNECTIONS: u32 = 6;
 
 const BENCH: &str = "bench transaction";
 
-/// What the bench made, to be removed again.
 pub struct Scratch {
-    /// Where the transactions are.
     pub database: Database,
-    /// The cluster of the messages.
     pub cluster: RocketMqConfig,
-    /// The topic, and the group.
+    /// Name of the topic and the group.
     pub topic: String,
-    /// Who administrates it.
     pub admin: Admin,
-    /// How the config has markers kept and questions answered, if it says.
+    /// The `[transaction]` section of the config, if any.
     pub configured: Option<TransactionConfig>,
 }
 
 impl Scratch {
-    /// Creates tables, topic and group; leftovers of an interrupted bench are replaced.
+    /// Creates the tables, topic and group, replacing any left by an interrupted run.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
         let (name, cluster) = cluster(config)?;
         let admin = topic::admin(name, cluster, BENCH)?;
@@ -63,16 +58,16 @@ impl Scratch {
         Ok(scratch)
     }
 
-    /// Removes everything, the bench's markers among it.
     pub async fn remove(&self) -> anyhow::Result<()> {
         self.admin.delete_topic(&self.topic).await?;
         self.admin.delete_group(&self.topic).await?;
         self.database.sql(format!("DROP TABLE IF EXISTS {LOCAL}, {ANNOUNCED}")).await?;
-        self.forget_markers().await
+        self.delete_markers().await
     }
 
-    /// By their keys: no index has the topic, and a DELETE that looks for it would lock the markers of everybody else.
-    async fn forget_markers(&self) -> anyhow::Result<()> {
+    /// Deletes by primary key. `topic` has no index, so deleting by topic would lock other producers'
+    /// markers.
+    async fn delete_markers(&self) -> anyhow::Result<()> {
         const CHUNK: usize = 500;
         let select =
             "SELECT transaction_key FROM consign_transaction WHERE topic = ? ORDER BY transaction_key";
@@ -81,14 +76,14 @@ impl Scratch {
         for keys in keys.chunks(CHUNK) {
             let places = vec!["?"; keys.len()].join(", ");
             let delete = format!("DELETE FROM consign_transaction WHERE transaction_key IN ({places})");
-            // Places for values, and no value.
+            // The statement contains only placeholders, no values.
             let delete = sqlx::query(sqlx::AssertSqlSafe(delete));
             keys.iter().fold(delete, sqlx::query::Query::bind).execute(self.database.pool()).await?;
         }
         Ok(())
     }
 
-    /// Connections as a service has them: handed out as they are, where the store's own send a ROLLBACK after every use.
+    /// Returns a pool like a service's. The store's own pool would send a ROLLBACK after every use.
     pub fn service_pool(&self, connections: u32) -> MySqlPool {
         let options = MySqlPoolOptions::new().max_connections(connections).min_connections(connections);
         options
@@ -96,7 +91,7 @@ impl Scratch {
             .connect_lazy_with((*self.database.pool().connect_options()).clone())
     }
 
-    /// The orders that were committed with a message.
+    /// Returns the orders that were committed with a message.
     pub async fn announced(&self) -> anyhow::Result<HashSet<u32>> {
         let sql = "SELECT id FROM consign_bench_transaction_announced";
         let ids: Vec<i64> = sqlx::query_scalar(sql).fetch_all(self.database.pool()).await?;
@@ -110,7 +105,7 @@ async fn topic_of(database: &Database) -> anyhow::Result<String> {
     Ok(format!("{TOPIC}_{}", name.unwrap_or_default().chars().map(plain).collect::<String>()))
 }
 
-/// The cluster of `[transaction]`, or the first one.
+/// Returns the RocketMQ destination named in `[transaction]`, or else the first one.
 fn cluster(config: &Config) -> anyhow::Result<(&DestinationName, &RocketMqConfig)> {
     let chosen = config.transaction.as_ref().map(|transaction| &transaction.destination);
     for (name, destination) in &config.destinations {

@@ -1,4 +1,4 @@
-//! The service whose transactions are measured: it sells, and tells of it or not.
+//! The sample service whose transactions are measured.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,25 +16,24 @@ use tokio::time::Instant;
 
 use super::scratch::Scratch;
 
-/// How long the broker may take for its first half message of a new topic.
+/// Time limit for the broker to accept the first half message on a new topic.
 const START_DEADLINE: Duration = Duration::from_mins(1);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// Longer than any bench: nobody looks for its messages, or forgets its markers, but the bench itself.
+/// Longer than any benchmark, so that the service neither verifies messages nor purges markers meanwhile.
 const NEVER: Duration = Duration::from_hours(24);
 
-/// An order that nobody makes.
+/// Order id of the readiness probe, which is always rolled back.
 const PROBE: u32 = u32::MAX;
 
-/// Whether the shop announces its sales.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// A local transaction.
+    /// A plain local transaction.
     Local,
-    /// The same with a transaction message.
+    /// A local transaction with a transaction message.
     Producer,
 }
 
-/// A service, and what answers the broker's questions for it.
+/// A producer, and the task that answers the broker's check-backs for it.
 pub struct Shop {
     topic: String,
     pool: MySqlPool,
@@ -45,7 +44,7 @@ pub struct Shop {
 }
 
 impl Shop {
-    /// Opens as soon as the broker takes half messages.
+    /// Starts the service and waits until the broker accepts half messages.
     pub async fn open(scratch: &Scratch, connections: u32) -> anyhow::Result<Self> {
         let configured = scratch.configured.as_ref();
         let first_check = configured.and_then(|transaction| transaction.first_check);
@@ -81,14 +80,14 @@ impl Shop {
                     return Ok(());
                 }
                 Err(error) if Instant::now() >= end => {
-                    bail!("no half message was taken within {START_DEADLINE:?}: {error}")
+                    bail!("the broker accepted no half message within {START_DEADLINE:?}: {error}")
                 }
                 Err(_) => tokio::time::sleep(LOOK_EVERY).await,
             }
         }
     }
 
-    /// One sale.
+    /// Commits one order.
     pub async fn sell(&self, side: Side, order: u32) -> anyhow::Result<()> {
         let insert = sqlx::query(side.insert()).bind(order);
         match side {
@@ -98,7 +97,7 @@ impl Shop {
                 tx.commit().await?;
             }
             Side::Producer => {
-                // An end that did not leave is no loss: the broker asks.
+                // If the final commit is not sent, the broker checks back, so the message is not lost.
                 self.producer
                     .run(self.message(order), &self.pool, |tx| {
                         async move { insert.execute(&mut **tx).await.map(drop) }.boxed()
@@ -115,11 +114,10 @@ impl Shop {
         message.with_business_key(format!("order:{order}:paid"))
     }
 
-    /// Ends what answers the broker.
     pub async fn close(mut self) -> anyhow::Result<()> {
         self.trigger.request();
-        let ended = self.answering.join_next().await.context("the service was started")?;
-        ended.context("answering for transactions broke an invariant")?;
+        let ended = self.answering.join_next().await.context("the check-back service was not started")?;
+        ended.context("the check-back service panicked")?;
         self.halves.close().await;
         self.pool.close().await;
         Ok(())

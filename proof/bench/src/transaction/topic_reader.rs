@@ -1,14 +1,14 @@
-//! Reading a topic at its brokers, without a consumer: what is there, and nothing else.
+//! Reads a topic directly from its brokers, without a consumer.
 
 use anyhow::Context;
 use consign_broker::rocketmq::Admin;
 
 use super::audit::Audit;
 
-/// How many messages a call asks for; a broker gives fewer as it is configured.
+/// Messages requested per pull. A broker may be configured to return fewer.
 const MESSAGES_MAX: u32 = 256;
 
-/// A place in every queue of a topic.
+/// A read position in every queue of a topic.
 pub struct TopicReader {
     admin: Admin,
     topic: String,
@@ -28,8 +28,8 @@ struct Payload {
 }
 
 impl TopicReader {
-    /// A reader that begins where the topic ends now: a topic that was there before may not be gone altogether yet.
-    /// A group of the topic's name asks.
+    /// Starts at the current end, because messages of a deleted topic with the same name may still exist.
+    /// Pulls use the group that is named after the topic.
     pub async fn at_the_end(admin: &Admin, topic: &str) -> anyhow::Result<Self> {
         let mut queues = Vec::new();
         for broker in admin.masters().await? {
@@ -43,7 +43,7 @@ impl TopicReader {
         Ok(Self { admin: admin.clone(), topic: topic.to_owned(), queues })
     }
 
-    /// Reads on to the end of every queue.
+    /// Reads all new messages of every queue.
     pub async fn read_into(&mut self, audit: &mut Audit) -> anyhow::Result<()> {
         for queue in &mut self.queues {
             loop {
@@ -52,8 +52,8 @@ impl TopicReader {
                     .pull(&queue.broker, &self.topic, &self.topic, queue.number, queue.offset, MESSAGES_MAX)
                     .await?;
                 for message in &pulled.messages {
-                    let payload: Payload =
-                        serde_json::from_slice(&message.body).context("a message is not the bench's own")?;
+                    let payload: Payload = serde_json::from_slice(&message.body)
+                        .context("the topic holds a message from another sender")?;
                     audit.read(payload.order);
                 }
                 queue.offset = pulled.next_offset;

@@ -1,4 +1,4 @@
-//! What stands around the library's parts: it tells each step, and ends the process at the window.
+//! Wrappers around consign's adapters that record each step and crash the process at the failure point.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
@@ -18,25 +18,23 @@ use crate::mailbox;
 use crate::place::Broker;
 use crate::record::{Actor, What};
 
-/// Where a process dies, in its first lives.
+/// The point at which the first process runs of a side crash.
 #[derive(Clone, Debug, Default)]
 pub struct Deaths {
-    /// After this many confirmed publishes, before anything of the last one is settled.
+    /// Crash after this many confirmed publishes, before the last one is settled.
     pub after_confirms: Option<u32>,
-    /// In front of the acknowledgement with this number, after the commit that it acknowledges.
+    /// Crash between the commit and the acknowledgement with this number.
     pub before_ack: Option<u32>,
-    /// How many lives end so.
+    /// Number of process runs that crash.
     pub lives: u32,
     passed: Arc<AtomicU32>,
 }
 
 impl Deaths {
-    /// Dies when the broker has confirmed this many messages.
     pub fn after_confirms(count: u32) -> Self {
         Self { after_confirms: Some(count), lives: 1, ..Self::default() }
     }
 
-    /// Dies instead of sending the acknowledgement with this number, in so many lives.
     pub fn before_ack(number: u32, lives: u32) -> Self {
         Self { before_ack: Some(number), lives, ..Self::default() }
     }
@@ -48,40 +46,36 @@ impl Deaths {
     }
 }
 
-/// How many deliveries consumers hold that are not settled yet. RabbitMQ does not count those.
+/// Counts the consumers' unacknowledged deliveries, which RabbitMQ's queue depth does not include.
 #[derive(Clone, Debug, Default)]
 pub struct Hands(Arc<AtomicUsize>);
 
 impl Hands {
-    /// Whether nobody holds any.
     pub fn are_empty(&self) -> bool {
         self.0.load(Ordering::SeqCst) == 0
     }
 
-    fn take(&self) -> InHand {
+    fn take(&self) -> UnackedGuard {
         self.0.fetch_add(1, Ordering::SeqCst);
-        InHand(Arc::clone(&self.0))
+        UnackedGuard(Arc::clone(&self.0))
     }
 }
 
-/// One delivery, until it is settled or lost.
-struct InHand(Arc<AtomicUsize>);
+/// Keeps one delivery counted until it is dropped.
+struct UnackedGuard(Arc<AtomicUsize>);
 
-impl Drop for InHand {
+impl Drop for UnackedGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
-/// A part of the library, watched.
 pub struct Watched<T> {
     pub inner: T,
     pub life: Life,
-    /// Who it is in the picture.
     pub actor: Actor,
-    /// Where the process dies.
     pub deaths: Deaths,
-    /// What it holds, if it is a consumer.
+    /// Used only by consumers.
     pub hands: Hands,
 }
 
@@ -174,7 +168,7 @@ impl<Q: Source> Source for Watched<Q> {
             deaths: self.deaths.clone(),
             id: message.id.clone(),
             order,
-            _in_hand: self.hands.take(),
+            _unacked: self.hands.take(),
         };
         Some(Delivery { message, receipt })
     }
@@ -195,14 +189,14 @@ pub struct WatchedReceipt<R> {
     deaths: Deaths,
     id: Option<String>,
     order: Option<i64>,
-    _in_hand: InHand,
+    _unacked: UnackedGuard,
 }
 
-/// Notes an acknowledgement before it leaves: another task may end the process at any moment, and what the broker has been
-/// told and nobody noted would be waited for in vain.
+/// Records an acknowledgement before sending it. Another task may crash the process at any moment, and the
+/// next run would wait in vain for a message that was acknowledged but not recorded.
 async fn note(life: &Life, id: Option<&str>) {
     if let (Broker::RocketMq(_), Some(id)) = (&life.place.broker, id) {
-        mailbox::acknowledged(&life.database, id).await.expect("the lab's own table takes a row");
+        mailbox::acknowledged(&life.database, id).await.expect("the acknowledgement is recorded");
     }
 }
 
@@ -233,10 +227,9 @@ impl<R: Receipt> Receipt for WatchedReceipt<R> {
     }
 }
 
-/// Tells what deliveries came to.
+/// Records the result of each delivery.
 pub struct Observer {
     pub life: Life,
-    /// Who it is in the picture.
     pub actor: Actor,
 }
 
@@ -248,7 +241,7 @@ impl Observe for Observer {
             Ok(Processed::Conflict) => What::ConflictRecorded,
             Ok(Processed::Stale) => What::Stale,
             Err(ProcessError::Handler(_)) => What::Failed,
-            // The delivery is tried again, and that try is recorded.
+            // The delivery is retried, and the retry is recorded.
             Err(_) => return,
         };
         let order = observation.operation.key.split(':').nth(1).and_then(|order| order.parse().ok());

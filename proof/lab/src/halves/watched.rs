@@ -1,4 +1,4 @@
-//! What stands around the shipped service: it tells the broker's questions and their answers.
+//! Wrappers that record the broker's check-backs and the answers of consign's service.
 
 use std::sync::Arc;
 
@@ -11,12 +11,10 @@ use tokio::sync::watch;
 use crate::life::Life;
 use crate::record::{Actor, What};
 
-/// The broker's side, watched.
 pub struct WatchedHalves {
-    /// The broker's side.
     pub inner: RocketMqHalves,
     pub life: Life,
-    /// What was said to the last question.
+    /// The answer to the latest check-back.
     pub answers: Arc<watch::Sender<Option<What>>>,
 }
 
@@ -39,7 +37,6 @@ impl HalfMessages for WatchedHalves {
     }
 }
 
-/// A question, watched.
 pub struct WatchedOrphan {
     inner: RocketMqOrphan,
     life: Life,

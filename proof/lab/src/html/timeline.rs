@@ -1,4 +1,4 @@
-//! A picture of what happened when on one side: a lane for each actor, time going down.
+//! Draws one side's timeline as SVG, with a column per actor and time running downwards.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -11,11 +11,11 @@ const ROW: usize = 22;
 const LANE: usize = 26;
 const TIME: usize = 64;
 const WIDTH: usize = 660;
-/// A picture with more rows shows the first and the last ones.
+/// A longer timeline shows only its first and last rows.
 const ROWS_MAX: usize = 44;
 const LAST_ROWS: usize = 16;
 
-/// Steps of one actor and one kind that follow each other.
+/// Consecutive steps with the same actor and action.
 #[derive(Debug, PartialEq, Eq)]
 struct Row {
     at: Duration,
@@ -24,7 +24,7 @@ struct Row {
     orders: Vec<i64>,
 }
 
-/// How a step looks.
+/// The colour of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Tone {
     Good,
@@ -126,7 +126,7 @@ fn rows(moments: &[Moment]) -> Vec<Row> {
     rows
 }
 
-/// Numbers in the order they came, runs written as ranges: `1-3, 5, 5`.
+/// Formats numbers in their given order, with consecutive ones as ranges: `1-3, 5, 5`.
 fn ranges(numbers: &[i64]) -> String {
     let mut runs: Vec<(i64, i64)> = Vec::new();
     for number in numbers {
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_of_a_kind_that_follow_each_other_are_one_row() {
+    fn consecutive_equal_steps_share_a_row() {
         let moments = [(What::Confirmed, 1), (What::Confirmed, 2), (What::Died, 2), (What::Confirmed, 3)];
 
         let rows = rows(&moments.map(|(what, order)| moment(what, order)));
@@ -232,12 +232,12 @@ mod tests {
     }
 
     #[test]
-    fn numbers_that_follow_each_other_are_a_range() {
+    fn consecutive_numbers_become_a_range() {
         assert_eq!(ranges(&[1, 2, 3, 5, 5, 7]), "1-3, 5, 5, 7");
     }
 
     #[test]
-    fn a_long_run_keeps_its_begin_and_its_end() {
+    fn a_long_timeline_keeps_its_first_and_last_rows() {
         let kinds = [What::Delivered, What::EffectCommitted];
         let moments: Vec<Moment> =
             (0..200).map(|order| moment(kinds[usize::from(order % 2 == 1)], order)).collect();

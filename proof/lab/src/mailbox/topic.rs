@@ -1,4 +1,4 @@
-//! A topic and a consumer group of RocketMQ, as hand-written code uses them.
+//! The RocketMQ part of the naive queue client.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,22 +15,21 @@ use super::{ANSWER, Answer, ROUTE};
 use crate::database::Database;
 use crate::place::{INVISIBLE, Messages, Place};
 
-/// The shortest long poll that a proxy makes by its defaults.
+/// The shortest long poll that a proxy allows by default.
 const POLL: Duration = Duration::from_secs(5);
 const PULL: u32 = 32;
-/// How often the reader looks for new messages. Each look asks two servers.
+/// Interval between polls for new messages. Each poll queries two servers.
 pub const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// The group that reads what is stored, and consumes nothing.
+/// Returns the name of the group that reads stored messages for the audit without consuming them.
 pub fn reader(name: &str) -> String {
     format!("{name}_audit")
 }
 
-/// One side's topic.
 pub struct Topic {
     place: Place,
     producer: Producer,
-    /// Joins its group with the first receive.
+    /// Joins the group on the first receive.
     consumer: OnceCell<Consumer>,
     admin: Admin,
     master: String,
@@ -38,7 +37,7 @@ pub struct Topic {
     database: Database,
 }
 
-/// What was found in the topic so far.
+/// The messages read from the topic so far, counted by id.
 #[derive(Default)]
 struct Seen {
     next_offset: u64,
@@ -46,7 +45,7 @@ struct Seen {
 }
 
 impl Topic {
-    /// Opens the topic; `through` is a way to the proxy other than the straight one.
+    /// Opens the topic. `through` is an optional local proxy port.
     pub async fn open(place: &Place, database: &Database, through: Option<u16>) -> anyhow::Result<Self> {
         let cluster = place.cluster()?;
         let producer = Producer::start(&cluster.options_through(through), [place.name.clone()]).await?;
@@ -63,7 +62,7 @@ impl Topic {
         })
     }
 
-    /// A message of the lab. Those of a FIFO topic are all of one message group.
+    /// Builds a message. On a FIFO topic, all messages share one message group.
     pub fn message(&self, id: &str, body: &str) -> Message {
         Message {
             topic: self.place.name.clone(),
@@ -78,17 +77,17 @@ impl Topic {
         }
     }
 
-    /// Sends a message and waits for its status, no longer than `within`.
+    /// Sends a message and waits up to `within` for its status.
     pub async fn publish(&self, message: Message, within: Duration) -> anyhow::Result<Answer> {
         match self.producer.send(message, Instant::now() + within).await {
             Ok(_) => Ok(Answer::Taken),
             Err(CallError::Answered { code: Code::TOPIC_NOT_FOUND, .. }) => Ok(Answer::NoQueue),
             Err(CallError::Answered { .. } | CallError::Unknown { .. }) => Ok(Answer::None),
-            Err(CallError::NotSent { reason }) => bail!("not sent: {reason}"),
+            Err(CallError::NotSent { reason }) => bail!("cannot send the message: {reason}"),
         }
     }
 
-    /// Sends a message, and nobody looks at the status that comes back.
+    /// Sends a message and ignores its status.
     pub fn send_blindly(&self, message: Message) {
         let producer = self.producer.clone();
         tokio::spawn(async move { producer.send(message, Instant::now() + ANSWER).await });
@@ -99,16 +98,16 @@ impl Topic {
             let subscription = Subscription { topic: self.place.name.clone(), filter: Filter::All };
             Consumer::start(&self.place.cluster()?.options(), &self.place.name, vec![subscription])
                 .await
-                .context("cannot join the group")
+                .context("cannot join the consumer group")
         };
         self.consumer.get_or_try_init(starting).await
     }
 
-    /// At most this many messages, if any come within one long poll. They are invisible to others for [`INVISIBLE`].
+    /// Receives up to `max` messages in one long poll. They stay hidden from others for [`INVISIBLE`].
     pub async fn receive(&self, max: u32) -> anyhow::Result<Vec<Received>> {
         match self.consumer().await?.receive(max, INVISIBLE, POLL).await {
             Ok(received) => Ok(received),
-            // The proxy does not know this client yet, or any more: it is asked again.
+            // The proxy does not know this client at the moment. The caller polls again.
             Err(CallError::NotSent { .. } | CallError::Answered { .. } | CallError::Unknown { .. }) => {
                 tokio::time::sleep(LOOK_EVERY).await;
                 Ok(Vec::new())
@@ -116,7 +115,7 @@ impl Topic {
         }
     }
 
-    /// Acknowledges. A handle whose time is over is good for nothing, and the message comes again.
+    /// Acknowledges a message. With an expired handle this has no effect, and the message is redelivered.
     pub async fn ack(&self, id: &str, handle: Handle) -> anyhow::Result<()> {
         if self.consumer().await?.ack(handle, Instant::now() + ANSWER).await.is_ok() {
             acknowledged(&self.database, id).await?;
@@ -124,15 +123,15 @@ impl Topic {
         Ok(())
     }
 
-    /// Gives a message back to be delivered again soon.
+    /// Makes a message visible again after a short delay.
     pub async fn requeue(&self, handle: Handle) -> anyhow::Result<()> {
         const SOON: Duration = Duration::from_millis(100);
         let given_back = self.consumer().await?.change_invisible(handle, SOON, Instant::now() + ANSWER).await;
         given_back.map(drop).map_err(|kept| kept.error.into())
     }
 
-    /// How many of the topic's messages nobody has acknowledged. RocketMQ shows nobody what consumers hold, so the lab notes
-    /// acknowledgements itself.
+    /// Returns the number of unacknowledged messages. RocketMQ does not report it, so the lab tracks acks
+    /// itself.
     pub async fn left(&self) -> anyhow::Result<u64> {
         let mut seen = self.seen.lock().await;
         let (messages, next_offset) = self.stored_from(seen.next_offset).await?;
@@ -150,17 +149,20 @@ impl Topic {
         Ok(left.map(|left| left.max(0).unsigned_abs()).sum())
     }
 
-    /// Everything that consumers of the topic can get or got, read past all groups.
+    /// Returns all messages stored in the topic, regardless of consumer offsets.
     pub async fn stored(&self) -> anyhow::Result<Vec<StoredMessage>> {
         Ok(self.stored_from(0).await?.0)
     }
 
-    /// Waits until a message is there for consumers.
+    /// Waits until a message is visible to consumers.
     pub async fn wait_for(&self, id: &str) -> anyhow::Result<()> {
         const PATIENCE: Duration = Duration::from_secs(30);
         let deadline = Instant::now() + PATIENCE;
         while !self.stored().await?.iter().any(|message| message.message_id() == Some(id)) {
-            anyhow::ensure!(Instant::now() < deadline, "message {id} was not there within {PATIENCE:?}");
+            anyhow::ensure!(
+                Instant::now() < deadline,
+                "message {id} did not reach the topic within {PATIENCE:?}"
+            );
             tokio::time::sleep(LOOK_EVERY).await;
         }
         Ok(())
@@ -180,7 +182,7 @@ impl Topic {
     }
 }
 
-/// Notes that a message was acknowledged.
+/// Records that a message was acknowledged.
 pub async fn acknowledged(database: &Database, id: &str) -> anyhow::Result<()> {
     let sql = "INSERT INTO acknowledged_message (message_id) VALUES (?)";
     database.execute(sql, &[id.into()]).await.map(drop)

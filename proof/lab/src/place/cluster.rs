@@ -1,4 +1,4 @@
-//! A RocketMQ cluster, as the processes of a side reach it.
+//! Serializable connection details of a RocketMQ cluster.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use consign_rocketmq::admin::{Admin, AdminOptions};
 use consign_rocketmq::{Address, Credentials, Options, TlsOptions};
 use serde::{Deserialize, Serialize};
 
-/// How long one call of administration may take: many sides make their topics at once.
+/// Time limit for an admin call. Generous, because many sides create their topics at once.
 const ADMINISTRATION: Duration = Duration::from_secs(30);
 
-/// The cluster. Holds secrets: it is never printed.
+/// Contains secrets and must never be printed.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Cluster {
     proxies: Vec<(String, u16)>,
@@ -30,7 +30,7 @@ struct Encryption {
 }
 
 impl Cluster {
-    /// The cluster behind these proxies and name servers. The lab's topics and groups are in no namespace.
+    /// Drops the namespace of `options`, because the lab's topics and groups use none.
     pub fn new(options: Options, name_servers: String) -> Self {
         let Options { addresses, credentials, tls, access_points_only, .. } = options;
         Self {
@@ -63,7 +63,7 @@ impl Cluster {
         }
     }
 
-    /// The same by way of a port of this machine, which leads to the first proxy.
+    /// Returns the options, optionally redirected to a local port that forwards to the first proxy.
     pub fn options_through(&self, through: Option<u16>) -> Options {
         let mut options = self.options();
         let Some(port) = through else { return options };
@@ -71,22 +71,19 @@ impl Cluster {
             tls.server_name.get_or_insert_with(|| host.clone());
         }
         options.addresses = vec![Address::new("127.0.0.1", port)];
-        // The proxy names its own address in every route.
+        // Ignore the addresses in routes, which would bypass the local port.
         options.access_points_only = true;
         options
     }
 
-    /// Host and port of the first proxy.
     pub fn first_proxy(&self) -> anyhow::Result<(String, u16)> {
-        self.proxies.first().cloned().context("there is no proxy")
+        self.proxies.first().cloned().context("the RocketMQ URL names no proxy")
     }
 
-    /// The name servers, as messages name them.
     pub fn name_servers(&self) -> &str {
         &self.name_servers
     }
 
-    /// Who administrates it.
     pub fn admin(&self) -> anyhow::Result<Admin> {
         let mut options = AdminOptions::new(&self.name_servers)?;
         options.deadline = ADMINISTRATION;

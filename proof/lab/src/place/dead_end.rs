@@ -1,4 +1,4 @@
-//! A database that does not answer.
+//! Simulates an unreachable database.
 
 use std::time::Duration;
 
@@ -8,15 +8,14 @@ use tokio::net::TcpListener;
 use super::Place;
 use crate::database::Database;
 
-/// The place's database as somebody sees it who cannot reach it: connections are taken, and nobody speaks on them.
+/// A database whose address accepts connections but never responds.
 pub struct DeadEnd {
-    /// Every call on it fails after a second.
+    /// Every call fails after one second.
     pub database: Database,
     _listener: TcpListener,
 }
 
 impl DeadEnd {
-    /// Begins not to answer.
     pub async fn open(place: &Place) -> anyhow::Result<Self> {
         const SOON: Duration = Duration::from_secs(1);
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.context("cannot listen on a local port")?;

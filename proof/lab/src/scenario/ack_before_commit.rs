@@ -1,4 +1,4 @@
-//! The message is acknowledged before its effect is committed; the consumer dies in between.
+//! The consumer acknowledges a message and crashes before it commits the effect.
 
 use crate::chain::{self, Consuming};
 use crate::life::Life;

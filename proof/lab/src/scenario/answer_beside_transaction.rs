@@ -1,4 +1,4 @@
-//! An API commits an order and dies before it answers. The client sends its request again.
+//! An API commits an order and crashes before it responds. The client retries the request.
 
 use consign::once::{OnceSettings};
 

@@ -1,4 +1,4 @@
-//! What the windows of an API share: a client with one intent, and the order that it asks for, by hand and with consign.
+//! Shared by the API scenarios: a client that wants one order, a naive handler, and a handler with consign.
 
 use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
 
@@ -8,7 +8,7 @@ use crate::record::{Actor, What};
 const ORDER: &str = "INSERT INTO purchase_order (id, user_id, amount, version, status)
                      SELECT COUNT(*) + 1, 7, ?, 1, 'PAID' FROM purchase_order RETURNING id";
 
-/// The client takes an answer to mean that this order has this amount.
+/// Records the order and amount that the client assumes from a response.
 pub async fn believe(life: &Life, order: Option<i64>, amount: i64) -> anyhow::Result<()> {
     if let Some(order) = order {
         life.database
@@ -18,7 +18,8 @@ pub async fn believe(life: &Life, order: Option<i64>, amount: i64) -> anyhow::Re
     Ok(())
 }
 
-/// A handler behind a middleware that keeps answers by key. `between` comes between its commit and the middleware's.
+/// The naive handler, behind a middleware that stores responses by key. `between` runs after the handler's
+/// commit and before the middleware's.
 pub async fn by_hand(life: &Life, amount: i64, between: impl FnOnce()) -> anyhow::Result<Option<i64>> {
     let stored = life.database.number("SELECT COALESCE(MAX(id), 0) FROM message_to_send", &[]).await?;
     if stored > 0 {
@@ -41,7 +42,7 @@ pub async fn make_order(life: &Life, amount: i64) -> anyhow::Result<i64> {
     Ok(order)
 }
 
-/// The handler with consign; `work` is done inside its transaction.
+/// The handler with consign. `work` runs inside its transaction.
 pub async fn once(
     life: &Life,
     settings: OnceSettings,

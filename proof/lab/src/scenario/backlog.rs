@@ -1,4 +1,4 @@
-//! What consumers find: paid orders, and a message for each of them in the queue.
+//! Setup for the consumer scenarios: paid orders, each with a message in the queue.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use crate::chain::Inside;
 use crate::life::{Life, Paid, insert_order};
 use crate::record::{Actor, What};
 
-/// Commits orders and puts their messages into the queue, in the first life.
+/// Commits the orders and publishes their messages. Does nothing after the first process run.
 pub async fn fill(life: &Life, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
     if !life.first() {
         return Ok(());
@@ -20,14 +20,13 @@ pub async fn fill(life: &Life, orders: impl IntoIterator<Item = i64>) -> anyhow:
     Ok(())
 }
 
-/// Commits an order.
 pub async fn add_order(life: &Life, paid: Paid) -> anyhow::Result<()> {
     let mut tx = life.database.begin().await?;
     insert_order(&mut tx, paid).await?;
     tx.commit().await
 }
 
-/// The process dies while a handler is at work on this order.
+/// Returns a hook that crashes the process while the handler processes this order.
 pub fn die_at(life: &Life, order: i64) -> Inside {
     let life = life.clone();
     Arc::new(move |paid| {

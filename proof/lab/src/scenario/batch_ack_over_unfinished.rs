@@ -1,4 +1,4 @@
-//! Five messages are handled side by side; the last one is finished first, and everything up to it is acknowledged.
+//! Five messages are handled concurrently. The last finishes first, and its ack also covers the other four.
 
 use crate::chain::{self, Consuming};
 use crate::life::Life;
@@ -17,11 +17,11 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     let Some(&(_, paid)) = batch.last() else { return Ok(()) };
 
     consumer.award(paid).await?;
-    // One acknowledgement for all up to this one: basic.ack with multiple, or a committed offset.
+    // Simulates a cumulative ack: `basic.ack` with `multiple`, or a committed offset.
     for (letter, paid) in batch {
         consumer.ack(letter, paid).await?;
     }
-    // The others are still at work.
+    // The other four messages are still being handled.
     life.die(Actor::Consumer);
     Ok(())
 }

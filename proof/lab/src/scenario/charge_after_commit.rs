@@ -1,4 +1,4 @@
-//! The order is committed, and the process dies before it calls the provider.
+//! The process commits an order and crashes before it calls the provider.
 
 use crate::life::Life;
 use crate::record::{Actor};

@@ -1,4 +1,4 @@
-//! The provider is called while the transaction is open, and the process dies before COMMIT. A rollback takes no charge back.
+//! The process calls the provider and crashes before COMMIT. The rollback does not undo the charge.
 
 use crate::life::Life;
 use crate::record::{Actor, What};

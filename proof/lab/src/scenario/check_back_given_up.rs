@@ -1,4 +1,4 @@
-//! The producer is away for longer than the broker asks: the half message is given up.
+//! The producer is down until the broker runs out of check-backs and discards the half message.
 
 use anyhow::ensure;
 
@@ -15,7 +15,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
         life.die(Actor::Shop);
     }
     halves::given_up(life, &halves::message_id(life, 3), 3).await?;
-    // It would answer rightly, from the orders table.
+    // The producer could now answer correctly from the orders table, but no check-back comes.
     let by_hand = ByHand::open(life).await?;
     by_hand.no_question(life, 3).await?;
     halves::consume(life).await
@@ -27,7 +27,7 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
         return died_before_final_commit::commit_and_die(life, &producer).await;
     }
     let keys = life.database.rows("SELECT 3, transaction_key FROM consign_transaction").await?;
-    ensure!(keys.len() == 1, "there is one transaction");
+    ensure!(keys.len() == 1, "expected exactly one row in consign_transaction");
     halves::given_up(life, &keys[0].1, keys[0].0).await?;
     halves::answering(life, halves::all_found(life)).await?;
     halves::consume(life).await

@@ -1,4 +1,4 @@
-//! The broker asks somebody who cannot reach the database in which the local transaction committed.
+//! The local transaction has committed, but the instance that gets the check-back cannot reach the database.
 
 use anyhow::ensure;
 use consign_rocketmq::Resolution;
@@ -20,7 +20,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     life.tell(Actor::Operator, What::DatabaseAway, None);
     let question = by_hand.question(life, 3).await?;
     let sql = "SELECT COUNT(*) FROM purchase_order WHERE id = ?";
-    // What cannot be found is not there.
+    // The flaw: a database error is treated as "no such order".
     let found = dead_end.database.number(sql, &[question.1.into()]).await.unwrap_or(0);
     let end = if found > 0 { Resolution::Commit } else { Resolution::Rollback };
     by_hand.answer(life, question, end).await?;
@@ -35,7 +35,7 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     let dead_end = DeadEnd::open(&life.place).await?;
     life.tell(Actor::Operator, What::DatabaseAway, None);
     let left_open = halves::answering_until(life, &dead_end.database, What::LeftOpen).await?;
-    ensure!(left_open, "nobody was asked while the database was away");
+    ensure!(left_open, "no check-back was left unanswered while the database was unavailable");
     life.tell(Actor::Operator, What::DatabaseBack, None);
     halves::answering(life, halves::all_found(life)).await?;
     halves::consume(life).await

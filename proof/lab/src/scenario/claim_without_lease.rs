@@ -1,4 +1,4 @@
-//! Two relays read the same rows, and nothing keeps the one from what the other has.
+//! Two relays read and publish the same rows, because neither locks them.
 
 use tokio::sync::Barrier;
 
@@ -10,7 +10,7 @@ use crate::shop;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     todo::take_orders(life, 1..=5).await?;
-    // Both read before either has sent.
+    // Both relays read before either publishes.
     let together = Barrier::new(2);
     tokio::try_join!(send(life, Actor::Relay, &together), send(life, Actor::OtherRelay, &together))?;
     Ok(())

@@ -1,4 +1,4 @@
-//! The order is committed, then its message is sent; the process dies in between.
+//! The process commits an order and crashes before it sends the message.
 
 use crate::chain::{self, Relaying};
 use crate::life::{Life, Paid};
@@ -6,7 +6,7 @@ use crate::record::{Actor, What};
 use crate::scenario::backlog;
 use crate::shop;
 
-/// Five orders come, and the service dies behind the third.
+/// Returns this run's share of five orders. The first run crashes at the third.
 pub fn orders(life: &Life) -> std::ops::RangeInclusive<i64> {
     if life.first() { 1..=3 } else { 4..=5 }
 }

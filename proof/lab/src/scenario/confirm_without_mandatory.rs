@@ -1,4 +1,4 @@
-//! The broker confirms a message that it has no queue for, and the confirm is all that is looked at.
+//! The broker confirms a message that reached no queue, and the publisher checks only the confirm.
 
 use crate::chain::{self, Relaying};
 use crate::life::Life;
@@ -12,12 +12,12 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     todo::take_orders(life, 1..=3).await?;
     let mailbox = life.mailbox().await?;
     for (order, body) in todo::pending(life).await? {
-        // RabbitMQ confirms an unroutable message like any other. It also returns the message, but only to a publisher that
-        // marked it as mandatory and listens. With a queue in SQL it is an INSERT of no row.
+        // RabbitMQ confirms an unroutable message like any other. It returns the message only to a publisher
+        // that set `mandatory` and listens for returns. The embedded equivalent is an INSERT of zero rows.
         match mailbox.publish(&format!("message-{order}"), &body, PATIENCE * 10).await? {
             Answer::Taken => life.tell(Actor::Relay, What::Confirmed, order),
             Answer::NoQueue => life.tell(Actor::Relay, What::ConfirmedUnroutable, order),
-            Answer::None => anyhow::bail!("the broker did not answer"),
+            Answer::None => anyhow::bail!("the broker did not reply to a publish"),
         }
         todo::mark(life, Actor::Relay, order, "SENT").await?;
     }

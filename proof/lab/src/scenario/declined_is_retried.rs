@@ -1,4 +1,4 @@
-//! The provider answers 402. That is a decision, and no outage.
+//! The provider declines a card with 402. That is a final decision, and retrying does not help.
 
 use consign::effects::{AnswerRule, Condition, Meaning, Verdict};
 
@@ -21,8 +21,8 @@ options.answers = vec![AnswerRule { condition: Condition { statuses: vec![402..=
 payment.relay(options).await?;
 let mailbox = life.mailbox().await?;
 while let Some(letter) = mailbox.next().await? {
-let told: serde_json::Value = serde_json::from_slice(&letter.body)?;
-let order = told["aggregate_id"].as_str().unwrap_or_default();
+let event: serde_json::Value = serde_json::from_slice(&letter.body)?;
+let order = event["aggregate_id"].as_str().unwrap_or_default();
 life.database.execute("UPDATE purchase_order SET status = 'DECLINED' WHERE id = ?", &[order.into()]).await?;
 life.tell(Actor::Consumer, What::EffectCommitted, 1);
 mailbox.ack(letter).await?; } Ok(())

@@ -1,4 +1,4 @@
-//! The producer dies between the commit of its local transaction and the final commit of the message.
+//! The producer commits its local transaction and crashes before it commits the half message.
 
 use consign_rocketmq::Resolution;
 
@@ -18,7 +18,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
             by_hand.commit(life, half, order).await?;
         }
     }
-    // Which transactions committed was kept in memory, and the memory is new.
+    // The naive producer tracked commits in memory and lost them in the crash.
     let question = by_hand.question(life, 3).await?;
     by_hand.answer(life, question, Resolution::Rollback).await?;
     halves::consume(life).await
@@ -34,7 +34,7 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     halves::consume(life).await
 }
 
-/// The third order's local transaction commits, and its message is not ended.
+/// Commits the third order's local transaction and crashes before committing its half message.
 pub async fn commit_and_die(life: &Life, producer: &halves::Shipped) -> anyhow::Result<()> {
     let prepared = halves::begin(life, producer, 3).await?;
     let mut tx = halves::open_order(life, 3).await?;

@@ -1,5 +1,5 @@
-//! The queue is durable and the messages persistent, but nobody waits for the broker's confirms; the connection dies
-//! with messages in flight.
+//! The queue is durable and the messages are persistent, but the publisher does not wait for confirms. The
+//! connection fails with messages in flight.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     let mailbox = life.mailbox_through(line.port()).await?;
     for (order, body) in todo::pending(life).await? {
         if order == 3 {
-            // What was sent before has arrived.
+            // Wait until the first two messages have arrived.
             while mailbox.left().await? < 2 {
                 tokio::time::sleep(Duration::from_millis(15)).await;
             }
@@ -36,11 +36,11 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     lose_three_messages(life).await
 }
 
-/// Two events go through, then the line loses whatever the relay sends, until an attempt has come to its end.
+/// Publishes two events, then drops the relay's traffic until the publishes of three more have failed.
 pub async fn lose_three_messages(life: &Life) -> anyhow::Result<()> {
     let mut line = Line::open(life).await?;
     let relay = match line.port() {
-        // A server that is slow has its usual time: what it stores and confirms too late is sent again, and there twice.
+        // Keep the default deadline on a server: a slow confirm would cause a retry and thus a duplicate.
         Some(port) => Relaying { through: Some(port), ..Relaying::default() },
         None => Relaying { deadline: Duration::from_millis(2500), ..Relaying::default() },
     };

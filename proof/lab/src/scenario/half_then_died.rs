@@ -1,4 +1,4 @@
-//! The producer dies between the half message and the commit of its local transaction.
+//! The producer sends a half message and crashes before it commits its local transaction.
 
 use consign_rocketmq::Resolution;
 
@@ -18,7 +18,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
             by_hand.commit(life, half, order).await?;
         }
     }
-    // Failed orders are kept in memory, and this one is not among them.
+    // The naive producer tracks failed orders in memory, and this order is not among them.
     let question = by_hand.question(life, 3).await?;
     by_hand.answer(life, question, Resolution::Commit).await?;
     let topic = life.mailbox().await?.topic()?;

@@ -1,4 +1,4 @@
-//! A handler takes longer than its message is invisible to others, and another consumer gets it meanwhile.
+//! A handler outlasts its message's invisible time, so a second consumer receives the same message.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    /// Longer than the invisible time, and shorter than a unit of work may take.
+    /// Longer than the invisible time, but within the time limit of a transaction.
     const WORK: Duration = Duration::from_secs(INVISIBLE.as_secs() + 1);
     backlog::fill(life, [1]).await?;
     let consumer = |actor| {

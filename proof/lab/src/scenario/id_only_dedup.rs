@@ -1,4 +1,4 @@
-//! The same key comes again with other content, and only keys are compared.
+//! A known key arrives with different content, but the consumer compares only keys.
 
 use crate::chain::{self, Consuming};
 use crate::life::{AMOUNT, Life, Paid};
@@ -21,7 +21,7 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     chain::run(life, vec![], vec![Consuming::default()]).await
 }
 
-/// Three orders, and then the second one's amount is corrected under its old key.
+/// Publishes three orders, then a corrected amount for the second under the same key.
 async fn fill(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=3).await?;
     let corrected = Paid { amount: AMOUNT + 150, ..Paid::order(2) };

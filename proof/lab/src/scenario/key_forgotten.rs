@@ -1,4 +1,4 @@
-//! An answer is lost, and the retry comes after the provider has forgotten the key.
+//! A response is lost, and the retry arrives after the idempotency key has expired at the provider.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::life::Life;
 use crate::record::{Actor, What};
 use crate::scenario::payment::{Payment};
 
-/// Stands for a day: it is over before any retry.
+/// The key lifetime. It stands in for a day, and ends before any retry.
 const KEPT: Duration = Duration::from_millis(50);
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {

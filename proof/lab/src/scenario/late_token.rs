@@ -1,4 +1,4 @@
-//! Old keys are deleted. A client that was offline for long sends its request again.
+//! A client retries a request after its idempotency key has been purged.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ let millis = life.database.number("SELECT unixepoch() * 1000", &[]).await?;
 let key = format!("{millis:012x}70008000000000000001");
 let mut settings = OnceSettings::default(); settings.dated_tokens = true;
 api::believe(life, api::once(life, settings, (&key, 100), async {}).await?, 100).await?;
-// As if a month had passed.
+// Simulate that a month has passed.
 (settings.answers_kept, settings.markers_kept) = (Duration::ZERO, Duration::ZERO);
 while Once::new(life.database.file()?, settings).forget(1).await?.markers == 0 {}
 life.tell(Actor::Operator, What::MarkersPurged, None);

@@ -1,4 +1,4 @@
-//! A handler takes longer than the lock on its key lasts, and the client repeats its request meanwhile.
+//! The lock on an idempotency key expires while the handler is running, and the client retries.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use crate::scenario::api;
 const LOCK: Duration = Duration::from_millis(100);
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
-// The lock is a committed row with the moment of its end.
+// The lock is a committed row that holds its expiry time.
 let lock = "INSERT INTO points_account VALUES (0, unixepoch('subsec') * 1000 + ?)
                 ON CONFLICT DO UPDATE SET points = excluded.points WHERE points < unixepoch('subsec') * 1000";
-// The first handler is at work until the second has begun.
+// The first handler keeps running until the second has started.
 let working = tokio::sync::Barrier::new(2);
 let request = async |pause| {
 tokio::time::sleep(pause).await;

@@ -1,4 +1,4 @@
-//! The connection is lost while the provider is still at work. A look-up finds nothing yet.
+//! The connection drops while the provider is still processing, so an immediate lookup finds nothing.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ let payment = Payment::at(life, "/messages", &["slow"]).await?;
 payment.commit_order().await?;
 if !payment.charge("order-1").await && consign_stub::send(payment.stub.address, "GET /charges?key=order-1", "", "").await?.body.contains("[]") {
 life.tell(Actor::Shop, What::NothingFound, 1); payment.charge("order-1").await;
-// The provider ends with this process, and is to finish its work first.
+// The stub provider runs in this process, so let it finish before exiting.
 payment.stub.charges().wait_for(|charges| *charges == 2).await?; } Ok(())
 }
 
@@ -24,7 +24,7 @@ let payment = Payment::at(life, "/messages", &["slow"]).await?;
 payment.commit_request().await?;
 let mut options = payment.options(SecondCopy::Harmful);
 let found = Condition { statuses: vec![200..=200], values: Vec::new() };
-options.lookup = Some(Lookup { url: format!("http://{}/charges?key={{key}}", payment.stub.address).parse().expect("a url"),
+options.lookup = Some(Lookup { url: format!("http://{}/charges?key={{key}}", payment.stub.address).parse().expect("the lookup URL is valid"),
 absent: Condition { values: vec![("/charges".into(), vec![Json::Array(Vec::new())])], ..found.clone() }, found, reference: Some("/charges/0".into()), event: None, settled: Duration::from_secs(6) });
 payment.relay(options).await
 }

@@ -1,4 +1,4 @@
-//! The effect is committed, and the consumer dies before the acknowledgement; nothing remembers the effect.
+//! The consumer commits an effect and crashes before the ack. It keeps no deduplication record.
 
 use crate::chain::{self, Consuming, Deaths};
 use crate::life::Life;

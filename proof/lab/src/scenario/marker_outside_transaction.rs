@@ -1,4 +1,4 @@
-//! The marker is stored by itself, before the transaction of the effect; the consumer dies in between.
+//! The consumer commits its deduplication marker separately and crashes before it applies the effect.
 
 use crate::life::Life;
 use crate::record::{Actor, What};

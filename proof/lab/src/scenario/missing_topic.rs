@@ -1,4 +1,4 @@
-//! Messages are sent to a topic that nobody has made yet. The error is in the answer, which is logged and forgotten.
+//! The publisher sends to a topic that does not exist yet, and only logs the error.
 
 use crate::chain::{self, Relaying};
 use crate::life::Life;
@@ -14,9 +14,9 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     for (order, body) in todo::pending(life).await? {
         match mailbox.publish(&format!("message-{order}"), &body, PATIENCE * 10).await? {
             Answer::NoQueue => life.tell(Actor::Relay, What::TopicMissing, order),
-            other => anyhow::bail!("a topic that does not exist answered {other:?}"),
+            other => anyhow::bail!("expected a missing-topic error, but the reply was {other:?}"),
         }
-        // The send has returned, and that is taken for its success.
+        // The flaw: any send that returns counts as a success.
         todo::mark(life, Actor::Relay, order, "SENT").await?;
     }
     make_topic(life).await

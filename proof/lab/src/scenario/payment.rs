@@ -1,4 +1,4 @@
-//! What the windows at a provider share: an order and its charge, by hand and with consign.
+//! Shared by the provider scenarios: one order and its charge, made by naive code or with consign.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::shop;
 
 pub const KEYS_FOR_A_DAY: SecondCopy = SecondCopy::Recognised(Duration::from_hours(24));
 
-/// The one order of a window, and a provider that meets it with these quirks.
+/// A scenario's order, and a stub provider that misbehaves for it.
 pub struct Payment<'l> {
     life: &'l Life,
     pub stub: Stub,
@@ -26,7 +26,7 @@ pub struct Payment<'l> {
 }
 
 impl<'l> Payment<'l> {
-    /// `/refunds` honours keys, and `/messages` does not.
+    /// Starts the provider. The path `/refunds` honours idempotency keys, and `/messages` does not.
     pub async fn at(life: &'l Life, path: &'static str, quirks: &[&str]) -> anyhow::Result<Self> {
         Ok(Self {
             life,
@@ -48,7 +48,7 @@ impl<'l> Payment<'l> {
         Ok(())
     }
 
-    /// Calls the provider by hand; true when it says that it has charged.
+    /// Calls the provider directly and returns true if it reports a charge.
     pub async fn charge(&self, key: &str) -> bool {
         let answer = send(self.stub.address, &format!("POST {}", self.path), key, &self.body).await;
         let what = match answer.as_ref().map(|answer| answer.word(1)) {
@@ -61,7 +61,7 @@ impl<'l> Payment<'l> {
         what == What::Charged
     }
 
-    /// The order and the request for its charge, in one transaction.
+    /// Inserts the order and the event that requests its charge, and leaves the transaction open.
     pub async fn open_request(&self) -> anyhow::Result<Transaction> {
         let mut tx = self.open_order().await?;
         shop::append_event(self.life, &mut tx, NewEvent::new(CHARGE, 1, self.body.clone())).await?;
@@ -76,14 +76,14 @@ impl<'l> Payment<'l> {
 
     pub fn options(&self, second_copy: SecondCopy) -> Options {
         let mut options = Options::new(
-            format!("http://{}{}", self.stub.address, self.path).parse().expect("a url"),
+            format!("http://{}{}", self.stub.address, self.path).parse().expect("the stub URL is valid"),
             second_copy,
         );
-        options.allowed = vec!["127.0.0.1".parse().expect("a network")];
+        options.allowed = vec!["127.0.0.1".parse().expect("the address is valid")];
         options
     }
 
-    /// Runs a relay until nothing is left to do for it.
+    /// Runs a relay until it is idle.
     pub async fn relay(&self, options: Options) -> anyhow::Result<()> {
         let provider = Provider::new(DestinationName::new("provider"), options).await?;
         chain::run(

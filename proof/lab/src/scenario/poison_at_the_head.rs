@@ -1,14 +1,14 @@
-//! One message can never be handled. It goes back to the head of the queue each time, and the others wait behind it.
+//! A poison message is requeued at the head of the queue forever and blocks all other messages.
 
 use crate::chain::{self, Consuming};
 use crate::life::{Life, Paid, award};
 use crate::record::{Actor, What};
 use crate::scenario::backlog;
 
-/// How often the lab watches the same failure before it believes that nothing else will come.
+/// Number of deliveries after which the queue counts as blocked.
 const DELIVERIES: u32 = 60;
-/// How many of them it tells of.
-const TOLD: u32 = 3;
+/// Number of deliveries to show in the timeline.
+const RECORDED: u32 = 3;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     fill(life).await?;
@@ -17,7 +17,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
         let Some(letter) = mailbox.next().await? else { return Ok(()) };
         let paid = Paid::read(&letter.body)?;
         let tell = |what| {
-            if delivery <= TOLD {
+            if delivery <= RECORDED {
                 life.tell(Actor::Consumer, what, paid.order_id);
             }
         };
@@ -47,7 +47,7 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The first order is of a customer without an account.
+/// The first order belongs to a user without an account, so its handler always fails.
 async fn fill(life: &Life) -> anyhow::Result<()> {
     let poison = Paid { user_id: 8, ..Paid::order(1) };
     backlog::add_order(life, poison).await?;

@@ -1,3 +1,3 @@
-//! One message of a message group can never be handled. It keeps its place, and those behind it in its group wait.
+//! A poison message in a FIFO message group blocks all later messages of that group.
 
 pub use super::poison_at_the_head::{consign, naive};

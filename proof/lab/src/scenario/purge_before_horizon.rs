@@ -1,4 +1,4 @@
-//! Markers are deleted while events that they stand for can still be published again.
+//! Deduplication markers are purged while their events can still be replayed.
 
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
@@ -18,14 +18,14 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=3).await?;
     let consumer = Consumer::open(life, Actor::Consumer).await?;
     consumer.consume_by_message_id().await?;
-    // A nightly job keeps the table small.
+    // A nightly job empties the marker table.
     life.database.execute("DELETE FROM processed_message", &[]).await?;
     life.tell(Actor::Operator, What::MarkersPurged, None);
     replay(life).await?;
     consumer.consume_by_message_id().await
 }
 
-/// Last night's events are published again, under their old ids.
+/// Republishes the events with their original ids.
 async fn replay(life: &Life) -> anyhow::Result<()> {
     let mailbox = life.mailbox().await?;
     for order in 1..=3 {
@@ -42,17 +42,17 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let config = folder.path().join("consign.toml");
     std::fs::write(&config, config_text(&life.place))?;
-    let refused = purge(&life.place, &config, "1d").await?;
-    ensure!(refused.code() == Some(2), "a purge before the horizon was not refused: {refused}");
+    let rejected = purge(&life.place, &config, "1d").await?;
+    ensure!(rejected.code() == Some(2), "a purge of markers within the replay horizon was not rejected: {rejected}");
     life.tell(Actor::Operator, What::PurgeRefused, None);
     let purged = purge(&life.place, &config, "30d").await?;
-    ensure!(purged.success(), "a purge beyond the horizon failed: {purged}");
+    ensure!(purged.success(), "a purge of markers older than the replay horizon failed: {purged}");
     life.tell(Actor::Operator, What::MarkersPurged, None);
     replay(life).await?;
     chain::run(life, vec![], vec![Consuming::default()]).await
 }
 
-/// The markers are two days old.
+/// Makes all markers two days old.
 async fn age_markers(life: &Life) -> anyhow::Result<()> {
     let sql = match &life.database {
         Database::Sqlite(..) => {
@@ -81,7 +81,7 @@ async fn purge(place: &Place, config: &Path, older_than: &str) -> anyhow::Result
     Ok(status.await?)
 }
 
-/// The consumer as declared in a config. Where its queue is does not matter to a purge.
+/// Returns a config that declares the consumer. A purge never opens the queue, so its path is a dummy.
 fn config_text(place: &Place) -> String {
     let url = match &place.store {
         Store::File(path) => toml::Value::String(format!("sqlite:{}", path.display())),

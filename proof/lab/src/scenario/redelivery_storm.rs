@@ -1,4 +1,4 @@
-//! A consumer acknowledges its messages at the end of a batch of ten, and dies three times just before it.
+//! A consumer acknowledges after each batch of ten messages, and crashes three times just before the ack.
 
 use crate::chain::{self, Consuming, Deaths};
 use crate::life::Life;
@@ -7,7 +7,7 @@ use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
 const BATCH: usize = 10;
-const DEATHS: u32 = 3;
+const CRASHES: u32 = 3;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=10).await?;
@@ -18,7 +18,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
         consumer.award(paid).await?;
         batch.push((letter, paid));
     }
-    life.die_often(Actor::Consumer, DEATHS);
+    life.die_often(Actor::Consumer, CRASHES);
     for (letter, paid) in batch {
         consumer.ack(letter, paid).await?;
     }
@@ -27,6 +27,6 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=10).await?;
-    let deaths = Deaths::before_ack(1, DEATHS);
+    let deaths = Deaths::before_ack(1, CRASHES);
     chain::run(life, vec![], vec![Consuming { batch: BATCH, deaths, ..Consuming::default() }]).await
 }

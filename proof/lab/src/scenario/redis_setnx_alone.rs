@@ -1,4 +1,5 @@
-//! `SET key NX` in Redis is the only memory of what was done; the consumer dies behind it, and later Redis forgets.
+//! Redis `SET NX` is the only deduplication. The consumer crashes after setting a key, and later Redis is
+//! flushed.
 
 use crate::chain::{self, Consuming};
 use crate::life::{Life, Paid};
@@ -12,7 +13,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     let (consumer, mut memory) =
         (Consumer::open(life, Actor::Consumer).await?, Memory::open(&life.place).await?);
     consume(life, &consumer, &mut memory).await?;
-    forget_and_repeat(life, &mut memory).await?;
+    flush_and_republish(life, &mut memory).await?;
     consume(life, &consumer, &mut memory).await
 }
 
@@ -35,12 +36,12 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=5).await?;
     let consuming = Consuming { inside: backlog::die_at(life, 3), ..Consuming::default() };
     chain::run(life, vec![], vec![consuming]).await?;
-    forget_and_repeat(life, &mut Memory::open(&life.place).await?).await?;
+    flush_and_republish(life, &mut Memory::open(&life.place).await?).await?;
     chain::run(life, vec![], vec![Consuming::default()]).await
 }
 
-/// Redis is flushed, and the relay publishes the first message once more.
-async fn forget_and_repeat(life: &Life, memory: &mut Memory) -> anyhow::Result<()> {
+/// Flushes Redis and republishes the first message.
+async fn flush_and_republish(life: &Life, memory: &mut Memory) -> anyhow::Result<()> {
     memory.forget().await?;
     life.tell(Actor::Operator, What::MemoryLost, None);
     life.mailbox().await?.send("message-1", &Paid::order(1).body()).await?;

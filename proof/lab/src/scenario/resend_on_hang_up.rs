@@ -1,4 +1,4 @@
-//! A provider without keys charges and hangs up. That looks exactly like an idle connection that was closed.
+//! A provider without idempotency keys charges and closes the connection, which looks like an idle timeout.
 
 use consign::effects::{SecondCopy};
 

@@ -1,5 +1,5 @@
-//! The relay dies after the broker's confirm and before it is noted; the retry has a new message id, and the consumer
-//! knows repeats by their message id.
+//! The relay crashes before it records the broker's confirm. Its retry has a new message id, so a consumer
+//! that deduplicates by message id applies the event twice.
 
 use std::time::Duration;
 

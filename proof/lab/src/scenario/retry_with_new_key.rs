@@ -1,4 +1,4 @@
-//! The provider charges, and a gateway answers 503. The provider knows repeats by their key only.
+//! The provider charges, but a gateway returns 503. The provider detects retries only by idempotency key.
 
 use crate::life::Life;
 use crate::scenario::payment::{KEYS_FOR_A_DAY, Payment};

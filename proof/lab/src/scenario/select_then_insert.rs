@@ -1,4 +1,4 @@
-//! Two consumers get a copy of the same message at once; each looks first whether it was handled already.
+//! Two consumers receive duplicates at the same time, and each checks for a duplicate before it writes.
 
 use std::num::NonZeroU16;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::scenario::consumer::Consumer;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     fill(life).await?;
-    // Both look before either has written.
+    // Both consumers check before either writes.
     let together = Barrier::new(2);
     tokio::try_join!(
         handle(life, Actor::Consumer, &together),
@@ -58,11 +58,11 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
         }
     };
     chain::run(life, vec![], vec![consumer(Actor::Consumer), consumer(Actor::OtherConsumer)]).await?;
-    anyhow::ensure!(met.load(Ordering::SeqCst), "the consumers did not have their copies at the same time");
+    anyhow::ensure!(met.load(Ordering::SeqCst), "the two consumers did not handle the duplicates concurrently");
     Ok(())
 }
 
-/// The effect stays open until the other consumer has its copy in hand, too.
+/// Keeps the transaction open until the other consumer has received its duplicate.
 async fn wait_for_both(read: Arc<AtomicU32>, met: Arc<AtomicBool>) {
     let deadline = Instant::now() + Duration::from_secs(10);
     while read.load(Ordering::SeqCst) < 2 {
@@ -74,7 +74,7 @@ async fn wait_for_both(read: Arc<AtomicU32>, met: Arc<AtomicBool>) {
     met.store(true, Ordering::SeqCst);
 }
 
-/// One order, and its message twice.
+/// Commits one order and publishes its message twice.
 async fn fill(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, [1]).await?;
     life.mailbox().await?.send("message-1", &Paid::order(1).body()).await?;

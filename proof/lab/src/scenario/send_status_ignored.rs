@@ -1,3 +1,3 @@
-//! Messages are sent and nobody looks at the status that comes back; the line dies, and none comes.
+//! The publisher ignores the send status, so it does not notice when the connection fails.
 
 pub use super::durable_without_confirms::{consign, naive};

@@ -1,4 +1,4 @@
-//! The message is sent, then its order is committed; the process dies in between.
+//! The process sends a message and crashes before it commits the order.
 
 use crate::chain::{self, Relaying};
 use crate::life::{Life, Paid, insert_order};

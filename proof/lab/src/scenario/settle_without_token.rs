@@ -1,4 +1,4 @@
-//! A relay is stopped for longer than its lease; another one takes over and finishes; then the first one goes on.
+//! A relay pauses for longer than its lease. Another relay sends its rows, and then the first one resumes.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::record::{Actor, What};
 use crate::scenario::todo;
 use crate::shop;
 
-/// How long the first relay's claim lasts.
+/// Lease of the relay that pauses.
 const LEASE: Duration = Duration::from_millis(300);
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
@@ -31,13 +31,13 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     }
     life.tell(Actor::Relay, What::Paused, None);
     tokio::time::sleep(LEASE).await;
-    // The other relay finds rows that have been SENDING for too long.
+    // The other relay resets rows that have been SENDING for too long.
     let sql = "UPDATE message_to_send SET status = 'NEW' WHERE status = 'SENDING'";
     life.database.execute(sql, &[]).await?;
     send_pending(life, Actor::OtherRelay).await?;
     life.tell(Actor::Relay, What::Resumed, None);
     for (order, _) in claimed {
-        // Its connection did not survive the stop: the rows are to be tried again.
+        // The first relay lost its connection during the pause, so it marks its rows for a retry.
         todo::mark(life, Actor::Relay, order, "NEW").await?;
     }
     send_pending(life, Actor::OtherRelay).await
@@ -68,7 +68,7 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
 async fn stop_and_go(life: &Life, outbox: &impl OutboxStore) -> anyhow::Result<()> {
     let request = ClaimRequest::new(10, 1 << 20, LEASE, SystemDraw.bits(), ProcessClock::start().now());
     let claimed = outbox.claim(request).await?.claims;
-    ensure!(claimed.len() == 3, "three rows were due");
+    ensure!(claimed.len() == 3, "the relay did not claim all three rows");
     for claim in &claimed {
         let order = claim.event().aggregate.id.as_ref().and_then(|id| id.parse().ok());
         life.tell(Actor::Relay, What::Claimed, order);
@@ -77,10 +77,10 @@ async fn stop_and_go(life: &Life, outbox: &impl OutboxStore) -> anyhow::Result<(
     let other = Relaying { actor: Actor::OtherRelay, ..Relaying::default() };
     chain::run(life, vec![other.clone()], vec![]).await?;
     life.tell(Actor::Relay, What::Resumed, None);
-    let why = "the connection did not survive the stop";
+    let why = "the connection was lost during the pause";
     let settlements = claimed.into_iter().map(|claim| claim.release(Duration::ZERO, why)).collect();
     let answers = outbox.settle(&SettleBatch { settlements, repeat: false }).await?;
-    ensure!(answers.iter().all(|answer| *answer == Settled::Fenced), "a late settle was not fenced: {answers:?}");
+    ensure!(answers.iter().all(|answer| *answer == Settled::Fenced), "a relay with an expired lease changed a row: {answers:?}");
     life.tell(Actor::Relay, What::Fenced, None);
     chain::run(life, vec![other], vec![]).await
 }

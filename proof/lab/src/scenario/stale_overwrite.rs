@@ -1,4 +1,4 @@
-//! Two versions of an order arrive in the wrong order, and the later message overwrites the newer state.
+//! Two versions of an order arrive out of order, and the older one overwrites the newer.
 
 use crate::chain::{self, Consuming, Effect};
 use crate::life::{AMOUNT, Life, Paid};
@@ -28,7 +28,7 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
     chain::run(life, vec![], vec![consuming]).await
 }
 
-/// The first version's message was published again after the second one's.
+/// Publishes version 2 of an order, then version 1.
 async fn fill(life: &Life) -> anyhow::Result<()> {
     let mailbox = life.mailbox().await?;
     let (first, second) = (Paid::order(1), Paid { version: 2, amount: AMOUNT + 150, ..Paid::order(1) });

@@ -1,4 +1,4 @@
-//! The broker's answer does not come in time, and the row becomes SENT all the same.
+//! A publish times out, and the relay marks the row SENT anyway.
 
 use crate::life::Life;
 use crate::line::{Line, PATIENCE};
@@ -16,14 +16,14 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
         }
         match mailbox.publish(&format!("message-{order}"), &body, PATIENCE).await? {
             Answer::Taken => life.tell(Actor::Relay, What::Confirmed, order),
-            Answer::NoQueue => anyhow::bail!("the queue is bound"),
+            Answer::NoQueue => anyhow::bail!("the broker returned a message although its queue is bound"),
             Answer::None => {
                 life.tell(Actor::Relay, What::TimedOut, order);
                 line.restore().await?;
                 mailbox = life.mailbox_through(line.port()).await?;
             }
         }
-        // It usually got there.
+        // The flaw: a message that timed out is assumed to have arrived.
         todo::mark(life, Actor::Relay, order, "SENT").await?;
     }
     Ok(())

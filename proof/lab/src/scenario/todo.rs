@@ -1,9 +1,9 @@
-//! A table of messages to send, as teams write one by hand: committed with the orders, read by a loop.
+//! A hand-written outbox: a table of messages that is written with the orders and polled by a loop.
 
 use crate::life::{Life, Paid, insert_order};
 use crate::record::{Actor, What};
 
-/// Commits orders, each with its message to send.
+/// Commits each order together with its message.
 pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
     for order in orders {
         let paid = Paid::order(order);
@@ -17,12 +17,12 @@ pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> 
     Ok(())
 }
 
-/// What is to be sent.
+/// Returns the id and body of every NEW message.
 pub async fn pending(life: &Life) -> anyhow::Result<Vec<(i64, String)>> {
     life.database.rows("SELECT id, body FROM message_to_send WHERE status = 'NEW' ORDER BY id").await
 }
 
-/// Sets a row's status, whatever it was.
+/// Sets a row's status unconditionally.
 pub async fn mark(life: &Life, actor: Actor, order: i64, status: &str) -> anyhow::Result<()> {
     let sql = "UPDATE message_to_send SET status = ? WHERE id = ?";
     life.database.execute(sql, &[status.into(), order.into()]).await?;

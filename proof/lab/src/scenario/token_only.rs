@@ -1,4 +1,4 @@
-//! A client uses a key a second time, for another amount.
+//! A client reuses an idempotency key for a different amount.
 
 use consign::once::{OnceSettings};
 

@@ -1,4 +1,4 @@
-//! Topics and consumer groups of RocketMQ for one side.
+//! Creates and deletes the RocketMQ topic and consumer groups of one side.
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use tokio::time::Instant;
 use crate::mailbox::reader;
 use crate::place::{Cluster, Messages, Place};
 
-/// How often a message is delivered again before it goes to the dead-letter topic: the default, and for an ordered group
-/// the default of its classic clients, which give nothing up.
+/// Redeliveries before a message is dead-lettered. 16 is the broker's default. Ordered groups follow the
+/// classic clients, which retry almost without limit.
 const RETRIES: u32 = 16;
 const RETRIES_ORDERED: u32 = 100_000;
-/// A proxy remembers for a while that a topic was missing.
+/// Time limit for a new topic to appear. A proxy caches for a while that a topic was missing.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Makes the topic and its groups as consign does, which also records where the groups begin, and waits until the proxy has
-/// heard of the topic.
+/// Creates the topic and its groups as consign does, including their start offsets, and waits until the proxy
+/// has a route to the topic.
 pub async fn make(place: &Place, cluster: &Cluster) -> anyhow::Result<()> {
     let name = &place.name;
     let (kind, ordered) = match place.messages {
@@ -45,14 +45,14 @@ pub async fn make(place: &Place, cluster: &Cluster) -> anyhow::Result<()> {
         if route.is_ok_and(|route| !route.writable.is_empty() && route.accepts.contains(&kind)) {
             break;
         }
-        ensure!(Instant::now() < deadline, "the proxy has not heard of topic {name} within {PATIENCE:?}");
+        ensure!(Instant::now() < deadline, "the proxy has no route to topic {name} after {PATIENCE:?}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     producer.close().await;
     Ok(())
 }
 
-/// Deletes all of it, and what the broker made for the group.
+/// Deletes the topic, its groups, and the retry and dead-letter topics that the broker created.
 pub async fn remove(place: &Place, cluster: &Cluster) -> anyhow::Result<()> {
     let (admin, name) = (cluster.admin()?, &place.name);
     for group in [name, &reader(name)] {

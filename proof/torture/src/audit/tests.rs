@@ -1,6 +1,4 @@
-//! An audit that cannot fail proves nothing: each kind of damage is done, and found.
-//!
-//! The database is the one of `CONSIGN_TEST_MYSQL_URL`.
+//! Damages the data in each possible way and checks that the audit notices. Needs `CONSIGN_TEST_MYSQL_URL`.
 
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, raw_sql};
@@ -8,7 +6,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, raw_sql};
 use super::*;
 use crate::stage::TABLES;
 
-/// As much of the product's tables as the audit looks at.
+/// The parts of consign's tables that the audit reads.
 const PRODUCT: &str = "
 CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, status VARCHAR(16) NOT NULL, payload JSON NOT NULL);
 CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), PRIMARY KEY (consumer_name, business_key));
@@ -18,9 +16,9 @@ CREATE TABLE consign_attempt (
 CREATE TABLE consign_dead_delivery (id BIGINT PRIMARY KEY AUTO_INCREMENT);
 CREATE TABLE consign_conflict (id BIGINT PRIMARY KEY AUTO_INCREMENT);";
 
-/// Three events that went well; the third took two attempts and two copies. Its first attempt is logged twice: a sweep ended
-/// it, and its relay came too late with what it knew.
-const WELL: &str = "
+/// Three correctly processed events. The third needed two attempts and was delivered twice. Its first attempt
+/// is logged twice: as swept when the lease expired, and as fenced when its relay settled late.
+const HEALTHY: &str = "
 INSERT INTO purchase_order (number, user_id, amount) VALUES (1, 1, 10), (2, 2, 10), (3, 3, 10);
 INSERT INTO ledger (number, event_id) VALUES (1, 'e-1'), (2, 'e-2'), (3, 'e-3');
 INSERT INTO acknowledged (number) VALUES (1), (2), (3);
@@ -32,7 +30,7 @@ INSERT INTO consign_attempt (event_id, lease_token, outcome) VALUES
 INSERT INTO consumed_operation VALUES ('effects', 'event:1'), ('effects', 'event:2'), ('effects', 'event:3');
 INSERT INTO effect (number, user_id, amount) VALUES (1, 1, 10), (2, 2, 10), (3, 3, 10);";
 
-/// What the audit says after `damage` was done to what went well.
+/// Returns the findings after running the SQL `damage` on the healthy data.
 async fn findings(damage: &str) -> Findings {
     findings_in(Mode::Competing, damage).await
 }
@@ -41,24 +39,27 @@ async fn findings_in(mode: Mode, damage: &str) -> Findings {
     let url = std::env::var("CONSIGN_TEST_MYSQL_URL").expect(
         "CONSIGN_TEST_MYSQL_URL is not set: start the servers with `cargo xtask services up` and export their urls",
     );
-    let server: MySqlConnectOptions = url.parse().expect("the url can be read");
+    let server: MySqlConnectOptions = url.parse().expect("the MySQL URL is valid");
     let name = format!("torture_audit_{:016x}", getrandom::u64().expect("the system has random bytes"));
-    let mut connection = server.connect().await.expect("the database server answers");
+    let mut connection = server.connect().await.expect("MySQL accepts connections");
     let run = async |connection: &mut sqlx::MySqlConnection, statements: String| {
         raw_sql(AssertSqlSafe(statements)).execute(connection).await.expect("the statements run")
     };
-    run(&mut connection, format!("CREATE DATABASE {name}; USE {name}; {TABLES} {PRODUCT} {WELL} {damage}"))
-        .await;
+    run(
+        &mut connection,
+        format!("CREATE DATABASE {name}; USE {name}; {TABLES} {PRODUCT} {HEALTHY} {damage}"),
+    )
+    .await;
     let pool = MySqlPool::connect_lazy_with(server.database(&name));
     let findings = ask(&pool, mode).await;
     pool.close().await;
     run(&mut connection, format!("DROP DATABASE {name}")).await;
-    connection.close().await.expect("the connection ends");
-    findings.expect("the audit answers")
+    connection.close().await.expect("the connection closes");
+    findings.expect("the audit queries succeed")
 }
 
 #[tokio::test]
-async fn what_went_well_is_clean_and_a_copy_that_a_sweep_explains_is_no_offence() {
+async fn a_duplicate_after_an_expired_lease_is_explained() {
     let found = findings("").await;
 
     let wanted =
@@ -68,7 +69,7 @@ async fn what_went_well_is_clean_and_a_copy_that_a_sweep_explains_is_no_offence(
 }
 
 #[tokio::test]
-async fn a_copy_of_an_attempt_whose_message_had_left_is_explained() {
+async fn a_duplicate_after_an_unknown_outcome_or_nack_is_explained() {
     for detail in ["unknown: the connection was lost", "the broker refused the message (basic.nack)"] {
         let found = findings(&format!(
             "INSERT INTO copy (event_id, body) VALUES ('e-1', '{{\"n\": 1}}');
@@ -81,7 +82,7 @@ async fn a_copy_of_an_attempt_whose_message_had_left_is_explained() {
 }
 
 #[tokio::test]
-async fn one_copy_that_no_log_tells_of_is_explained_where_owners_marked_a_repeat() {
+async fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header() {
     let copies = "INSERT INTO copy (event_id, body, marked) VALUES
         ('e-1', '{\"n\": 1}', TRUE), ('e-1', '{\"n\": 1}', TRUE), ('e-2', '{\"n\": 2}', FALSE)";
 
@@ -91,7 +92,7 @@ async fn one_copy_that_no_log_tells_of_is_explained_where_owners_marked_a_repeat
 
 #[tokio::test]
 async fn every_kind_of_damage_is_found() {
-    /// The damage, what is to be seen, and how often.
+    /// The damaging SQL, the count that must detect it, and that count's expected value.
     type Damage = (&'static str, fn(&Findings) -> u64, u64);
     const DAMAGES: &[Damage] = &[
         ("DELETE FROM effect WHERE number = 1", |found| found.lost, 1),

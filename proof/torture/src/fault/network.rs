@@ -1,4 +1,4 @@
-//! What is done between processes and servers, by proxies.
+//! Network faults, injected by proxies between the processes and the servers.
 
 use std::time::Duration;
 
@@ -8,77 +8,74 @@ use tokio::time::sleep;
 
 use crate::stage::Stage;
 
-/// How long a trouble lasts.
-const SPELL: Duration = Duration::from_secs(3);
+/// Duration of a network fault.
+const FAULT_DURATION: Duration = Duration::from_secs(3);
 const DELAY: Duration = Duration::from_millis(300);
 const BYTES_PER_SECOND: u64 = 64 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// RST for every connection of the relays to the database.
+    /// Resets all connections from relays to the database.
     StoreReset,
-    /// Nothing passes between relays and database, and nobody is told.
+    /// Silently drops all traffic between relays and the database.
     StoreHalfOpen,
-    /// Statements of the relays arrive, COMMIT too, and the answers do not.
+    /// Delivers the relays' statements, including COMMIT, but drops the replies.
     StoreAnswersLost,
-    /// Every answer of the database to the relays is late.
+    /// Delays every reply from the database to the relays.
     StoreDelay,
-    /// RST for every connection of the relays to the broker.
+    /// Resets all connections from relays to the broker.
     BrokerReset,
-    /// RST in the middle of what a relay sends.
+    /// Resets a relay's broker connection in the middle of a frame.
     BrokerCutInFrame,
-    /// Nothing passes between relays and broker, and nobody is told.
+    /// Silently drops all traffic between relays and the broker.
     BrokerHalfOpen,
-    /// Messages arrive, and the confirms do not.
+    /// Delivers messages but drops their confirms.
     ConfirmsLost,
-    /// The confirms come after the publish deadline.
+    /// Delays confirms beyond the publish deadline.
     ConfirmsLate,
-    /// 64 KiB per second to the broker, in slices.
+    /// Limits traffic to the broker to 64 KiB per second.
     BrokerSlow,
-    /// Acknowledgements of the consumers do not arrive.
+    /// Drops the consumers' acknowledgements.
     AcksLost,
-    /// Statements of the consumers arrive, COMMIT too, and the answers do not.
+    /// Delivers the consumers' statements, including COMMIT, but drops the replies.
     InboxAnswersLost,
 }
 
-/// Does it for a while, and heals it.
-pub async fn strike(stage: &mut Stage, trouble: Trouble) -> Result<()> {
+pub async fn strike(stage: &mut Stage, fault: Trouble) -> Result<()> {
     use Direction::{ToClient, ToServer};
     let network = &stage.network;
-    match trouble {
+    match fault {
         Trouble::StoreReset => network.relays_store.cut(Cut::Reset),
         Trouble::StoreHalfOpen => lose(&network.relays_store, &[ToServer, ToClient]).await,
         Trouble::StoreAnswersLost => lose(&network.relays_store, &[ToClient]).await,
-        Trouble::StoreDelay => spell(&network.relays_store, ToClient, Flow::Delay(DELAY)).await,
+        Trouble::StoreDelay => disturb(&network.relays_store, ToClient, Flow::Delay(DELAY)).await,
         Trouble::BrokerReset => network.relays_broker.cut(Cut::Reset),
         Trouble::BrokerCutInFrame => {
             let bytes = stage.random.between(1000, 20_000);
-            spell(&network.relays_broker, ToServer, Flow::CutAfter(bytes)).await;
+            disturb(&network.relays_broker, ToServer, Flow::CutAfter(bytes)).await;
         }
         Trouble::BrokerHalfOpen => lose(&network.relays_broker, &[ToServer, ToClient]).await,
         Trouble::ConfirmsLost => lose(&network.relays_broker, &[ToClient]).await,
-        Trouble::ConfirmsLate => spell(&network.relays_broker, ToClient, Flow::Hold).await,
-        Trouble::BrokerSlow => spell(&network.relays_broker, ToServer, Flow::Slow(BYTES_PER_SECOND)).await,
+        Trouble::ConfirmsLate => disturb(&network.relays_broker, ToClient, Flow::Hold).await,
+        Trouble::BrokerSlow => disturb(&network.relays_broker, ToServer, Flow::Slow(BYTES_PER_SECOND)).await,
         Trouble::AcksLost => lose(&network.consumers_broker, &[ToServer]).await,
         Trouble::InboxAnswersLost => lose(&network.consumers_store, &[ToClient]).await,
     }
     Ok(())
 }
 
-/// Something happens to the bytes for a while.
-async fn spell(proxy: &Proxy, direction: Direction, flow: Flow) {
+async fn disturb(proxy: &Proxy, direction: Direction, flow: Flow) {
     proxy.set(direction, flow);
-    sleep(SPELL).await;
+    sleep(FAULT_DURATION).await;
     proxy.heal();
 }
 
-/// Bytes vanish for a while. What follows them on the same connection would make no sense to anybody, so connections
-/// end before bytes pass again.
+/// Drops traffic for a while, then resets the connections, because a stream with a gap cannot be parsed.
 async fn lose(proxy: &Proxy, directions: &[Direction]) {
     for &direction in directions {
         proxy.set(direction, Flow::Swallow);
     }
-    sleep(SPELL).await;
+    sleep(FAULT_DURATION).await;
     proxy.cut(Cut::Reset);
     proxy.heal();
 }

@@ -1,4 +1,4 @@
-//! What is done to relays and consumers.
+//! Faults of relay and consumer processes.
 
 use std::time::Duration;
 
@@ -9,19 +9,18 @@ use tokio::time::{Instant, sleep};
 use crate::fleet::{Mode, Role};
 use crate::stage::Stage;
 
-/// How long a process may take to reach its failpoint, or to drain.
+/// Time limit for a process to reach its failpoint or to shut down.
 const EFFECT_LIMIT: Duration = Duration::from_mins(1);
-/// Events that are written for a failpoint, again and again until it is reached, also beyond those of the round: how long
-/// that takes is a matter of luck and of the machine.
-const FOOD: u64 = 10;
-/// Longer than the leases of two seconds on rows, and of three on the outbox.
+/// Events to write per attempt to reach a failpoint. The number of attempts depends on chance and on the
+/// machine, so these events may exceed the round's total.
+const EVENTS_PER_ATTEMPT: u64 = 10;
+/// Longer than the row lease (2 s) and the leader lease (3 s).
 const FROZEN: Duration = Duration::from_millis(3500);
-/// Kills of one storm.
 const STORM_KILLS: u64 = 60;
-/// The longest pause between two of them, in milliseconds.
+/// Maximum pause between the kills of a storm, in milliseconds.
 const STORM_PAUSE_MAX: u64 = 400;
 
-/// One of the role's processes: the owner of the outbox, or one drawn by lot.
+/// Picks the leader if the role is relay and there is one, or else a random process of the role.
 async fn victim(stage: &mut Stage, role: Role) -> usize {
     if role == Role::Relay
         && let Some(owner) = stage.owner().await
@@ -30,7 +29,7 @@ async fn victim(stage: &mut Stage, role: Role) -> usize {
     }
     let slots = stage.fleet.slots(role);
     let drawn = stage.random.below(slots.len() as u64);
-    slots[usize::try_from(drawn).expect("an index")]
+    slots[usize::try_from(drawn).expect("the index fits in usize")]
 }
 
 pub async fn kill(stage: &mut Stage, role: Role) -> Result<()> {
@@ -47,11 +46,11 @@ pub async fn storm(stage: &mut Stage) -> Result<()> {
     Ok(())
 }
 
-/// Replaces a process by one that ends at the point, and keeps it fed until it did.
+/// Replaces a process with one that aborts at the failpoint, and writes events until it has aborted.
 pub async fn crash(stage: &mut Stage, point: &'static str) -> Result<()> {
-    let (unit, _) = point.split_once('.').expect("a point is named unit.moment");
+    let (unit, _) = point.split_once('.').expect("failpoint names have the form unit.moment");
     let role = if unit == "consume" { Role::Consumer } else { Role::Relay };
-    // A row passes some points, a whole batch passes the others.
+    // Publish and consume failpoints are hit once per row, the others once per batch.
     let passes_max = if ["publish", "consume"].contains(&unit) { 20 } else { 3 };
     let nth = if unit == "sweep" { 1 } else { stage.random.between(1, passes_max) };
     let slot = victim(stage, role).await;
@@ -65,10 +64,10 @@ pub async fn crash(stage: &mut Stage, point: &'static str) -> Result<()> {
     Ok(())
 }
 
-/// The rows that other relays hold when they die are what a sweep finds. Their successors sweep too, so that it may take
-/// more than one death until the sweep of the relay in the slot finds any; whether it did.
+/// Crashes the other relays until the relay in `slot` sweeps their rows and hits its failpoint, and returns
+/// whether it did. This may take several crashes, because the replacement relays sweep too.
 async fn leave_rows_to_sweep(stage: &mut Stage, slot: usize) -> Result<bool> {
-    /// Longer than a lease and the pause between sweeps.
+    /// Longer than a lease plus the sweep interval.
     const SWEPT_WITHIN: Duration = Duration::from_secs(4);
     let others: Vec<usize> =
         stage.fleet.slots(Role::Relay).into_iter().filter(|&other| other != slot).collect();
@@ -77,8 +76,8 @@ async fn leave_rows_to_sweep(stage: &mut Stage, slot: usize) -> Result<bool> {
         for &other in &others {
             let point = format!("publish.after_outcome=abort@{}", stage.random.between(1, 3));
             stage.fleet.replace(other, Some(&point))?;
-            let died = feed_until_aborted(stage, other, EFFECT_LIMIT).await?;
-            ensure!(died, "no confirm came within {EFFECT_LIMIT:?}");
+            let aborted = feed_until_aborted(stage, other, EFFECT_LIMIT).await?;
+            ensure!(aborted, "the relay did not complete a publish within {EFFECT_LIMIT:?}");
         }
         if feed_until_aborted(stage, slot, SWEPT_WITHIN).await? {
             return Ok(true);
@@ -87,12 +86,12 @@ async fn leave_rows_to_sweep(stage: &mut Stage, slot: usize) -> Result<bool> {
     Ok(false)
 }
 
-/// Writes events until the process in the slot ended at its failpoint; whether it did before the limit.
+/// Writes events until the process in `slot` aborts at its failpoint. Returns false on timeout.
 async fn feed_until_aborted(stage: &mut Stage, slot: usize, limit: Duration) -> Result<bool> {
-    // A relay that stands by reaches no point, so the others stand still until this one has owned the outbox.
+    // A standby relay reaches no failpoint, so freeze the other relays to make this one the leader.
     let mut others = stage.fleet.slots(Role::Relay);
-    let owns = stage.mode == Mode::Exclusive && others.contains(&slot);
-    others.retain(|&other| owns && other != slot);
+    let must_lead = stage.mode == Mode::Exclusive && others.contains(&slot);
+    others.retain(|&other| must_lead && other != slot);
     others.iter().try_for_each(|&other| stage.fleet.signal(other, Signal::STOP))?;
     let reached = feed(stage, slot, limit).await?;
     others.iter().try_for_each(|&other| stage.fleet.signal(other, Signal::CONT))?;
@@ -100,25 +99,29 @@ async fn feed_until_aborted(stage: &mut Stage, slot: usize, limit: Duration) -> 
 }
 
 async fn feed(stage: &mut Stage, slot: usize, limit: Duration) -> Result<bool> {
-    const MEAL: Duration = Duration::from_millis(200);
+    const ATTEMPT_INTERVAL: Duration = Duration::from_millis(200);
     let started = Instant::now();
     while started.elapsed() < limit {
-        if stage.fleet.aborted(slot, MEAL).await? {
+        if stage.fleet.aborted(slot, ATTEMPT_INTERVAL).await? {
             return Ok(true);
         }
-        stage.load.grant(FOOD, MEAL);
+        stage.load.grant(EVENTS_PER_ATTEMPT, ATTEMPT_INTERVAL);
     }
     Ok(false)
 }
 
 pub async fn terminate(stage: &mut Stage, role: Role) -> Result<()> {
     let slot = victim(stage, role).await;
-    // A process that has only just started has nothing in hand, and the signal kills it.
-    ensure!(stage.fleet.came_up(slot, EFFECT_LIMIT).await?, "it does not run after {EFFECT_LIMIT:?}");
+    // Wait for startup: SIGTERM would kill a process that has only just started.
+    ensure!(
+        stage.fleet.came_up(slot, EFFECT_LIMIT).await?,
+        "the process did not start within {EFFECT_LIMIT:?}"
+    );
     stage.fleet.signal(slot, Signal::TERM)?;
     let status = stage.fleet.ended(slot, EFFECT_LIMIT).await?;
-    let status = status.ok_or_else(|| anyhow::anyhow!("it still runs {EFFECT_LIMIT:?} after SIGTERM"))?;
-    ensure!(status.success(), "it did not drain after SIGTERM: {status}");
+    let status = status
+        .ok_or_else(|| anyhow::anyhow!("the process is still running {EFFECT_LIMIT:?} after SIGTERM"))?;
+    ensure!(status.success(), "the process did not shut down cleanly after SIGTERM: {status}");
     Ok(())
 }
 
